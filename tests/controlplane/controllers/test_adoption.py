@@ -32,7 +32,8 @@ def test_only_an_owner_that_still_exists_adopts(bench) -> None:
         return bench.step(claim_children(bench.context.client, kinds.REPLICA_SET, owner, informer))
 
     bench.create(a.meta(a.replica_set(0), finalizers=a.HOLD), *map(a.pod, "pqr"))
-    owner, (p, q, r) = bench.get("ReplicaSet"), bench.all("Pod")
+    owner = bench.get("ReplicaSet")
+    p, q, r = bench.all("Pod")
     bench.delete("Pod/p")
     [adopted] = claim(owner, p, q)
     assert bench.asked == ["GET replicasets/web", "PATCH pods/p", "PATCH pods/q"]

@@ -16,7 +16,8 @@ class Noting(Controller):
 
     def __init__(self, context, **options):
         super().__init__(context, kinds.REPLICA_SET, owns=(kinds.CONFIG_MAP,), **options)
-        self.keys, self.result = [], DONE
+        self.keys = []
+        self.result = DONE
 
     def concerns(self, owner):
         return meta.name(owner) != "ignored"
@@ -26,7 +27,8 @@ class Noting(Controller):
         return self.result
 
     def synced(self):
-        keys, self.keys = self.keys, []
+        keys = self.keys
+        self.keys = []
         return sorted(keys)
 
 

@@ -31,11 +31,14 @@ def test_nothing_is_waited_for_forever() -> None:
 
 
 def test_any_sequence_of_writes_and_events_agrees_with_a_plain_list() -> None:
-    rng, expectations, model = Random(0), Expectations(), {}
+    rng = Random(0)
+    expectations = Expectations()
+    model = {}
     shown = {"there": pod(), "going": pod(deleting=True), "gone": None}
     keys = [owner + number for owner in "rs" for number in "123"]
     for now in range(0, 6000, 3):
-        key, step = rng.choice(keys), rng.choice(["write"] * 5 + ["fail", "forget", *shown])
+        key = rng.choice(keys)
+        step = rng.choice(["write"] * 5 + ["fail", "forget", *shown])
         if step == "write" and key not in model:
             creates = rng.random() < 0.5
             expect = expectations.expect_create if creates else expectations.expect_delete

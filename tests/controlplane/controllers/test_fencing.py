@@ -80,7 +80,8 @@ async def test_the_silence_of_a_node_that_podling_does_not_run_is_no_proof(user:
 
 
 def test_only_a_node_that_is_not_ready_can_be_declared_out_of_service() -> None:
-    other, fence = a.taint("NoExecute"), a.taint("NoSchedule", "node.kubernetes.io/out-of-service")
+    other = a.taint("NoExecute")
+    fence = a.taint("NoSchedule", "node.kubernetes.io/out-of-service")
     assert fencing.is_out_of_service({"spec": {"taints": [other, fence]}})
     for node in ({}, {"spec": {"taints": [other]}}, a.node("a", taints=[fence])):
         assert not fencing.is_out_of_service(node)

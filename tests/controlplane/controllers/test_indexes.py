@@ -13,7 +13,8 @@ from podling.kube.objects import label_selectors, meta
 from tests.controlplane.controllers.objects import metadata, pod, replica_set
 from tests.twin import objects as a
 
-OWNER, OTHER = replica_set("r"), replica_set("s")
+OWNER = replica_set("r")
+OTHER = replica_set("s")
 LABELS = [{}, a.WEB, {"app": "db"}, a.WEB | {"tier": "front"}]
 PODS = [
     pod(f"p{number:02}", namespace=namespace, labels=labels, owner=owner)
@@ -43,7 +44,8 @@ def names(objects):
     ["", "app=web", "app!=web", "app", "!app", "app in (db,web)", "app notin (db)", "app=web,tier"],
 )
 def test_a_selector_finds_its_objects_in_one_namespace(text):
-    selector, informer = label_selectors.parse(text), cache(PODS)
+    selector = label_selectors.parse(text)
+    informer = cache(PODS)
     matching = [each for each in HERE if selector.matches(meta.labels(each))]
     assert names(indexes.selected(informer, "default", selector)) == names(matching)
     orphans = [each for each in matching if not meta.controller_of(each)]
@@ -51,7 +53,8 @@ def test_a_selector_finds_its_objects_in_one_namespace(text):
 
 
 def test_children_and_siblings_share_their_controller_and_their_namespace():
-    informer, own = cache(PODS), HERE[1::3]
+    informer = cache(PODS)
+    own = HERE[1::3]
     assert names(indexes.controlled_by(informer, OWNER)) == names(own)
     assert indexes.count_controlled_by(informer, OWNER) == len(own)
     assert names(indexes.siblings(informer, own[0])) == names(own)

@@ -77,7 +77,8 @@ def test_the_short_names_are_those_of_kube_controller_manager() -> None:
 
 class Part:
     def __init__(self, name, log):
-        self.name, self.log = name, log
+        self.name = name
+        self.log = log
 
     async def start(self):
         self.log.append(f"start {self.name}")
@@ -107,7 +108,8 @@ def test_a_standby_only_fills_its_caches_and_a_term_leaves_nothing_behind(bench,
         await manager.stop()
 
     bench.stop()
-    log, roles = [], bench.clock.activity.roles
+    log = []
+    roles = bench.clock.activity.roles
     roles.clear()
     with bench.refusing("GET secrets", 500):  # Their key may be away.
         bench.step(serve(), 9)

@@ -52,7 +52,8 @@ def test_who_selects_everything_or_nonsense_gets_nothing(selector: Object | None
     ("finalizer", "added"), [("", {}), ("held", {}), ("new", {"finalizers": ["new", "held"]})]
 )
 def test_a_patch_keeps_other_owners_and_applies_only_to_what_was_seen(finalizer, added) -> None:
-    seen, other = {"uid": "u", "resourceVersion": "7"}, {"uid": "other"}
+    seen = {"uid": "u", "resourceVersion": "7"}
+    other = {"uid": "other"}
     own = meta.controller_reference(OWNER)
     shared = pod(**seen, ownerReferences=[other, own | {"controller": False}])
     shared["metadata"]["finalizers"] = ["held"]
@@ -66,7 +67,9 @@ def test_an_owner_adds_its_own_terms_and_looks_past_what_it_cannot_have() -> Non
     terms = ownership.Terms(
         lambda _, obj: meta.name(obj) != "stranger", lambda obj: meta.name(obj) != "fixed"
     )
-    mine, adopt, release = pod("fixed", owner=OWNER), pod(), pod("stranger", owner=OWNER)
+    mine = pod("fixed", owner=OWNER)
+    adopt = pod()
+    release = pod("stranger", owner=OWNER)
     pods = [pod(owner=OTHER), pod("fixed"), pod("stranger"), mine, adopt, release]
     claims = ownership.claim(OWNER, SELECTOR, pods, terms)
     assert claims == ownership.Claims([mine], [adopt], [release])

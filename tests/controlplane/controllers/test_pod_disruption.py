@@ -41,7 +41,8 @@ def test_each_request_names_the_very_pod_and_may_find_it_gone(bench, code):
             bench.step(end(bench.context, a.meta(victim, generation=3), "Why", "because"))
         since = {"lastTransitionTime": format_time(bench.clock()), "observedGeneration": 3}
         marked = {"conditions": [TARGET | since]}
-        failed, same = {"phase": "Failed", "observedGeneration": 3}, {"uid": meta.uid(victim)}
+        failed = {"phase": "Failed", "observedGeneration": 3}
+        same = {"uid": meta.uid(victim)}
         statuses = {"marked": marked, "failed": failed, "both": marked | failed}
         for each, (line, request), body in zip(
             expected, bench.link.requests, bench.sent("*"), strict=True

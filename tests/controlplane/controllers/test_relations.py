@@ -69,7 +69,8 @@ async def test_a_subscriber_that_fails_does_not_keep_others_from_hearing() -> No
 
 
 async def test_a_long_backlog_is_heard_once_and_lets_other_work_run() -> None:
-    informer, heard = Informer(Source(kinds.CONFIG_MAP)), []
+    informer = Informer(Source(kinds.CONFIG_MAP))
+    heard = []
     names = [f"c{number:03}" for number in range(450)]
     for name in names:
         put(informer, config_map(name, name))

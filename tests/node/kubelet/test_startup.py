@@ -59,7 +59,8 @@ async def test_pods_wait_for_the_ranges_whose_first_addresses_are_the_node_s(nod
 
 @on_virtual_node
 async def test_the_node_s_api_gets_its_settings_and_is_started_until_it_listens(node):
-    given, steps = {}, []
+    given = {}
+    steps = []
 
     class Api(hollow.HollowNodeApi):
         def __init__(self, config, logs, streams, pods, *rest):
@@ -151,7 +152,8 @@ async def test_the_lease_has_its_phase_and_duration_in_real_time(node):
 async def test_a_pod_s_name_server_is_the_cluster_s_only_if_port_53_leads_there(node, moved):
     for port in (53, 10053):  # Only the second counts for a user who may not bind low ports.
         moved.record(port, "TCP")
-    near, far = "127.9.254.1", "192.0.2.53"
+    near = "127.9.254.1"
+    far = "192.0.2.53"
     rows = [
         (True, None, 20053, [near]),
         (False, None, 20053, []),

@@ -16,8 +16,10 @@ from tests.node.network.manual_clock import ManualLoop
 from tests.steady_loop import SteadyLoop
 
 MACHINE, OUTSIDE = "192.168.7.1", "192.168.7.2"
-NETWORK, PODS = IPv4Network("10.44.0.0/16"), IPv4Network("10.44.65.0/24")
-TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
+NETWORK = IPv4Network("10.44.0.0/16")
+PODS = IPv4Network("10.44.65.0/24")
+TCP = socket.SOCK_STREAM
+UDP = socket.SOCK_DGRAM
 
 
 def pytest_asyncio_loop_factories(item):
@@ -27,7 +29,8 @@ def pytest_asyncio_loop_factories(item):
 @pytest.fixture
 async def loop():
     """A test that uses this moves the clock itself, and may leave no task and no reader."""
-    running, errors = asyncio.get_running_loop(), []
+    running = asyncio.get_running_loop()
+    errors = []
     running.set_exception_handler(lambda _, context: errors.append(context))
     watched = running.watched
     yield running

@@ -58,7 +58,8 @@ def assert_rules(table, source, *, whole=True):
     """Compare a table with what nft makes of `source`, so that its way of printing is no matter."""
     model = f"{table.split()[0]} model"
     nft(f"table {model}\ndelete table {model}\ntable {model} {{\nflags dormant\n{source}\n}}")
-    actual, expected = chains(table), chains(model)
+    actual = chains(table)
+    expected = chains(model)
     assert expected
     wrong = [
         f"{name}: {found}\n  instead of: {wanted}"

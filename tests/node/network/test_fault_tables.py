@@ -14,7 +14,9 @@ from tests.node.network import judges
 from tests.node.network.conftest import PODS, TCP, UDP
 from tests.node.network.manual_clock import soon
 
-A, B, SERVICE = "10.44.65.2", "10.44.65.3", "10.44.0.9"
+A = "10.44.65.2"
+B = "10.44.65.3"
+SERVICE = "10.44.0.9"
 
 
 def way(*ends):
@@ -34,7 +36,8 @@ async def places(router, bound, loop):
 async def test_datagrams_wait_for_their_time_or_the_end_of_the_fault(
     router, places, bound, loop, ends
 ):
-    delays, asked = [math.inf, 9, 2, 1], []
+    delays = [math.inf, 9, 2, 1]
+    asked = []
     sender, receiver = (bound(UDP, each, 70, places[each]) for each in ends)
     with closing(FaultTables(router, lambda *seen: asked.append(seen) or delays.pop(0))) as faults:
         for _ in range(2):
@@ -53,7 +56,8 @@ async def test_datagrams_wait_for_their_time_or_the_end_of_the_fault(
 
 
 async def test_a_delayed_stream_of_the_router_arrives_whole(router, places, bound, loop):
-    server, client = bound(TCP, A, 70), bound(TCP, SERVICE, 0, router.namespace)
+    server = bound(TCP, A, 70)
+    client = bound(TCP, SERVICE, 0, router.namespace)
     await loop.sock_connect(client, (A, 70))
     with (
         (await loop.sock_accept(server))[0] as pod,

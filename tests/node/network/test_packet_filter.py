@@ -187,8 +187,11 @@ async def test_only_a_pod_without_a_namespace_has_a_weakness(node):
 
 
 async def test_the_shim_gets_the_rules_and_its_denials_are_read_ten_times_a_second(loop, tmp_path):
-    network, pipe, shim = LoopbackNetwork(["127.9.65.0/24"]), tmp_path / "pipe", ShimRules(tmp_path)
-    policies, rules = NodeFilter(network, tmp_path, pipe, None), Rules(Direction(EVERYTHING))
+    network = LoopbackNetwork(["127.9.65.0/24"])
+    pipe = tmp_path / "pipe"
+    shim = ShimRules(tmp_path)
+    policies = NodeFilter(network, tmp_path, pipe, None)
+    rules = Rules(Direction(EVERYTHING))
     calls = [Call(1, 2, "TCP", port) for port in range(3)]
     await network.attach("a")
     assert policies.addresses == {"127.9.65.2": "a"}

@@ -89,7 +89,8 @@ async def test_a_freed_address_waits_for_its_turn_unless_it_is_preferred():
 
 
 def test_watchers_hear_of_a_range_once_it_is_set():
-    network, seen = LoopbackNetwork(), []
+    network = LoopbackNetwork()
+    seen = []
     network.range_watchers += [lambda: seen.append(str(network.range))] * 2
     assert network.trouble == "the node has no pod address range (podCIDR) yet"
     for cidrs in ([], [""], ["127.9.65.0/24"]):
@@ -104,7 +105,8 @@ async def test_host_ports_listen_until_their_pod_or_the_network_ends(machine, lo
     network.host_ports.is_held = is_held
     await network.attach("a", [HostPort("TCP", "", 1, 80), HostPort("UDP", "0.0.0.0", 2, 80)])
     await network.restore("b", ["127.9.65.9"], [HostPort("TCP", "127.0.0.3", 3, 80)])
-    own, named = node or "0.0.0.0", ("127.0.0.3", 3, "TCP")
+    own = node or "0.0.0.0"
+    named = ("127.0.0.3", 3, "TCP")
     assert listening() == {(own, 1, "TCP"), (own, 2, "UDP"), named}
     await network.detach("a")
     await loop.advance(0)
@@ -114,7 +116,8 @@ async def test_host_ports_listen_until_their_pod_or_the_network_ends(machine, lo
 
 
 async def test_clients_of_a_held_host_port_wait_for_the_policies(loop, bound):
-    network, pod = LoopbackNetwork(), bound(UDP, "127.9.65.9", 80)
+    network = LoopbackNetwork()
+    pod = bound(UDP, "127.9.65.9", 80)
     ports = network.host_ports
     ports.is_held = True
     await network.restore("a", ["127.9.65.9"], [HostPort("UDP", "", 1, 80)])
@@ -158,8 +161,11 @@ async def test_a_relay_takes_the_clients_address_only_where_replies_come_back(ro
             assert (made.type, made.getsockname()[0]) == (UDP, client)
             return "router" if is_in_router else "host", mark
 
-    network, restarted = BridgeNetwork(router, [str(PODS)]), BridgeNetwork(router)
-    pod, process, far = "10.44.65.2", "10.44.65.3", "10.44.66.2"
+    network = BridgeNetwork(router, [str(PODS)])
+    restarted = BridgeNetwork(router)
+    pod = "10.44.65.2"
+    process = "10.44.65.3"
+    far = "10.44.66.2"
     await restarted.restore("a", [pod], ())
     with closing((await network.attach("a", own_namespace=True)).namespace):
         for client, endpoint, for_anyone, for_pods in (
@@ -184,10 +190,8 @@ async def test_the_route_of_a_forgotten_pod_goes_when_its_address_is_given_again
 
 
 async def test_without_the_routers_link_pods_can_go_but_not_come(router, caplog):
-    network, text = (
-        BridgeNetwork(router, [str(PODS)]),
-        "cannot find link podling10-44: No such device",
-    )
+    network = BridgeNetwork(router, [str(PODS)])
+    text = "cannot find link podling10-44: No such device"
     await network.attach("a")
     ip("link delete podling10-44")
     for name in ("a", "unknown"):

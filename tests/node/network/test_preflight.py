@@ -95,7 +95,10 @@ def test_the_machines_programs_tell_which_firewall_drops_the_probes(
 
 
 def test_no_candidate_is_a_default_network_of_other_tools():
-    weave, k3s, podman, kubeadm = "10.32.0.0/16", "10.42.0.0/15", "10.88.0.0/15", "10.96.0.0/12"
+    weave = "10.32.0.0/16"
+    k3s = "10.42.0.0/15"
+    podman = "10.88.0.0/15"
+    kubeadm = "10.96.0.0/12"
     taken = list(map(IPv4Network, [weave, k3s, podman, kubeadm, "10.128.0.0/16", "10.152.0.0/16"]))
     possible = list(IPv4Network("10.0.0.0/8").subnets(new_prefix=16))[16:200]
     free = [each for each in possible if not any(map(each.overlaps, taken))]

@@ -14,7 +14,8 @@ from tests.node.network import judges
 from tests.node.network.conftest import NETWORK, TCP, ip
 from tests.waiting import eventually
 
-PODS, POD = IPv4Network("10.44.65.0/29"), IPv4Interface("10.44.65.2/29")
+PODS = IPv4Network("10.44.65.0/29")
+POD = IPv4Interface("10.44.65.2/29")
 SERVICES = ["0.0/18", "128.0/18", "192.0/19", "224.0/20", "240.0/21", "248.0/22", "252.0/24"]
 LINK = "dev podling10-44 table local"
 BASE = {"10.44.0.0/16 dev podling10-44 scope link", f"10.44.253.2 {LINK} scope link"}
@@ -67,7 +68,8 @@ def test_a_pod_and_the_router_know_each_other_without_arp(router):
         assert judges.sysctl("ipv4/ip_unprivileged_port_start") == "0"
         assert judges.sysctl("ipv4/ping_group_range") == "0 2147483647"
         with router.namespace.entered():
-            own, veth = ["10.44.253.2/32"], "veth56789abcdef"
+            own = ["10.44.253.2/32"]
+            veth = "veth56789abcdef"
             assert interfaces() == {
                 "lo": ["127.0.0.1/8"],
                 "uplink": own,
@@ -124,7 +126,8 @@ def test_without_root_services_stay_on_the_host_and_pods_own_their_network(
 
 
 def test_subnets_that_the_machine_routes_are_refused(router):
-    taken, free = IPv4Network("10.96.0.0/12"), IPv4Network("10.244.0.0/16")
+    taken = IPv4Network("10.96.0.0/12")
+    free = IPv4Network("10.244.0.0/16")
     ip("route add 10.97.0.0/24 dev lo")
     for subnets in ((taken, free), (free, taken)):
         with pytest.raises(FileExistsError, match=r"17\] the machine has a route to 10.97.0.0/24$"):

@@ -154,7 +154,8 @@ async def test_policies_are_narrowed_to_the_pods_that_the_node_judges(
 
 
 def test_each_frontend_has_a_chain_that_chooses_refuses_or_drops(router):
-    near, far = "10.44.65.2", "10.44.66.2"
+    near = "10.44.65.2"
+    far = "10.44.66.2"
     targets = {
         ("10.44.0.9", 1, "TCP"): Target("ns/web", "http", ((near, 80), (far, 80)), 60),
         ("10.44.0.9", 2, "UDP"): Target("ns/web", "", ()),

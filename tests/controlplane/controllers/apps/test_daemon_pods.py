@@ -219,7 +219,8 @@ def headed_for(name: str, on: str, **fields: Any) -> Object:
 
 
 def test_a_bound_pod_comes_before_an_older_one_and_a_pod_without_a_target_is_left_out() -> None:
-    waiting, bound = headed_for("a", "n"), daemon("b", "n", created=9)
+    waiting = headed_for("a", "n")
+    bound = daemon("b", "n", created=9)
     assert daemon_pods.by_node([daemon("c", ""), waiting, bound]) == {"n": [bound, waiting]}
 
 
@@ -277,7 +278,8 @@ def test_an_update_keeps_within_its_bounds(rolling, places, create, delete) -> N
     """Each word is a node, which `!` taints. Its pods are `O`ld, `N`ew, `T`erminating, `U`nlabeled
     or of an `E`arlier release. Those in capitals have just become ready.
     """
-    nodes, pods = [], []
+    nodes = []
+    pods = []
     for number, word in enumerate(places.split()):
         nodes.append(node(name := str(number), taints=[DEDICATED] if "!" in word else []))
         for letter in word.lstrip("!"):

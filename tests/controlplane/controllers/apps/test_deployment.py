@@ -169,14 +169,16 @@ def test_the_current_template_has_the_highest_number_in_every_state(own, expecte
 
 
 def test_recreate_waits_for_each_set_that_wants_or_reports_pods() -> None:
-    web, empty = deployment(strategy=RECREATE), replica_set("old", 0, image="web:0")
+    web = deployment(strategy=RECREATE)
+    empty = replica_set("old", 0, image="web:0")
     for busy in (empty | {"status": {"replicas": 1}}, replica_set(image="web:0") | {"status": {}}):
         assert plan_deployment(web, [empty, busy], False).create is None
 
 
 @pytest.mark.parametrize("notes", [{}, revisions.sizes(2, 3)])
 def test_history_is_not_cut_while_a_set_is_scaled(notes) -> None:
-    web, old = deployment(1, revisionHistoryLimit=0), replica_set("old", 0, image="web:0")
+    web = deployment(1, revisionHistoryLimit=0)
+    old = replica_set("old", 0, image="web:0")
     web["status"] = plan_status(web, replica_set("new", 1), [], NOW)
     plan = plan_deployment(web, [replica_set("new", 2, annotations=notes), old], False)
     assert (len(plan.scale), plan.delete) == (1, ())

@@ -25,7 +25,8 @@ def after(known, new, old, type_="Progressing", **spec):
     return [each for each in plan_status(web, new, old, NOW)["conditions"] if each["type"] == type_]
 
 
-MOVING, DONE = condition("True", "ReplicaSetUpdated"), condition("True", "NewReplicaSetAvailable")
+MOVING = condition("True", "ReplicaSetUpdated")
+DONE = condition("True", "NewReplicaSetAvailable")
 LATE = condition("False", "ProgressDeadlineExceeded", updated=NOW)
 PAUSED = condition("Unknown", "DeploymentPaused")
 TIMED_OUT = condition(
@@ -93,7 +94,8 @@ def test_the_failure_of_the_new_set_comes_first_and_is_copied_once():
 
 
 def test_only_a_rollout_under_way_has_a_deadline():
-    web, moving = deployment(0), {"conditions": [MOVING]}
+    web = deployment(0)
+    moving = {"conditions": [MOVING]}
     assert seconds_to_deadline(web, moving, 101) == pytest.approx(500, abs=0.1)
     assert 0 < seconds_to_deadline(web, moving, NOW) < 0.1
     assert seconds_to_deadline(deployment(progressDeadlineSeconds=None), moving, NOW) is None

@@ -202,7 +202,8 @@ def test_a_budget_allows_nothing_and_says_why_if_a_controller_has_no_scale(bench
     versions = [version | {"name": "v2", "storage": False, "subresources": None}, version]
     bench.create(a.DEFINITION | {"spec": a.DEFINITION["spec"] | {"versions": versions}})
     bench.create(a.budget(maxUnavailable=1))
-    gone, lacks = 'found no controllers for pod "p"', "does not implement the scale subresource"
+    gone = 'found no controllers for pod "p"'
+    lacks = "does not implement the scale subresource"
     for owner, why in (
         (an_owner("Job"), f"jobs.batch {lacks}"),
         (an_owner("ReplicaSet"), gone),

@@ -10,7 +10,9 @@ from tests.controlplane.controllers.objects import pod, replica_set
 from tests.twin import objects as a
 from tests.virtual_time import in_virtual_time
 
-OWNER, FIRST, SECOND = replica_set(), pod("a", phase="Failed"), pod("b", phase="Failed")
+OWNER = replica_set()
+FIRST = pod("a", phase="Failed")
+SECOND = pod("b", phase="Failed")
 
 
 class NoJitter(Random):
@@ -37,7 +39,8 @@ async def test_the_delay_doubles_up_to_a_quarter_of_an_hour_and_is_forgotten_aft
 
 @in_virtual_time
 async def test_each_place_owner_and_generation_has_its_own_delay():
-    (clock, failures), running = begin(), pod("a")
+    clock, failures = begin()
+    running = pod("a")
     failures.postpone(OWNER, [FIRST])
     clock.move_to(0.25)
     assert failures.postpone(OWNER, [SECOND]) == 0

@@ -90,7 +90,8 @@ def test_a_revision_is_a_patch_with_sorted_keys_that_brings_the_template_back() 
 
 
 def test_the_newest_equal_revision_is_current_or_else_one_that_differs_only_by_defaults() -> None:
-    web, defaulted = owner("web:1"), numbered("web:1", 9)
+    web = owner("web:1")
+    defaulted = numbered("web:1", 9)
     defaulted["data"]["spec"]["template"]["spec"]["restartPolicy"] = "Always"
     unreadable = {"revision": 1, "data": {"spec": {"template": "x"}}}
     assert history.plan(web, [unreadable], LABEL).create["revision"] == 2

@@ -68,7 +68,8 @@ def test_a_new_replica_set_is_told_apart_by_its_hash(selector) -> None:
         deployment(minReadySeconds=5, selector=selector), name="w" * 253, annotations=notes
     )
     del web["spec"]["replicas"]
-    before, digest = copy.deepcopy(web), revisions.template_hash(template(), 2)
+    before = copy.deepcopy(web)
+    digest = revisions.template_hash(template(), 2)
     hashed = {"pod-template-hash": digest}
     numbers = {"revision": "7", "desired-replicas": "1", "max-replicas": "4"}
     assert revisions.new_replica_set(web, 3, 4, 7, 2) == {

@@ -160,7 +160,8 @@ def test_a_remainder_goes_to_the_newest_and_is_taken_from_the_oldest(
     before, replicas, surge, after
 ):
     """The sizes are listed oldest first. Without annotations, the status has the earlier total."""
-    web, total = bounded(replicas, surge, 1), sum(before)
+    web = bounded(replicas, surge, 1)
+    total = sum(before)
     noted = [annotated(str(n), size, total, total, n) for n, size in enumerate(before)]
     bare = [replica_set(str(n), size, created=n) for n, size in enumerate(before)]
     expected = {str(n): size for n, size in enumerate(after)}
@@ -184,7 +185,8 @@ def test_old_pods_stay_unless_the_new_set_is_saturated_in_every_respect(size, de
 
 
 def test_a_set_of_the_right_size_still_learns_the_new_size_of_its_deployment():
-    stale, fresh = annotated("r", 1, 0, 0), annotated("s", 1, 1, 1)
+    stale = annotated("r", 1, 0, 0)
+    fresh = annotated("s", 1, 1, 1)
     assert sizes(rollout.plan_resize(deployment(1), stale, [])) == {"r": 1}
     assert rollout.is_resized({"spec": {}}, [fresh, stale])
     assert not rollout.is_resized({"spec": {}}, [fresh])
@@ -201,7 +203,8 @@ def test_absent_fields_have_their_defaults():
 
 
 def test_only_a_rolling_update_is_held_back_by_old_pods():
-    old, recreating = [replica_set("old", 9)], deployment(4, strategy={"type": "Recreate"})
+    old = [replica_set("old", 9)]
+    recreating = deployment(4, strategy={"type": "Recreate"})
     assert rollout.new_size(bounded(4, 1, 1), replica_set("new", 2), old) == 2
     assert rollout.new_size(recreating, None, old) == 4
     assert rollout.limits(recreating) == Limits(4, 0, 0)

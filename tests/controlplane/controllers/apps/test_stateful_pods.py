@@ -273,7 +273,8 @@ def test_a_repair_replaces_a_volume_that_has_the_name_of_a_claim_template() -> N
 
 
 def test_the_status_names_the_current_revision_unless_that_is_gone() -> None:
-    old, new = revision("old", stateful_set()), revision("new", stateful_set())
+    old = revision("old", stateful_set())
+    new = revision("new", stateful_set())
     for status, current in (
         (None, new),
         ({"currentRevision": "old"}, old),
@@ -316,7 +317,8 @@ def test_an_ordered_set_updates_only_when_it_has_its_size(pods, delete) -> None:
 
 
 def test_the_whole_status_of_a_set_that_lacks_a_pod() -> None:
-    owner, pods = stateful_set(2), [member(0, ready_at=NOW)]
+    owner = stateful_set(2)
+    pods = [member(0, ready_at=NOW)]
     counts = (
         "replicas",
         "readyReplicas",

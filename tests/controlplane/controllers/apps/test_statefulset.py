@@ -6,7 +6,8 @@ from podling.kube.objects import meta
 from tests.controlplane.bench import Bench, on_bench
 from tests.twin import objects as a
 
-SET, CLAIM = "StatefulSet/web", "PersistentVolumeClaim"
+SET = "StatefulSet/web"
+CLAIM = "PersistentVolumeClaim"
 PARALLEL = {"podManagementPolicy": "Parallel"}
 RETAIN = {"whenScaled": "Retain", "whenDeleted": "Retain"}
 

@@ -9,7 +9,8 @@ from podling.kube import kinds
 from tests.controlplane.bench import on_bench
 from tests.twin import objects as a
 
-METRIC, SERVICE = {"name": "a/b"}, {"apiVersion": "v1", "kind": "Service", "name": "web"}
+METRIC = {"name": "a/b"}
+SERVICE = {"apiVersion": "v1", "kind": "Service", "name": "web"}
 
 
 def adapters(bench, *versions, items=()):

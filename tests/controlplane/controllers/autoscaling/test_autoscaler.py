@@ -358,7 +358,8 @@ def test_a_total_is_shared_by_the_pods_that_run_and_are_ready() -> None:
 
 @pytest.mark.parametrize("reason", ["UpLimit", "DownLimit", "UpStabilized", "DownStabilized"])
 def test_an_advance_waits_for_a_limit_that_passes_but_not_for_disabled_scaling(reason) -> None:
-    active, limited = {"type": "ScalingActive", "status": "True"}, {"reason": f"Scale{reason}"}
+    active = {"type": "ScalingActive", "status": "True"}
+    limited = {"reason": f"Scale{reason}"}
     for way in ("Up", "Down"):
         spec = {"behavior": {f"scale{way}": {"selectPolicy": "Disabled"}}}
         assert is_held_back(spec, {"conditions": [active, limited]}) is (reason != f"{way}Limit")
@@ -414,7 +415,8 @@ def test_a_total_within_the_tolerance_changes_nothing() -> None:
 @pytest.mark.parametrize(("change", "desired"), [(5, 20), (-5, 1)])
 def test_a_policy_that_is_overdrawn_or_absent_never_turns_the_direction(change, desired) -> None:
     for policies in ([policy("Pods", 8)], None):
-        history, rules = History(), {"policies": policies}
+        history = History()
+        rules = {"policies": policies}
         history.scale(change, NOW - 2)
         history.scale(change, NOW - 1)
         assert limit(behaving(rules, rules), history, 10, desired, NOW, 0).replicas == 10

@@ -284,7 +284,8 @@ def summary(bench, **spec):
 @on_bench("horizontalpodautoscaling")
 def test_the_event_names_the_metric_that_asks_for_the_most(bench):
     serve_metrics(bench)
-    cpu, share = {"name": "cpu"}, "utilization (percentage of request)"
+    cpu = {"name": "cpu"}
+    share = "utilization (percentage of request)"
     for winner, called in (
         (metric("Resource", cpu, averageValue="1"), "cpu resource"),
         (metric("Resource", cpu, averageUtilization=50), f"cpu resource {share}"),
@@ -304,7 +305,8 @@ def test_the_event_names_the_metric_that_asks_for_the_most(bench):
 def test_the_event_names_the_first_metric_that_cannot_be_had(bench):
     serve_metrics(bench)
     bench.link.answers["GET pods"] = 200, {"items": []}
-    cpu, none = {"name": "cpu"}, "no metrics returned from {} metrics API".format
+    cpu = {"name": "cpu"}
+    none = "no metrics returned from {} metrics API".format
     silent = f"unable to get metrics for resource cpu: {none('resource')}"
     for broken, called, why in (
         (
@@ -352,7 +354,8 @@ def test_a_steady_autoscaler_only_polls_and_one_that_is_held_back_is_waited_for(
     bench.change(SCALER, **queue("24", minReplicas=1).spec)
     assert bench.timers == [(14, "EXACT")]
     bench.skip(300)
-    [scale], [written] = bench.sent("PUT deployments/web/scale"), bench.sent("PUT */status")
+    [scale] = bench.sent("PUT deployments/web/scale")
+    [written] = bench.sent("PUT */status")
     assert (scale["metadata"], scale["spec"]) == (
         {"name": "web", "namespace": "default"},
         {"replicas": 1},

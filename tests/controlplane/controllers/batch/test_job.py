@@ -122,10 +122,8 @@ def test_the_time_to_live_counts_from_the_final_condition_whoever_manages_the_jo
 
 @on_bench("job")
 def test_only_a_pod_with_an_index_or_a_limit_for_it_is_told_so(bench):
-    index, count = (
-        "batch.kubernetes.io/job-completion-index",
-        "batch.kubernetes.io/job-index-failure-count",
-    )
+    index = "batch.kubernetes.io/job-completion-index"
+    count = "batch.kubernetes.io/job-index-failure-count"
     for name, job, prefix, notes in (
         ("plain", a.job(), "plain-", {}),
         ("x" * 60, a.indexed_job(1), "x" * 55 + "-0-", {index: "0"}),

@@ -288,7 +288,8 @@ def test_an_index_waits_and_counts_on_from_its_pod_with_the_most_failures() -> N
 
 
 def test_a_failed_pod_is_counted_once_its_index_needs_it_no_more() -> None:
-    failed, limited = worker("a", "Failed", 0), INDEXED | {"backoffLimitPerIndex": 1}
+    failed = worker("a", "Failed", 0)
+    limited = INDEXED | {"backoffLimitPerIndex": 1}
     for of, others in (
         (job(**INDEXED), []),
         (job(**limited), [worker("b", index=0)]),
@@ -374,10 +375,8 @@ def test_a_failing_job_counts_each_unfinished_pod_once_unless_it_is_ignored() ->
 
 
 def test_a_job_that_ends_or_goes_lets_all_pods_go_and_creates_none() -> None:
-    going, leaving = (
-        a.meta(job(parallelism=2, completions=2), deletionTimestamp=format_time(NOW)),
-        worker("b", deleting=True),
-    )
+    going = a.meta(job(parallelism=2, completions=2), deletionTimestamp=format_time(NOW))
+    leaving = worker("b", deleting=True)
     found = plan(going, running := worker("a"))
     assert (found.release, found.create, found.delete) == ([running], [], [])
     assert plan(job({"succeeded": 1}, podReplacementPolicy="Failed"), leaving).release == [leaving]
@@ -385,7 +384,8 @@ def test_a_job_that_ends_or_goes_lets_all_pods_go_and_creates_none() -> None:
 
 @pytest.mark.parametrize("why", [{}, {"reason": "Why", "message": "because"}])
 def test_the_final_condition_repeats_the_verdict_when_the_last_pod_is_settled(why) -> None:
-    verdict, later = {"type": "SuccessCriteriaMet", "status": "True", **why}, format_time(NOW + 9)
+    verdict = {"type": "SuccessCriteriaMet", "status": "True", **why}
+    later = format_time(NOW + 9)
     of = job({"conditions": [verdict], "startTime": later}, **INDEXED)
     for left in (
         counted(worker("a")),

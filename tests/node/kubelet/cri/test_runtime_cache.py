@@ -76,7 +76,8 @@ def test_of_two_events_the_later_state_wins_and_otherwise_the_later_time() -> No
     steps = [created(), running(), exited()]
     unknown = replace(running(), state=ContainerState.UNKNOWN)
     for old, new, time in product([*steps, unknown], [*steps, unknown, exited("b")], (4, 5, 6)):
-        cache, marked = RuntimeCache(), replace(new, message="new")
+        cache = RuntimeCache()
+        marked = replace(new, message="new")
         cache.apply(snapshot(5, old, running("same")))
         is_ordered = old != new and old in steps and new in steps
         wins = steps.index(new) > steps.index(old) if is_ordered else time >= 5
@@ -85,7 +86,8 @@ def test_of_two_events_the_later_state_wins_and_otherwise_the_later_time() -> No
 
 
 def test_a_stopped_sandbox_never_becomes_ready_again() -> None:
-    cache, stopped = RuntimeCache(), sandbox(ready=False)
+    cache = RuntimeCache()
+    stopped = sandbox(ready=False)
     cache.apply(snapshot(5))
     assert cache.apply(replace(snapshot(4), sandbox=stopped))
     assert not cache.apply(snapshot(6))
@@ -111,7 +113,8 @@ def test_only_the_latest_removals_are_remembered() -> None:
 
 def test_only_the_attempt_that_waits_for_its_hook_is_withheld() -> None:
     others = exited(), running("other", 1)
-    cache, whole = RuntimeCache(), runtime(running("app", 1), *others)
+    cache = RuntimeCache()
+    whole = runtime(running("app", 1), *others)
     assert cache.shown(whole) == whole
     cache.withheld[whole.uid] = {("app", 1)}
     assert cache.shown(whole) == runtime(*others)

@@ -272,7 +272,8 @@ async def test_a_runtime_may_start_late_and_send_much_output(tmp_path, monkeypat
         server.add_insecure_port("unix:late")
         await server.start()
 
-    client, server = RuntimeClient("late", now, call_timeout=600), grpc.aio.server()
+    client = RuntimeClient("late", now, call_timeout=600)
+    server = grpc.aio.server()
     try:
         found = await asyncio.gather(client.version(), events(), start_late())
         assert found == [("late", ""), ["s"], None]

@@ -14,15 +14,19 @@ from podling.node.kubelet.cri.runtime_events import RuntimeEvents
 from tests.node.kubelet.virtual_node import UNAVAILABLE, Wire, clock, now
 from tests.virtual_time import in_virtual_time
 
-RUNNING, EXITED = cri.CONTAINER_RUNNING, cri.CONTAINER_EXITED
+RUNNING = cri.CONTAINER_RUNNING
+EXITED = cri.CONTAINER_EXITED
 
 
 class Runtime:
     """Has sandboxes such as `a`, of the pod `A`, each with one container `c`."""
 
     def __init__(self, **states):
-        self.states, self.stream, self.changes = states, asyncio.Queue(), []
-        self.wire, self.cache = Wire(self), RuntimeCache()
+        self.states = states
+        self.stream = asyncio.Queue()
+        self.changes = []
+        self.wire = Wire(self)
+        self.cache = RuntimeCache()
         self.wire.answers |= {
             "PodSandboxStatus": lambda request: self._status(request.pod_sandbox_id),
             "ListPodSandbox": lambda _: cri.ListPodSandboxResponse(

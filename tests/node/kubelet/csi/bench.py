@@ -52,7 +52,9 @@ class Plugin(grpc.GenericRpcHandler):
     """Serves registration and the Node service on one socket, and insists on deadlines."""
 
     def __init__(self, socket, name, capabilities):
-        self.socket, self.requests, self.held = socket, defaultdict(list), {}
+        self.socket = socket
+        self.requests = defaultdict(list)
+        self.held = {}
         self.answers = {
             "GetInfo": {"type": "CSIPlugin", "name": name, "supported_versions": ["1.0.0"]},
             "NodeGetInfo": {"node_id": socket.name},
@@ -91,7 +93,9 @@ class Bench(contextlib.AsyncExitStack):
 
     def __init__(self, root):
         super().__init__()
-        self.root, self.tap, self.events = root, Tap(), []
+        self.root = root
+        self.tap = Tap()
+        self.events = []
         self.node = InformerFactory(self.tap.client, Random(1)).informer(kinds.NODE)
         self.tap.answers |= {
             "GET /nodes/n": {"metadata": {"name": "n", "uid": "1"}},
@@ -102,7 +106,8 @@ class Bench(contextlib.AsyncExitStack):
 
     async def connect(self):
         self.api = await self.enter_async_context(MemoryApiServer(float, random_uuid))
-        self.tap, self.client = Tap(self.api), Client(self.api, user_agent="test")
+        self.tap = Tap(self.api)
+        self.client = Client(self.api, user_agent="test")
         await self.client.create(kinds.NODE, {"metadata": {"name": "n"}})
         informers = InformerFactory(self.client, Random(1))
         self.node = informers.informer(kinds.NODE)
@@ -110,7 +115,8 @@ class Bench(contextlib.AsyncExitStack):
         await self.node.wait_listed()
 
     def context(self, **timings):
-        client, rng = self.tap.client, Random(1)
+        client = self.tap.client
+        rng = Random(1)
 
         def tokens():
             return PodTokens(client, float, rng, asyncio.Semaphore())

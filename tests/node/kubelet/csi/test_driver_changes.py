@@ -55,7 +55,9 @@ async def test_after_a_restart_a_driver_stays_listed_while_it_may_still_register
         kinds.CSI_NODE, {"metadata": {"name": "n"}, "spec": {"drivers": drivers}}
     )
     d, e = [await bench.plugin(name=name) for name in "de"]
-    tell, answer, _ = d.hold("GetInfo"), d.hold("NodeGetInfo"), e.hold("NodeGetInfo")
+    tell = d.hold("GetInfo")
+    answer = d.hold("NodeGetInfo")
+    _ = e.hold("NodeGetInfo")
     registry = await following(bench, d, e)
     await e.called("NodeGetInfo")
     await turns()
@@ -91,7 +93,8 @@ async def test_lost_labels_come_back_although_another_driver_contradicts_the_nod
 
 async def test_the_volume_limit_is_asked_for_only_at_the_period_of_the_csi_driver(bench, caplog):
     await bench.connect()
-    plugin, settings = await bench.plugin(), "GET csidrivers/d"
+    plugin = await bench.plugin()
+    settings = "GET csidrivers/d"
     bench.tap.answers[settings] = {"spec": {}}
     await following(bench, plugin, settings=0.01)
     await until(lambda: len(bench.tap.times(settings)) > 1)

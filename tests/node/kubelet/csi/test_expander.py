@@ -77,10 +77,12 @@ async def test_a_volume_is_not_expanded_through_a_read_only_mount(node):
 
 async def checked_twice(bench, plugin, *statuses):
     """Show the claim in each status twice, and return the patches of it and the failures."""
-    volume, failures = persistent(capacity={"storage": "1"}), 0
+    volume = persistent(capacity={"storage": "1"})
+    failures = 0
     driver = DriverInfo("d", plugin.socket, "/k", "1", 0, {}, frozenset())
     requests = Requests(claiming(), *specs.of_pod(claiming(), {"v": volume}), driver, {}, "")
-    expander, names = Expander(bench.context()), {"name": "data", "namespace": "default"}
+    expander = Expander(bench.context())
+    names = {"name": "data", "namespace": "default"}
     bench.tap.take()
     plugin.requests.clear()
     for status in statuses:
@@ -110,7 +112,8 @@ async def test_each_write_of_an_expansion_builds_on_the_one_before(bench):
 
 
 async def test_the_driver_s_code_decides_what_is_recorded_and_whether_it_is_asked_again(bench):
-    plugin, status = await bench.plugin(), {"conditions": PENDING["conditions"]}
+    plugin = await bench.plugin()
+    status = {"conditions": PENDING["conditions"]}
     for codes, calls, infeasible in [
         ("INVALID_ARGUMENT NOT_FOUND OUT_OF_RANGE", 1, [True]),
         ("FAILED_PRECONDITION UNIMPLEMENTED", 1, [False]),
@@ -125,7 +128,8 @@ async def test_the_driver_s_code_decides_what_is_recorded_and_whether_it_is_aske
 
 
 async def test_a_claim_that_another_node_completed_costs_one_call_and_no_write(bench):
-    plugin, grown = await bench.plugin(), {"capacity": {"storage": "1"}}
+    plugin = await bench.plugin()
+    grown = {"capacity": {"storage": "1"}}
     for statuses, calls in (([grown], 0), ([None, grown], 1)):
         assert await checked_twice(bench, plugin, *statuses) == ([], 0)
         assert len(plugin.requests[EXPAND]) == calls

@@ -20,7 +20,9 @@ from tests.node.kubelet.csi.storage_node import PUBLISH, STAGE, UNPUBLISH, UNSTA
 from tests.node.kubelet.volumes.mounting import descriptors, mode
 from tests.waiting import becomes, until
 
-STAGES, STATS, ONE = "STAGE_UNSTAGE_VOLUME", "NodeGetVolumeStats", {"v": persistent()}
+STAGES = "STAGE_UNSTAGE_VOLUME"
+STATS = "NodeGetVolumeStats"
+ONE = {"v": persistent()}
 REFUSED = "rpc error: code = Internal desc = no"
 
 
@@ -37,7 +39,8 @@ async def release(gate, uid="u"):
 
 async def test_nothing_is_loaded_until_a_pod_needs_a_driver(bench):
     root = bench.root = bench.root / "new"
-    before, gate = descriptors("anon_inode:inotify"), CsiGate(bench.context(registration=0))
+    before = descriptors("anon_inode:inotify")
+    gate = CsiGate(bench.context(registration=0))
     await gate.stop()
     await bench.started(gate)
     await bench.plugin(file=".hidden")
@@ -67,7 +70,8 @@ async def test_nothing_is_loaded_until_a_pod_needs_a_driver(bench):
 @pytest.mark.parametrize("by_driver", [[], ["VOLUME_MOUNT_GROUP"]])
 async def test_a_volume_is_published_once_and_not_during_its_release(bench, by_driver):
     gate, plugin = await start(bench, *by_driver, spec={"fsGroupPolicy": "File"}, republish=0)
-    path, released = bench.root / "pods/u/volumes/kubernetes.io~csi/pv-h/mount", []
+    path = bench.root / "pods/u/volumes/kubernetes.io~csi/pv-h/mount"
+    released = []
     gate.released = released.append
     wanted = claiming(names="vw"), dict.fromkeys("vw", persistent())
     expected = dict.fromkeys("vw", PublishedVolume(str(path), not by_driver))
@@ -131,7 +135,8 @@ async def test_each_failure_names_its_step_and_a_pod_that_got_nothing_needs_no_d
 
 async def test_a_driver_without_an_object_needs_an_attachment(bench):
     await bench.connect()
-    plugin, name = await bench.plugin(), "kubernetes.io/csi/d^h"
+    plugin = await bench.plugin()
+    name = "kubernetes.io/csi/d^h"
     gate = await bench.started(CsiGate(bench.context()))
     attached = [{"name": each, "devicePath": ""} for each in ("other", name)]
     patch = {"status": {"volumesAttached": attached}}
@@ -157,7 +162,8 @@ async def test_a_restarted_kubelet_unmounts_as_soon_as_the_driver_is_back(bench)
     gate, plugin = await start(bench, STAGES)
     await gate.publish(claiming(), ONE)
     await gate.stop()
-    hidden, warnings = plugin.socket.rename(bench.root / "away"), []
+    hidden = plugin.socket.rename(bench.root / "away")
+    warnings = []
     timings = {"registration": 0, "first_retry": 9999, "last_retry": 9999}
     gate = await bench.started(CsiGate(bench.context(**timings)))
     assert gate.uids() == {"u"}
@@ -175,7 +181,8 @@ async def test_a_restarted_kubelet_unmounts_as_soon_as_the_driver_is_back(bench)
 @pytest.mark.parametrize("stages", [True, False])
 async def test_a_release_waits_for_a_driver_that_is_registering(bench, stages):
     gate, plugin = await start(bench, *[STAGES] * stages)
-    plugin.answers[STAGE], warnings = StatusCode.ABORTED, []
+    plugin.answers[STAGE] = StatusCode.ABORTED
+    warnings = []
     await gate.publish(claiming(), ONE)
     await gate.stop()
     gate = await bench.started(CsiGate(bench.context()))
@@ -206,7 +213,8 @@ async def test_usage_has_upstream_s_names_and_a_busy_driver_is_not_asked_again(b
     expected = {"u": {"v": figures | {"inodes": 32, "inodesUsed": 12, "inodesFree": 22}}}
     await gate.publish(claiming(), ONE)
     await becomes(lambda: gate.stats("u"), expected)
-    go_on, plugin.answers[STATS] = plugin.hold(STATS), StatusCode.INTERNAL
+    go_on = plugin.hold(STATS)
+    plugin.answers[STATS] = StatusCode.INTERNAL
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(0):
             await gate.stats("u")

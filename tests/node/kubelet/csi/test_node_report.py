@@ -212,7 +212,8 @@ def test_every_node_expands_a_shared_volume(mode, known, note, due) -> None:
 async def test_only_what_has_changed_about_a_driver_is_written(tmp_path) -> None:
     async with Bench(tmp_path) as bench:
         await bench.connect()
-        report, driver = DriverReport(bench.context()), A
+        report = DriverReport(bench.context())
+        driver = A
         for change, writes in [
             ({}, ["PATCH", "POST"]),
             ({}, []),
@@ -267,7 +268,8 @@ def test_a_csi_node_keeps_its_metadata_and_belongs_to_its_node() -> None:
 
 @in_virtual_time
 async def test_a_secret_may_be_empty_and_in_any_namespace_of_a_persistent_volume() -> None:
-    tap, volume = Tap(), persistent()
+    tap = Tap()
+    volume = persistent()
     volume["spec"]["csi"]["ref"] = {"namespace": "other", "name": "s"}
     requests = Requests(pod(), *specs.of_pod(claiming(), {"v": volume}), A, {}, "")
     for secret, entries in (({}, {}), ({"data": {"k": None}}, {"k": ""})):

@@ -144,7 +144,8 @@ def test_hashes_in_handles_and_paths_are_upstream_s():
 @pytest.mark.parametrize("field", ["initContainers", "containers", "ephemeralContainers"])
 def test_any_container_that_mistakes_the_volume_mode_is_refused(field):
     for actual, use in (("Block", "volumeMounts"), ("Filesystem", "volumeDevices")):
-        spec, why = spec_of(volume(volumeMode=actual)), f"{actual}, but is specified in {use}"
+        spec = spec_of(volume(volumeMode=actual))
+        why = f"{actual}, but is specified in {use}"
         for names, expected in (("o", ""), ("ov", f"the volume has volumeMode {why}")):
             owner = pod(**{field: [{}, {use: [{"name": name} for name in names]}]})
             assert specs.refusal(spec, owner, None) == expected

@@ -34,7 +34,8 @@ def fill(node):
     """Let each pod use much of the disk, beside two unused images."""
     layer = {"used_bytes": {"value": 2**30}, "inodes_used": {"value": 999}}
     used = {"containers": [{"attributes": {"metadata": {"name": "app"}}, "writable_layer": layer}]}
-    sandboxes, images = node.runtime.sandboxes.values(), [{"id": n, "size": 1} for n in "ab"]
+    sandboxes = node.runtime.sandboxes.values()
+    images = [{"id": n, "size": 1} for n in "ab"]
     node.wire.answers |= {
         "ListPodSandboxStats": cri.ListPodSandboxStatsResponse(
             stats=[

@@ -61,7 +61,8 @@ def using(amount: int, **containers: int):
     [("memory", 16 << 20), ("ephemeral-storage", 4 << 20), ("inodes", 200), ("pids", 16)],
 )
 def test_a_pod_is_evicted_only_if_it_uses_the_amount_that_the_manual_names(resource, least) -> None:
-    shortage, in_bytes = Shortage(resource, "5%", 2048, 7), least > 1000
+    shortage = Shortage(resource, "5%", 2048, 7)
+    in_bytes = least > 1000
     owner = pod(requests={resource: "1Ki"} if in_bytes else {})
     for stats in ({}, {UID: {}}, {UID: using(least - 1)}):
         assert victims.for_shortage(shortage, [owner], stats) is None

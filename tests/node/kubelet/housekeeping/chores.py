@@ -12,7 +12,8 @@ from tests.node.kubelet.virtual_node import Wire, clock
 
 
 def runtime_with(*containers) -> tuple[Wire, RuntimeClient, RuntimeCache]:
-    wire, cache = Wire(), RuntimeCache()
+    wire = Wire()
+    cache = RuntimeCache()
     cache.apply(Snapshot(UID, "default", "web", sandbox(), containers, 1))
     return wire, RuntimeClient(channel_to(wire), clock), cache
 

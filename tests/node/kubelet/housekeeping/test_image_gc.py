@@ -66,7 +66,8 @@ async def test_an_image_stays_while_any_of_its_names_is_used_and_two_minutes_lon
 @in_virtual_time
 async def test_a_disk_above_85_percent_is_brought_down_to_80(monkeypatch, used, sizes, left, found):
     monkeypatch.setattr(shutil, "disk_usage", {"d": (1000, 0, 1000 - used)}.get)
-    images, warnings = [{"id": str(n), "size": size} for n, size in enumerate(sizes)], []
+    images = [{"id": str(n), "size": size} for n, size in enumerate(sizes)]
+    warnings = []
     collector, _, _, stored = collecting(ImagePolicy(minimum_age=0), images)
     await run_for(301, collector.run(lambda *said: warnings.append(said)))
     text = (
@@ -79,7 +80,8 @@ async def test_a_disk_above_85_percent_is_brought_down_to_80(monkeypatch, used, 
 @in_virtual_time
 async def test_each_failed_round_is_reported_and_the_disk_is_looked_up_once(monkeypatch):
     monkeypatch.setattr(shutil, "disk_usage", {"d": (1000, 0, 1000)}.get)
-    (collector, wire, *_), warnings = collecting(ImagePolicy(), []), []
+    collector, wire, *_ = collecting(ImagePolicy(), [])
+    warnings = []
     wire.answers["ListImages"] = UNAVAILABLE
     await run_for(601, collector.run(lambda *said: warnings.append((now(), *said))))
     assert warnings == [(time, "ImageGCFailed", "broken") for time in (300, 600)]

@@ -19,7 +19,8 @@ def test_a_container_without_a_state_is_being_created(statuses):
 
 
 async def test_a_log_is_followed_until_its_own_container_ends(tmp_path):
-    path, cache = tmp_path / "log", RuntimeCache()
+    path = tmp_path / "log"
+    cache = RuntimeCache()
     path.write_text("T stdout F a\n")
     cache.apply(Snapshot(UID, "default", "web", sandbox(), (running(log_path=str(path)),), 1))
     logs = ContainerLogs(lambda *_: pod(), cache, float)

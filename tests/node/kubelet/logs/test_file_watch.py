@@ -10,7 +10,9 @@ INOTIFY = "anon_inode:inotify"
 
 
 async def test_each_change_is_reported_once_and_no_descriptor_is_left(tmp_path):
-    calls, file, before = [], tmp_path / "a", descriptors(INOTIFY)
+    calls = []
+    file = tmp_path / "a"
+    before = descriptors(INOTIFY)
 
     async def reports(change):
         calls.clear()

@@ -15,7 +15,8 @@ def test_removal_follows_no_link_that_a_log_collector_made(tmp_path: Path) -> No
 
 
 def test_files_have_the_names_that_collectors_parse(tmp_path: Path) -> None:
-    logs, owner = LogDirectory(tmp_path), pod(uid="u")
+    logs = LogDirectory(tmp_path)
+    owner = pod(uid="u")
     logs.make(owner, "app")
     logs.link(owner, "app", "id", "app/0.log")
     target = (tmp_path / "containers/web_default_app-id.log").readlink()
@@ -24,7 +25,8 @@ def test_files_have_the_names_that_collectors_parse(tmp_path: Path) -> None:
 
 
 def test_the_longest_name_is_cut_and_its_removal_spares_a_starting_pod(tmp_path: Path) -> None:
-    logs, long = LogDirectory(tmp_path), pod(name="n" * 253, uid="u")
+    logs = LogDirectory(tmp_path)
+    long = pod(name="n" * 253, uid="u")
     for each in (long, pod(uid="v")):
         logs.make(each)
         logs.link(each, "app", "id", "0.log")

@@ -93,8 +93,11 @@ async def test_a_log_that_comes_later_is_followed(tmp_path: Path) -> None:
 
 
 async def test_a_follower_rests_between_writes_and_ends_at_its_limit(tmp_path: Path) -> None:
-    path, looks, pieces = tmp_path / "0.log", [], []
-    before, options = descriptors("anon_inode:inotify"), LogOptions(follow=True, limit_bytes=6)
+    path = tmp_path / "0.log"
+    looks = []
+    pieces = []
+    before = descriptors("anon_inode:inotify")
+    options = LogOptions(follow=True, limit_bytes=6)
     write(path, "one")
 
     async def follow():
@@ -116,7 +119,8 @@ async def test_a_follower_rests_between_writes_and_ends_at_its_limit(tmp_path: P
 
 
 async def test_a_long_log_comes_in_pieces_between_which_others_run(tmp_path: Path) -> None:
-    path, order = tmp_path / "0.log", []
+    path = tmp_path / "0.log"
+    order = []
     write(path, "skipped", *["x" * 40_000] * 2)
     asyncio.get_running_loop().call_soon(order.append, "other")
     async for piece in log_reader.read(path, LogOptions(tail_lines=2), bool, asyncio.Event()):

@@ -20,7 +20,8 @@ def log(directory: Path, text: str) -> str:
 
 
 def test_each_attempt_gets_an_empty_file_that_any_user_may_write(tmp_path):
-    messages, path = TerminationMessages(tmp_path), tmp_path / f"pods/{UID}/containers/app/2"
+    messages = TerminationMessages(tmp_path)
+    path = tmp_path / f"pods/{UID}/containers/app/2"
     assert messages.mount(pod(), container_spec(), 2) == []
     for _ in range(2):
         (mount,) = messages.mount(pod(), SPEC, 2)
@@ -43,10 +44,8 @@ def test_each_attempt_gets_an_empty_file_that_any_user_may_write(tmp_path):
 def test_the_log_stands_in_only_for_a_failure_without_a_message(
     tmp_path, written, code, policy, expected
 ):
-    messages, owner = (
-        TerminationMessages(tmp_path),
-        pod(container={"terminationMessagePolicy": policy}),
-    )
+    messages = TerminationMessages(tmp_path)
+    owner = pod(container={"terminationMessagePolicy": policy})
     for attempt in (0, 1):
         Path(messages.mount(owner, SPEC, attempt)[0].host_path).write_text(written)
     ended = {"code": code, "log_path": log(tmp_path, "last")}
@@ -66,7 +65,9 @@ def test_the_log_stands_in_only_for_a_failure_without_a_message(
     ],
 )
 def test_a_lack_of_ids_is_told_once_for_each_failed_container(tmp_path, text, told):
-    ids, path, lacking = MissingIds(), log(tmp_path, text), [Feature.SUPPLEMENTAL_GROUPS]
+    ids = MissingIds()
+    path = log(tmp_path, text)
+    lacking = [Feature.SUPPLEMENTAL_GROUPS]
     parts = [exited("a", 0, 1, log_path=path), exited("done", log_path=path)]
     parts.append(running(exit_code=1, log_path=path))
     for other in ([], [*lacking, Feature.NAMESPACES]):

@@ -381,10 +381,8 @@ def test_a_status_has_the_runtime_s_name_of_a_program_and_knows_a_relative_mount
 
 
 def test_only_a_running_container_with_resources_shows_the_runtime_s() -> None:
-    old, spec = (
-        resources.LinuxResources(3, 0, 0),
-        container_spec(resources={"requests": {"cpu": "1"}}),
-    )
+    old = resources.LinuxResources(3, 0, 0)
+    spec = container_spec(resources={"requests": {"cpu": "1"}})
     shown = [
         resize.container_status(pod(), spec, each)["resources"]["requests"]["cpu"]
         for each in (running(resources=old), exited(resources=old), running())

@@ -237,7 +237,8 @@ def test_a_later_init_container_can_fail_the_pod() -> None:
 
 def test_a_pod_stays_initialized_and_running_while_its_sidecar_restarts() -> None:
     side = [container_spec("side", restartPolicy="Always")]
-    parts, holds = (sandbox(), exited("side"), exited()), {"app": Hold(NOW + 1, Waiting("A"))}
+    parts = (sandbox(), exited("side"), exited())
+    holds = {"app": Hold(NOW + 1, Waiting("A"))}
     for more, phase in (([], "Running"), ([container_spec("new")], "Pending")):
         whole = pod(containers=[container_spec(), *more], initContainers=side)
         status = status_of(view(whole, *parts, holds=holds))

@@ -54,7 +54,8 @@ def test_a_late_restart_is_no_long_run_and_an_earlier_attempt_waits_no_more() ->
 
 
 def test_failed_starts_never_wait_beyond_the_cap_and_a_success_clears_them() -> None:
-    failures, waiting = StartFailures(DelayRange()), Waiting("ErrImagePull", "why")
+    failures = StartFailures(DelayRange())
+    waiting = Waiting("ErrImagePull", "why")
     for _ in range(1100):  # More doublings than a float can hold.
         failures.failed({}, "app", waiting, 0)
     assert failures.holds["app"].until == 300

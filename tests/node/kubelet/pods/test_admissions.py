@@ -44,7 +44,8 @@ async def test_priority_comes_first_then_the_guaranteed_class_and_then_the_longe
 
 @on_virtual_node
 async def test_no_resize_waits_for_one_that_is_over_or_cannot_fit_and_a_new_one_for_none(node):
-    first, second = sized("a", 2), sized("b", 2)
+    first = sized("a", 2)
+    second = sized("b", 2)
     for end in (Admissions.release, Admissions.cancel_resize):
         admissions = after_waiting(node, first, second)
         end(admissions, "a")

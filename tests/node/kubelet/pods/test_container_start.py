@@ -77,7 +77,8 @@ async def test_a_strict_node_gives_a_real_image_no_extra_variables_or_nested_fil
 
 @on_virtual_node
 async def test_the_runtime_learns_which_volumes_last_and_that_a_real_image_ran_before(node):
-    image, path = "a@sha256:" + "1" * 64, node.directory.resolve() / "data"
+    image = "a@sha256:" + "1" * 64
+    path = node.directory.resolve() / "data"
     path.mkdir()
     await node.run(
         pod(

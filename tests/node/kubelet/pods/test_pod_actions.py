@@ -299,7 +299,8 @@ async def test_a_sandbox_that_turns_up_without_a_pod_is_removed_unless_the_node_
     await node.run(pod())
     await node.stop()
     await node.delete(0, grace_period_seconds=0)
-    hidden, node.runtime.sandboxes = node.runtime.sandboxes, {}
+    hidden = node.runtime.sandboxes
+    node.runtime.sandboxes = {}
     await node.start(relist_interval=2)
     async with node.kubelet.halt.held(Halt()) if is_halted else contextlib.nullcontext():
         node.runtime.sandboxes = hidden

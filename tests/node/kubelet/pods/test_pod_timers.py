@@ -8,7 +8,8 @@ from tests.virtual_time import in_virtual_time
 
 @in_virtual_time
 async def test_the_earliest_wait_of_each_kind_counts_and_a_real_one_ignores_an_advance():
-    cluster, woken = ClusterClock(clock), []
+    cluster = ClusterClock(clock)
+    woken = []
     timers = PodTimers(cluster, "a/b", lambda: woken.append(now()))
     for more in (1, 0, 2):
         timers.deadline(10 + more)

@@ -17,8 +17,11 @@ class Drivers(HollowCsiGate):
     def __init__(self, node) -> None:
         super().__init__(None)
         self.annotations = {"a": "b"}
-        self.path, self.trouble = node.directory / "disk", None
-        self.mounted, self.releasing, self.times = set(), set(), []
+        self.path = node.directory / "disk"
+        self.trouble = None
+        self.mounted = set()
+        self.releasing = set()
+        self.times = []
         self.path.mkdir()
         node.parts = replace(node.parts, csi=lambda _: self)
 
@@ -103,10 +106,8 @@ async def test_a_deleted_pod_stays_until_its_volumes_are_unmounted_and_an_orphan
 
 @on_virtual_node
 async def test_a_claim_s_volume_is_mounted_and_its_ignored_options_are_named(node):
-    path, claim = (
-        node.directory.resolve() / "data",
-        {"name": "c", "namespace": "default", "uid": "u"},
-    )
+    path = node.directory.resolve() / "data"
+    claim = {"name": "c", "namespace": "default", "uid": "u"}
     path.mkdir()
     notes = {"annotations": {"pv.kubernetes.io/bind-completed": "yes"}}
     await node.api.store(

@@ -87,7 +87,8 @@ def test_the_first_file_of_a_name_wins_and_hidden_files_do_not_count(tmp_path: P
 
 
 async def test_a_missing_directory_is_made_and_then_read_after_each_write(tmp_path: Path) -> None:
-    path, reads = tmp_path / "etc/manifests", asyncio.Queue()
+    path = tmp_path / "etc/manifests"
+    reads = asyncio.Queue()
     directory = static_pods.ManifestDirectory(path, NODE, pytest.fail)
     async with TaskSet("test") as tasks:
         tasks.spawn(directory.follow(lambda: reads.put_nowait(directory.read())), name="follow")
@@ -100,7 +101,8 @@ async def test_a_missing_directory_is_made_and_then_read_after_each_write(tmp_pa
 @on_virtual_node
 async def test_a_static_pod_is_never_rejected_has_gates_and_waits_for_its_predecessor(node) -> None:
     # A directory that cannot be made is polled, which works on virtual time.
-    link, path = node.directory / "link", node.directory / "manifests"
+    link = node.directory / "link"
+    path = node.directory / "manifests"
     link.symlink_to(path)
     await node.start(static_pod_path=link, addresses=("192.0.2.1",))
     path.mkdir()
@@ -126,8 +128,10 @@ class Overheard:
     """An informer, with the keys that its subscribers were told."""
 
     def __init__(self, informer) -> None:
-        self.informer, self.told = informer, []
-        self.get, self.wait_synced = informer.get, informer.wait_synced
+        self.informer = informer
+        self.told = []
+        self.get = informer.get
+        self.wait_synced = informer.wait_synced
 
     def subscribe(self, subscriber):
         return self.informer.subscribe(lambda key: (self.told.append(key), subscriber(key)))
@@ -147,7 +151,9 @@ async def test_only_outdated_mirrors_are_deleted_and_a_refused_one_is_tried_agai
 
     await node.create(kinds.NODE, NODE)
     await node.client.create(kinds.POD, pod(name=f"plain-{NODE}", uid=""))
-    wire, warnings, informers = ApiWire(node.api), [], InformerFactory(node.client, Random(1))
+    wire = ApiWire(node.api)
+    warnings = []
+    informers = InformerFactory(node.client, Random(1))
     informer = Overheard(informers.informer(kinds.POD))
     mirrors = static_pods.MirrorPods(
         wire.client,

@@ -13,8 +13,10 @@ from tests.node.kubelet.builders import pod, running
 from tests.node.kubelet.virtual_node import now
 from tests.virtual_time import in_virtual_time
 
-YES, NO = Answer(True, "yes"), Answer(False, "no")
-TCP, EXEC = {"tcpSocket": {"port": 1}}, {"exec": {"command": ["a"]}}
+YES = Answer(True, "yes")
+NO = Answer(False, "no")
+TCP = {"tcpSocket": {"port": 1}}
+EXEC = {"exec": {"command": ["a"]}}
 
 
 class Program(Prober):
@@ -22,8 +24,15 @@ class Program(Prober):
 
     def __init__(self, answer: Answer) -> None:
         super().__init__(None)
-        self.answer, self.is_own, self.is_lenient, self.verdict = answer, True, True, None
-        self.asked, self.failures, self.changes, self.refreshes, self.faults = [], [], [], [], []
+        self.answer = answer
+        self.is_own = True
+        self.is_lenient = True
+        self.verdict = None
+        self.asked = []
+        self.failures = []
+        self.changes = []
+        self.refreshes = []
+        self.faults = []
 
     def dictated(self, container_id, changed):
         return self.verdict

@@ -98,7 +98,8 @@ def test_retries_slow_down_by_a_tenth_of_the_wait_and_end_with_the_period() -> N
 
 
 def test_only_the_first_failure_of_an_unready_container_gets_a_second_look() -> None:
-    new, restored = state(), state()
+    new = state()
+    restored = state()
     restored.succeeding = True
     assert not (new.result(False, 100) or restored.result(False, 100))
     assert (new.next_at, restored.next_at) == (101, 110)

@@ -48,7 +48,8 @@ class Tap:
 
     def take(self):
         """Return the methods of the requests so far, and forget these."""
-        calls, self.calls = self.calls, []
+        calls = self.calls
+        self.calls = []
         return [request.method for _, request, _ in calls]
 
 

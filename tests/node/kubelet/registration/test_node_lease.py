@@ -44,7 +44,9 @@ def test_the_capacity_is_that_of_the_machine(tmp_path) -> None:
 
 @in_virtual_time
 async def test_each_beat_renews_the_lease_from_whatever_state_and_tells_the_outcome(caplog) -> None:
-    tap, results, wanted = Tap(), [], [True]
+    tap = Tap()
+    results = []
+    wanted = [True]
     timings = {"duration": 0.25, "interval": 10, "offset": 0}
     lease = NodeLease(tap.client, "n", lambda: 0, **timings, on_result=results.append)
     names = {"name": "n", "namespace": "kube-node-lease"}

@@ -65,7 +65,8 @@ def test_a_status_has_only_what_is_known_and_keeps_extended_resources():
 
 @pytest.mark.parametrize("index", range(4))
 def test_a_trouble_changes_only_its_own_condition(index):
-    foreign, kind = {"type": "Other", "status": "True"}, TROUBLED[index].split()[0]
+    foreign = {"type": "Other", "status": "True"}
+    kind = TROUBLED[index].split()[0]
     change = {"readiness": node_object.STARTING} if kind == "Ready" else {"pressure": {kind}}
     old = node_object.status(REPORT, {"conditions": [foreign]}, 1)
     new = node_object.status(replace(REPORT, **change), old, 2)
@@ -103,7 +104,8 @@ def test_reservations_come_off_the_capacity_down_to_zero():
 
 
 def test_a_machine_is_named_as_it_names_itself(tmp_path):
-    found, own_id = machine.read(tmp_path), Path("/etc/machine-id")
+    found = machine.read(tmp_path)
+    own_id = Path("/etc/machine-id")
     assert (found.operating_system, found.kernel_version) == ("linux", os.uname().release)
     assert found.machine_id == (own_id.read_text().strip() if own_id.exists() else "")
     assert found.boot_id == Path("/proc/sys/kernel/random/boot_id").read_text().strip()

@@ -16,7 +16,9 @@ from tests.node.kubelet.registration.api_tap import Tap
 from tests.node.kubelet.registration.reports import LABELS, REPORT
 from tests.node.kubelet.virtual_node import EPOCH, clock, now, on_virtual_node
 
-V4, V6, WRITE = "10.1.0.0/24", "fd00::/64", "PATCH n/status"
+V4 = "10.1.0.0/24"
+V6 = "fd00::/64"
+WRITE = "PATCH n/status"
 
 
 class Reporter(Tap):

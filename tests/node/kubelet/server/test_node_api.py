@@ -203,7 +203,9 @@ async def test_a_revoked_certificate_opens_nothing(asker: Asker) -> None:
 
 
 async def test_a_bearer_token_opens_only_reads_and_refusals_say_why(certificates) -> None:
-    tap, registry, server = Tap(), CollectorRegistry(), certificates.server
+    tap = Tap()
+    registry = CollectorRegistry()
+    server = certificates.server
     reviews = {"good": {"status": {"authenticated": True, "user": {}}}, "bad": {"status": {}}}
     tap.answers["POST tokenreviews"] = lambda body: reviews.get(body["spec"]["token"], 403)
     tap.answers["POST subjectaccessreviews"] = {"status": {"allowed": True}}

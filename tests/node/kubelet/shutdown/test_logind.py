@@ -87,7 +87,9 @@ def is_released(lock: int) -> bool:
 async def test_a_shutdown_waits_for_ordinary_pods_and_then_for_critical_ones(
     idle_node: Node, logind: Logind, tmp_path: Path, caplog
 ) -> None:
-    node, loop, static = idle_node, asyncio.get_running_loop(), f"vital-{NODE}"
+    node = idle_node
+    loop = asyncio.get_running_loop()
+    static = f"vital-{NODE}"
     node.changes = {"static_pod_path": tmp_path, "shutdown": ShutdownPolicy(600, 100)}
     (tmp_path / "vital").write_text(
         json.dumps(pod(name="vital", container=container_spec("vital")))
@@ -136,7 +138,8 @@ async def test_a_shutdown_waits_for_ordinary_pods_and_then_for_critical_ones(
 
 
 async def test_only_what_logind_itself_broadcasts_counts(ready_node: Node, logind: Logind, caplog):
-    shutdown, loop = ready_node.kubelet.shutdown, asyncio.get_running_loop()
+    shutdown = ready_node.kubelet.shutdown
+    loop = asyncio.get_running_loop()
     inhibitor = ShutdownInhibitor(shutdown, 1001, logind.address)
     await inhibitor.start()
     lock = await loop.run_in_executor(None, logind.grant_lock)

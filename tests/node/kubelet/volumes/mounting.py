@@ -72,7 +72,8 @@ def hung(target: Path, *, takes_requests: bool = False) -> Iterator[None]:
 @contextlib.contextmanager
 def unable_to_mount() -> Iterator[None]:
     """Take CAP_SYS_ADMIN from this thread for a while, if it has that; see capset(2)."""
-    libc, header = ctypes.CDLL(None), (ctypes.c_uint32 * 2)(0x20080522, 0)
+    libc = ctypes.CDLL(None)
+    header = (ctypes.c_uint32 * 2)(0x20080522, 0)
     sets = (ctypes.c_uint32 * 6)()
     assert libc.capget(header, sets) == 0
     assert libc.capset(header, type(sets)(sets[0] & ~(1 << 21), *sets[1:])) == 0

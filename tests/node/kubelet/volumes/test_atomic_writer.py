@@ -23,7 +23,8 @@ def test_an_earlier_release_s_directory_stays_until_the_content_changes(tmp_path
 
 
 def test_a_version_is_finished_unseen_and_replaces_all_but_mount_points(tmp_path: Path) -> None:
-    files, seen = [VolumeFile("a/b/c", b"1", 0o644), VolumeFile("z", b"2", 0)], []
+    files = [VolumeFile("a/b/c", b"1", 0o644), VolumeFile("z", b"2", 0)]
+    seen = []
     os.umask(0o077)
     for name in ("..failed", "mounted"):
         (tmp_path / name).mkdir()

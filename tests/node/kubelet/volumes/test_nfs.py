@@ -134,7 +134,8 @@ def test_the_kernel_is_blamed_only_if_it_has_no_client(
 ):
     (machine / "types").write_text(f"nodev\t{built_in}\n")
     (machine / "modules").write_text(f"kernel/fs/{module}.ko.xz:\n")
-    real, modules = io.open, f"/lib/modules/{os.uname().release}/modules.dep"
+    real = io.open
+    modules = f"/lib/modules/{os.uname().release}/modules.dep"
     files = {"/proc/filesystems": machine / "types", modules: machine / "modules"}
     monkeypatch.setattr(io, "open", lambda path, *a, **k: real(files.get(str(path), path), *a, **k))
     with pytest.raises(MissingReferenceError, match="exit status 1") as refusal:

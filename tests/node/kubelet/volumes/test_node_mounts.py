@@ -16,7 +16,8 @@ from tests.node.kubelet.builders import UID, container_spec, pod
 from tests.node.kubelet.volumes.builders import FACTS, SOURCES, volumes, with_volume
 from tests.node.kubelet.volumes.mounting import bind, hung, mode, points, unable_to_mount
 
-MEMORY, SECRET = {"medium": "Memory"}, with_volume(secret={"secretName": "login"})
+MEMORY = {"medium": "Memory"}
+SECRET = with_volume(secret={"secretName": "login"})
 HARMLESS = os.ST_NOSUID | os.ST_NODEV
 
 
@@ -30,7 +31,8 @@ def secretive(root):
 
 @pytest.mark.parametrize("whole_node", [True, False])
 def test_without_the_right_to_mount_a_pod_has_one_directory_in_shared_memory(tmp_path, whole_node):
-    node, owner = volumes(tmp_path), pod(volumes=[{"name": n, "emptyDir": MEMORY} for n in "ab"])
+    node = volumes(tmp_path)
+    owner = pod(volumes=[{"name": n, "emptyDir": MEMORY} for n in "ab"])
     a, b = (node.directory(UID, name) for name in "ab")
     with unable_to_mount():
         for _ in range(2):
@@ -66,7 +68,8 @@ def test_without_the_right_to_mount_secrets_and_sub_paths_stay_on_the_disk(tmp_p
 
 
 def test_secrets_share_one_harmless_tmpfs_unless_they_are_on_the_disk_already(machine):
-    node, other = secretive(machine), SECRET | {"metadata": {"uid": "other"}}
+    node = secretive(machine)
+    other = SECRET | {"metadata": {"uid": "other"}}
     volumes(machine).set_up(SECRET, SOURCES, FACTS)
     for each in (SECRET, other, other):
         node.set_up(each, SOURCES, FACTS)
@@ -77,7 +80,8 @@ def test_secrets_share_one_harmless_tmpfs_unless_they_are_on_the_disk_already(ma
 
 
 def test_a_tmpfs_is_as_large_as_the_least_of_its_limits(machine):
-    node, path = volumes(machine), volumes(machine).directory(UID, "v")
+    node = volumes(machine)
+    path = volumes(machine).directory(UID, "v")
     for own, limit, whole, size in [(1, 2, 3, 1), (3, 2, 4, 2), (0, 0, 3, 3), (0, 0, 0, 0)]:
         owner = with_volume(emptyDir=MEMORY | ({"sizeLimit": f"{own}Mi"} if own else {}))
         owner["spec"]["containers"][0]["resources"] = {"limits": {"memory": f"{limit}Mi"}}
@@ -124,9 +128,11 @@ def test_sharing_adds_no_mount_that_is_not_needed_and_covers_none(machine):
 
 
 def test_each_sub_path_is_pinned_at_its_own_place_for_each_start(machine):
-    node, owner = volumes(machine), with_volume(emptyDir={})
+    node = volumes(machine)
+    owner = with_volume(emptyDir={})
     node.set_up(owner, SOURCES, FACTS)
-    volume, places = node.directory(UID, "v"), machine / f"pods/{UID}/volume-subpaths/app"
+    volume = node.directory(UID, "v")
+    places = machine / f"pods/{UID}/volume-subpaths/app"
     (volume / "file").touch(0o600)
     volume.chmod(0o2750)
     uses = [{"name": "v", "mountPath": f"/{name}", "subPath": name} for name in ("file", "a/b")]
@@ -146,7 +152,8 @@ def test_a_file_system_that_fails_at_once_does_not_count_as_hung(machine):
 
 @abilities.needs(abilities.CHOWN)
 def test_a_name_in_shared_memory_that_another_user_has_taken_is_given_up(tmp_path):
-    node, owner = volumes(tmp_path), with_volume(emptyDir=MEMORY)
+    node = volumes(tmp_path)
+    owner = with_volume(emptyDir=MEMORY)
     with unable_to_mount():
         node.set_up(owner, SOURCES, FACTS)
         taken = node.directory(UID, "v").resolve()

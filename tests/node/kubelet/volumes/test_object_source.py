@@ -214,6 +214,7 @@ async def test_a_pod_hears_only_of_its_own_objects_also_if_they_changed_before_t
 @in_virtual_time
 async def test_only_a_few_objects_are_read_at_once():
     tap = Tap()
-    source, tap.delay = ObjectSource(tap.client, Random(1), SharedConnections(1)), 1
+    source = ObjectSource(tap.client, Random(1), SharedConnections(1))
+    tap.delay = 1
     await asyncio.gather(*(source.read("n", [Reference(SECRET, name)]) for name in "abcde"))
     assert tap.times("GET") == [0, 0, 0, 0, 1]

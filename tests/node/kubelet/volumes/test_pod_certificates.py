@@ -173,7 +173,8 @@ async def test_a_certificate_is_due_if_the_clock_goes_back_and_serves_until_its_
     with pytest.raises(MissingReferenceError):
         await world.read()
     await world.issue()
-    first, begin = await world.read(), world.now
+    first = await world.read()
+    begin = world.now
     for offset, due in ((-1, DAY / 2 + 300 * Random(1).random()), (-2, 8), (DAY - 10, DAY)):
         world.now = begin + offset
         assert await world.read() == first
@@ -184,7 +185,8 @@ async def test_a_certificate_is_due_if_the_clock_goes_back_and_serves_until_its_
 
 
 async def test_a_request_names_the_pod_s_account_and_may_fail() -> None:
-    tap, source = Tap(), {"podCertificate": {"signerName": SIGNER, "keyType": "ED25519"}}
+    tap = Tap()
+    source = {"podCertificate": {"signerName": SIGNER, "keyType": "ED25519"}}
     failed = {"status": {"conditions": [{"type": "Failed", "reason": "r", "message": "m"}]}}
     tap.answers = {"POST": {"metadata": {"name": "made"}}, "GET made": failed, "GET": {}}
     owner = pod(serviceAccountName="robot", volumes=[{"projected": {"sources": [source]}}])

@@ -73,7 +73,8 @@ async def test_a_call_s_own_timeout_is_passed_on_and_the_next_call_runs():
 
 @in_virtual_time
 async def test_a_set_up_that_ends_after_the_tear_down_leaves_no_volume(tmp_path):
-    node, owner = volumes(tmp_path), with_volume(hostPath={"path": str(tmp_path)})
+    node = volumes(tmp_path)
+    owner = with_volume(hostPath={"path": str(tmp_path)})
 
     async def tear_down():
         node.tear_down(UID, only_volumes=True)

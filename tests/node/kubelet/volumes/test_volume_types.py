@@ -39,7 +39,8 @@ def using(*uses):
 
 @pytest.mark.parametrize("grouped", [False, True])
 def test_a_volume_gets_upstream_s_mode_once(tmp_path, grouped):
-    added, node = stat.S_ISGID * grouped, volumes(tmp_path / "new")
+    added = stat.S_ISGID * grouped
+    node = volumes(tmp_path / "new")
     rows = {
         "dir": ({"hostPath": {"path": f"{tmp_path}/dir", "type": "DirectoryOrCreate"}}, 0o755),
         "file": ({"hostPath": {"path": f"{tmp_path}/file", "type": "FileOrCreate"}}, 0o644),
@@ -82,7 +83,8 @@ def test_only_a_writable_local_volume_gets_the_fs_group_and_only_once(tmp_path, 
 
 
 def test_a_restarted_kubelet_leaves_a_published_volume_that_has_its_group(tmp_path):
-    disk, owner = tmp_path / "disk", pod(volumes=[{"name": "v", "csi": {}}], **GROUP)
+    disk = tmp_path / "disk"
+    owner = pod(volumes=[{"name": "v", "csi": {}}], **GROUP)
     disk.mkdir()
     for expected in (0o2770, 0o700):
         disk.chmod(0o700)
@@ -108,7 +110,8 @@ def test_a_root_of_another_group_is_a_mismatch_and_owners_stay(tmp_path):
 @pytest.mark.parametrize(("read_only", "access"), [(False, "mrw"), (True, "r")])
 def test_a_block_volume_becomes_a_device_and_keeps_its_mode(machine, read_only, access):
     os.mknod(disk := machine / "disk", stat.S_IFBLK | 0o600)
-    owner, node = with_volume(persistentVolumeClaim={"readOnly": read_only}), volumes(machine)
+    owner = with_volume(persistentVolumeClaim={"readOnly": read_only})
+    node = volumes(machine)
     owner["spec"] |= GROUP
     node.set_up(owner, bound_to("local", disk), FACTS)
     spec = {"volumeDevices": [{"name": "v", "devicePath": path} for path in "ab"]}
@@ -119,7 +122,8 @@ def test_a_block_volume_becomes_a_device_and_keeps_its_mode(machine, read_only, 
 
 
 def test_a_pod_s_volumes_can_go_before_its_hosts_file(tmp_path):
-    node, hosts = volumes(tmp_path), tmp_path / f"pods/{UID}/etc-hosts"
+    node = volumes(tmp_path)
+    hosts = tmp_path / f"pods/{UID}/etc-hosts"
     assert node.hosts_mount(pod(), using(("v", "/v"), ("v", "/etc/hosts")), "") == node.uids() == []
     (mount,) = node.hosts_mount(pod(), using(("v", "/v")), "text")
     assert mount == cri.Mount(container_path="/etc/hosts", host_path=str(hosts))
@@ -133,7 +137,8 @@ def test_a_pod_s_volumes_can_go_before_its_hosts_file(tmp_path):
 def test_only_lasting_volumes_are_named_and_only_projected_ones_get_mount_points(tmp_path):
     listed = [{"name": "e"}, {"name": "p", "projected": {}}]
     owner = pod(volumes=[*listed, {"name": "h", "hostPath": {"path": f"{tmp_path}/h"}}])
-    node, spec = volumes(tmp_path), using(("e", "/e"), ("p", "/e/p"), ("h", "/e/p/a/b/c"))
+    node = volumes(tmp_path)
+    spec = using(("e", "/e"), ("p", "/e/p"), ("h", "/e/p/a/b/c"))
     node.set_up(owner, SOURCES, FACTS)
     with node.mounts(owner, spec, {}):
         assert node.directory(UID, "p/a/b/c").is_dir()
@@ -153,7 +158,8 @@ async def test_logs_are_completed_around_a_pod_s_own_mounts_unless_it_has_no_nam
     (logs := tmp_path / "log").mkdir()
     node = Volumes(tmp_path / "kubelet", NodeDirectories(tmp_path / "own", logs, hidden=tmp_path))
     owner = pod(volumes=[{"name": "l", "hostPath": {"path": "/var/log"}}, {"name": "e"}])
-    spec, own = using(("l", "/l"), ("e", "/l/pods")), node.directory(UID, "e")
+    spec = using(("l", "/l"), ("e", "/l/pods"))
+    own = node.directory(UID, "e")
     await node.prepare(owner, SOURCES, FACTS)
     for pin, paths in ((False, [logs, own]), (True, [logs / "other", own, logs / "containers"])):
         async with node.mounted(owner, spec, {}, pin=pin) as mounts:

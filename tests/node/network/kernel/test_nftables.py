@@ -18,7 +18,8 @@ def connection(machine):
 
 
 def test_a_set_may_need_several_messages_and_reach_the_last_address(connection):
-    sets, numbers = nft.Sets(), [*range(2, 1200, 2), 2**32 - 1]
+    sets = nft.Sets()
+    numbers = [*range(2, 1200, 2), 2**32 - 1]
     chain = nft.Chain("c", None, 0, [sets.saddr(AddressSet.of(numbers))])
     nft.commit(connection, "write", *nft.table("t", [chain], sets))
     judges.assert_rules("ip t", f"chain c {{ ip saddr {set(numbers)}; }}")

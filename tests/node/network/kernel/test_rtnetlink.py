@@ -11,7 +11,9 @@ from tests.node.network import judges
 from tests.node.network.conftest import MACHINE, OUTSIDE, ip
 from tests.node.network.judges import fails
 
-FAR, GATEWAY, SOURCE = IPv4Network("10.1.0.0/16"), IPv4Address(OUTSIDE), IPv4Address(MACHINE)
+FAR = IPv4Network("10.1.0.0/16")
+GATEWAY = IPv4Address(OUTSIDE)
+SOURCE = IPv4Address(MACHINE)
 
 
 @pytest.fixture

@@ -16,7 +16,8 @@ PORT = 10251
 PEER = Peer("a", IPv4Address("127.0.0.11"), IPv4Network("127.9.65.0/24"))
 OWN = Peer("b", IPv4Address("127.0.0.12"), IPv4Network("127.9.66.0/24"))
 LATER = Peer("c", IPv4Address("127.0.0.13"), IPv4Network("127.9.67.0/24"))
-CALLER, SERVER = ("127.9.65.7", 1234), ("127.9.66.2", 8080)
+CALLER = ("127.9.65.7", 1234)
+SERVER = ("127.9.66.2", 8080)
 ENDED = (asyncio.IncompleteReadError, OSError)
 LINK_DOWN = "their link is down; allow TCP port 10251 between the machines"
 
@@ -62,7 +63,8 @@ class Wire(asyncio.Transport):
         self.written += data
 
     def take(self):
-        taken, self.written = self.written, bytearray()
+        taken = self.written
+        self.written = bytearray()
         return taken
 
     async def expect(self, data):
@@ -98,7 +100,8 @@ class Caller:
     """A peer's end of a real TLS connection."""
 
     def __init__(self, reader, writer):
-        self._reader, self._writer = reader, writer
+        self._reader = reader
+        self._writer = writer
 
     def send(self, *fields):
         self._writer.write(frame(*fields))

@@ -9,7 +9,8 @@ from tests.node.network.peers.rig import CALLER, DATA, PING, SERVER, frame, pack
 @pytest.mark.parametrize("size", [1, 2, 9, 10, 99])
 def test_frames_are_found_however_the_bytes_are_split(size):
     sent = [(DATA, 2**32 - 1, b"hello"), (200, 7, b"?"), (PING, 0, b"")]
-    data, decoder = b"".join(frame(*each) for each in sent), frames.Decoder()
+    data = b"".join(frame(*each) for each in sent)
+    decoder = frames.Decoder()
     pieces = [data[at : at + size] for at in range(0, len(data), size)]
     assert [each for piece in pieces for each in decoder.feed(piece)] == sent
 

@@ -40,13 +40,15 @@ OPENING = frame(OPEN, 1, packed(CALLER, SERVER))
 
 @pytest.fixture
 async def node(machine, loop, caplog):
-    made, links = SimpleNamespace(moved={}, problems=[]), []
+    made = SimpleNamespace(moved={}, problems=[])
+    links = []
 
     def link(*announced, peer=PEER, redirected=True):
         shared = LinkDependencies(
             OWN, (), made.moved, redirected, lambda: None, lambda *said: made.problems.append(said)
         )
-        new, wire = Link(peer, shared), Wire(peer.name)
+        new = Link(peer, shared)
+        wire = Wire(peer.name)
         links.append(new)
         new.connection_made(wire)
         new.announce(frozenset(announced))
@@ -72,7 +74,8 @@ async def test_only_a_change_of_listeners_is_announced(node):
 
 
 async def test_a_stream_of_the_peer_reaches_a_pod_from_the_callers_address(node, loop, bound):
-    server, (link, wire) = bound(TCP, *SERVER), node.link((*SERVER, "TCP"))
+    server = bound(TCP, *SERVER)
+    link, wire = node.link((*SERVER, "TCP"))
     link.data_received(frame(DATA, 9, b"stray") + OPENING + frame(DATA, 1, b"?") + frame(END, 1))
     assert len(link.streams()) == 1
     pod, source = await loop.sock_accept(server)
@@ -99,7 +102,9 @@ async def test_a_stream_to_an_unannounced_or_closed_port_is_reset(node, bound, k
 async def test_calls_to_the_peer_become_streams_that_end_with_the_link(
     node, loop, bound, peer, first
 ):
-    (link, wire), far, clients = node.link(peer=peer), (str(peer.pods[3]), 80), []
+    link, wire = node.link(peer=peer)
+    far = (str(peer.pods[3]), 80)
+    clients = []
     link.data_received(frame(LISTENERS, 0, packed((*far, "TCP"))))
     for number, source, shown in ((first, SERVER[0], SERVER[0]), (first + 2, "127.0.0.1", NODE)):
         clients.append(client := bound(TCP, source))
@@ -128,7 +133,8 @@ OFFENSES = {
 
 @pytest.mark.parametrize("offense", OFFENSES)
 async def test_a_peer_that_breaks_the_rules_loses_its_link(node, caplog, offense):
-    (link, wire), (data, why) = node.link(), OFFENSES[offense]
+    link, wire = node.link()
+    data, why = OFFENSES[offense]
     link.data_received(data)
     link.data_received(data)
     assert (wire.endings, caplog.messages) == (["abort"], [f"closing the link to a: {why}"])
@@ -141,7 +147,8 @@ async def test_a_truncated_payload_ends_the_link(node):
 
 
 async def test_no_pod_is_read_twice_while_the_link_is_congested(node, loop, bound):
-    server, (link, wire) = bound(TCP, *SERVER), node.link((*SERVER, "TCP"))
+    server = bound(TCP, *SERVER)
+    link, wire = node.link((*SERVER, "TCP"))
     link.data_received(OPENING)
     with (await loop.sock_accept(server))[0] as pod:
         link.pause_writing()
@@ -159,7 +166,8 @@ async def test_no_pod_is_read_twice_while_the_link_is_congested(node, loop, boun
 async def test_a_peer_that_does_not_read_loses_datagrams_and_then_its_link(
     node, loop, bound, caplog
 ):
-    (link, wire), client = node.link(), bound(UDP, *SERVER)
+    link, wire = node.link()
+    client = bound(UDP, *SERVER)
     link.data_received(frame(LISTENERS, 0, packed((*FAR, "UDP"))))
     link.pause_writing()
     for _ in range(UNREAD_FRAMES_MAX // 2 - 1):
@@ -179,7 +187,8 @@ async def test_a_peer_that_does_not_read_loses_datagrams_and_then_its_link(
 
 @pytest.mark.parametrize(("source", "shown"), [(SERVER[0], SERVER[0]), ("127.0.0.1", NODE)])
 async def test_a_udp_client_is_served_until_two_windows_wait(node, loop, bound, source, shown):
-    (link, wire), client = node.link(("127.9.66.9", 700, "UDP")), bound(UDP, source, 700)
+    link, wire = node.link(("127.9.66.9", 700, "UDP"))
+    client = bound(UDP, source, 700)
     link.data_received(frame(LISTENERS, 0, packed((*FAR, "UDP"))))
     link.data_received(frame(DATAGRAM, 0, packed(FAR, (shown, 700)) + b"unasked"))
     wire.backlog = 2 * WINDOW - 1
@@ -215,7 +224,8 @@ async def test_a_moved_udp_server_replies_from_the_port_that_was_called_last(
 ):
     moved.record(8080, "UDP")
     real = SERVER[0], 18080
-    server, (link, wire) = bound(UDP, *real), node.link((*SERVER, "UDP"), (*real, "UDP"))
+    server = bound(UDP, *real)
+    link, wire = node.link((*SERVER, "UDP"), (*real, "UDP"))
     for called in (SERVER, real):
         link.data_received(frame(DATAGRAM, 0, packed(CALLER, called)))
         server.sendto(*await loop.sock_recvfrom(server, 9))
@@ -253,7 +263,8 @@ async def test_a_port_that_cannot_be_mirrored_is_reported(node, bound):
 
 
 async def test_clients_of_a_restarting_peer_wait_for_its_next_link(node, loop, bound):
-    (old, _), (new, wire) = node.link(), node.link()
+    old, _ = node.link()
+    new, wire = node.link()
     announcement = frame(LISTENERS, 0, packed((*FAR, "TCP")))
     old.data_received(announcement + frame(RESTARTING))
     old.close()
@@ -267,7 +278,8 @@ async def test_clients_of_a_restarting_peer_wait_for_its_next_link(node, loop, b
 async def test_a_moved_udp_server_forgets_what_its_oldest_client_called(node, loop, bound, moved):
     moved.record(8080, "UDP")
     real = SERVER[0], 18080
-    server, (link, wire) = bound(UDP, *real), node.link((*SERVER, "UDP"))
+    server = bound(UDP, *real)
+    link, wire = node.link((*SERVER, "UDP"))
     clients = [(CALLER[0], 1 + number) for number in range(UDP_CLIENTS_MAX + 1)]
     link.data_received(frame(LISTENERS, 0, packed(*((*each, "UDP") for each in clients[:2]))))
     for client in clients:

@@ -54,7 +54,8 @@ async def node(loop, bound, dial, tmp_path):
     made.links = Links(identity, made.cluster.informers, made.records)
     await made.links.start(OWN, lambda *said: made.problems.append(said))
     made.links.set_peers([PEER, LATER])
-    made.server, made.peer = bound(TCP, *SERVER), await dial()
+    made.server = bound(TCP, *SERVER)
+    made.peer = await dial()
     await loop.advance(0.1)
     assert await announced(made.peer) == {WEB}
     yield made
@@ -131,7 +132,8 @@ async def test_credit_does_not_fill_memory_while_the_peer_does_not_read(node, lo
     node.peer.send(OPEN, 1, packed(CALLER, SERVER))
     node.peer.send(CREDIT, 1, (1 << 31).to_bytes(4))
     with (await loop.sock_accept(node.server))[0] as pod:
-        sent, chunk = 0, bytes(1 << 18)
+        sent = 0
+        chunk = bytes(1 << 18)
         for _ in range(1000):
             with contextlib.suppress(BlockingIOError):
                 sent += pod.send(chunk)
@@ -159,7 +161,8 @@ async def test_some_new_ports_are_announced_before_data_that_may_name_them(node,
 
 async def test_without_redirection_mirrors_move_and_that_is_said_once(node, dial):
     node.records.reset(redirected=False)
-    _, peer = await dial(LATER), await dial()
+    _ = await dial(LATER)
+    peer = await dial()
     peer.send(LISTENERS, 0, packed((*CALLER, "TCP")))
     peer.send(OPEN, 1, packed(CALLER, (SERVER[0], 1)))
     assert await peer.receive() == (RESET, 1, b"")

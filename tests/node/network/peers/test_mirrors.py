@@ -10,7 +10,8 @@ from tests.node.network.conftest import TCP, UDP
 from tests.node.network.peers.rig import SERVER, listening
 
 POD = "127.9.65.3"
-WEB, DNS = (POD, 80, "TCP"), (POD, 53, "UDP")
+WEB = (POD, 80, "TCP")
+DNS = (POD, 53, "UDP")
 pytestmark = pytest.mark.usefixtures("machine", "loop")
 
 

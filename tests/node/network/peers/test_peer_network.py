@@ -37,8 +37,12 @@ class World:
 
     def __init__(self):
         self.cluster = Cluster(synced=False, nodes="")
-        self.nodes, self.subscribers = set(), []
-        self.calls, self.events, self.deaths, self.errors = [], [], [], {}
+        self.nodes = set()
+        self.subscribers = []
+        self.calls = []
+        self.events = []
+        self.deaths = []
+        self.errors = {}
         self.network = PeerNetwork(
             "own",
             NETWORK,
@@ -62,7 +66,8 @@ class World:
 
     async def after(self, seconds):
         await asyncio.get_running_loop().advance(seconds)
-        calls, self.calls = self.calls, []
+        calls = self.calls
+        self.calls = []
         return calls
 
     def event(self, node, *said):

@@ -156,7 +156,8 @@ async def test_a_peers_trial_switches_to_the_link_and_its_check_is_echoed(
     for source, expected in (("10.44.66.1", TUNNELED), ("10.44.66.0", DIRECT)):
         assert await loop.sock_recv(await call(source), 1) == b""
         assert ways(router) == expected
-    checker, echo = await call("10.44.66.255"), b""
+    checker = await call("10.44.66.255")
+    echo = b""
     await loop.sock_sendall(checker, b"x" * 8192)
     while data := await loop.sock_recv(checker, 8192):
         echo += data

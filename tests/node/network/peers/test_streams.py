@@ -10,7 +10,8 @@ from tests.node.network.peers.rig import CREDIT, DATA, END, RESET, Wire
 
 
 def opened(connected=True):
-    sent, pod = [], Wire()
+    sent = []
+    pod = Wire()
     stream = Stream(lambda *frame: sent.append(frame), lambda: sent.append("forgotten"))
     if connected:
         stream.connection_made(pod)

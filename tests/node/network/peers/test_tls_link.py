@@ -49,7 +49,8 @@ async def board(machine, loop, tmp_path):
     ],
 )
 def test_a_certificate_must_name_the_peer_as_a_node_that_is_still_a_member(subject):
-    link, wire = TlsLink(PEER, {"removed"}), Wire(**subject)
+    link = TlsLink(PEER, {"removed"})
+    wire = Wire(**subject)
     link.connection_lost(None)  # This is all that a failed handshake calls.
     link.connection_made(wire)
     assert (link.authenticated, wire.endings) == (False, ["abort"])
@@ -59,7 +60,8 @@ def test_a_certificate_must_name_the_peer_as_a_node_that_is_still_a_member(subje
 async def test_a_link_pings_each_second_until_its_peer_is_silent_or_removed(
     loop, caplog, event, seconds
 ):
-    link, wire = TlsLink(PEER, revoked := set()), Wire()
+    link = TlsLink(PEER, revoked := set())
+    wire = Wire()
     link.connection_made(wire)
     assert wire.high_water == WINDOW
     async with TaskSet("test") as tasks:
@@ -93,7 +95,9 @@ async def test_a_peer_with_a_lower_name_is_waited_for(board, dial, loop, caplog)
 
 
 async def test_a_link_ends_when_its_peer_calls_again_or_leaves(board, dial):
-    old, new, _ = await dial(), await dial(), await dial(LATER)
+    old = await dial()
+    new = await dial()
+    _ = await dial(LATER)
     for ending, left in ((old, {PEER, LATER}), (new, {LATER})):
         board.set_peers(list(left))
         with pytest.raises(ENDED):
@@ -135,7 +139,8 @@ async def test_a_peer_that_refuses_or_stays_silent_is_named_with_the_remedy(boar
 
 @pytest.mark.parametrize(("name", "peers"), [("c", [LATER]), ("d", [LATER]), ("c", [])])
 async def test_a_peer_with_a_higher_name_is_called_and_checked(board, tmp_path, name, peers):
-    sources, answered = [], []
+    sources = []
+    answered = []
 
     def answer(reader, writer):
         sources.append(writer.get_extra_info("peername")[0])

@@ -39,7 +39,8 @@ async def backend(loop, router, tmp_path):
 
 
 def test_only_packets_for_the_peers_pods_are_sent_and_only_while_there_is_room():
-    link, wire = PacketLink(PEER, OWN, (), -1), Wire()
+    link = PacketLink(PEER, OWN, (), -1)
+    wire = Wire()
     link.connection_made(wire)
     good = [packet("65.2", "66.0"), packet("65.2", "66.255") + b"\xff"]
     bad = [packet("66.2", "65.255"), packet("66.2", "67.0"), packet("65.2", "66.2", 6), b""]
@@ -75,7 +76,8 @@ async def test_a_datagram_crosses_each_link_and_comes_back(backend, loop, dial, 
     (tmp_path / "a.crt").unlink()
     pod = bound(UDP, "10.44.65.2", 700)
     for peer in (PEER, LATER):
-        far, link = (str(peer.pods[2]), 700), await dial(peer)
+        far = (str(peer.pods[2]), 700)
+        link = await dial(peer)
         assert await backend.check(peer) == ""
         pod.sendto(b"hello", far)
         kind, _, data = await link.receive()
