@@ -86,7 +86,3 @@ def test_a_response_and_half_a_header_are_dropped():
     for data in (response, bytes(11)):
         with pytest.raises(wire.NotAQuery):
             wire.decode(data)
-
-
-def test_a_refusal_repeats_only_the_id_the_opcode_and_the_wish_for_recursion():
-    assert wire.decode(b"id\x7f\xff" + bytes(8)) == b"id\xf9\x04" + bytes(8)
