@@ -381,3 +381,19 @@ def test_a_replica_set_without_a_controller_ignores_crowded_nodes(bench):
     bench.create(a.replica_set(3))
     bench.change("ReplicaSet", replicas=2)
     assert [each for each in bench.writes if "DELETE" in each] == ["DELETE pods/p"]
+
+
+@pytest.mark.parametrize(
+    "workload",
+    [a.replica_set(1), a.deployment(1), a.stateful_set(1), a.daemon_set(), a.job()],
+    ids=lambda workload: workload["kind"],
+)
+@on_bench("replicaset deployment statefulset daemonset job")
+def test_nothing_of_a_deleted_workload_stays_in_memory(bench, workload):
+    bench.create(*a.nodes("a"), workload)
+    bench.become("ready")
+    for kind in (workload["kind"], "ReplicaSet", "Pod"):
+        for name in bench.names(kind):
+            bench.delete(f"{kind}/{name}")
+    bench.wait(5)
+    assert not bench.remembers("default/web")

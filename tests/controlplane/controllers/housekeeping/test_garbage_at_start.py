@@ -35,6 +35,8 @@ def test_an_owner_waits_for_the_kinds_that_are_not_listed_yet(bench, policy, kep
 @on_bench("")
 def test_a_kind_that_cannot_be_listed_holds_an_owner_for_thirty_seconds(bench):
     with starting_without_secrets(bench, "Orphan"):
+        [(seconds, wait)] = bench.timers
+        assert (seconds < 1.1, wait) == (True, "REPEATING")
         bench.rests_for(30)
         assert bench.names("ConfigMap/own*") == ["owned"]
 
