@@ -33,6 +33,9 @@ async def test_a_private_image_is_pulled_with_the_secret_that_fits(real: Node) -
         await real.until_pod(phase_is("Succeeded"), "the image to run")
         await real.create(pod(name="other", container=spec, imagePullSecrets=secrets[:2]))
         await real.until_pod(lambda p: "pull access denied" in str(p), "a refusal", "other")
+        # It would go on pulling, and a registry leaks a connection that arrives while it closes.
+        await real.client.delete(kinds.POD, "other", "default")
+        await real.until_gone("other")
         cached = spec | {"imagePullPolicy": "Never"}
         await real.create(pod(name="stranger", container=cached))
         await real.until_pod(lambda p: "ErrImageNeverPull" in str(p), "a refusal", "stranger")
