@@ -1,5 +1,6 @@
 """Requests see what their member learns while they wait, from the log or from a snapshot."""
 
+import asyncio
 
 import pytest
 
@@ -336,3 +337,15 @@ async def test_a_waiter_whose_read_fails_leaves_the_queue(member):
     await at(8)
     assert await member.finish(call) is errors.NoLeader
     assert (await member.client.ask("Range", serializable=True, **ALL)).count == 0
+
+
+@pytest.mark.parametrize("nested", [False, True])
+@following
+async def test_a_large_read_is_authorized_after_the_wait_for_its_turn(member, nested):
+    await member.learn(*(rq.PutRequest(b"%d" % number) for number in range(101)))
+    read = rq.RangeRequest(b"0", b"a", serializable=True)
+    store = member.store
+    await store.pacer.turn(1_000_000)
+    asyncio.get_running_loop().call_soon(member.server.machine.auth.change, ENABLE)
+    with pytest.raises(errors.UserEmpty):
+        await (store.txn(rq.TxnRequest(success=[read])) if nested else store.range(read))

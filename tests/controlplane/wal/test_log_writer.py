@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.controlplane.raft.messages import Entry, EntryKind
+from podling.controlplane.raft.messages import Entry, EntryKind, HardState
 from podling.controlplane.wal import segments
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.log_reader import read_log
@@ -110,3 +110,44 @@ def test_a_new_segment_survives_a_power_cut_with_its_head():
         opened(disk, 512)
         disk.crash()
         assert read_log(disk, ROOT, ME).end == HEAD
+
+
+def test_jobs_write_the_same_files_however_far_the_disk_lags_behind_the_writer():
+    def jobs(writer):
+        yield writer.open()
+        for index in range(2, 7):
+            yield writer.append(HardState(index, 9, index - 1), [entry(index)])
+        yield writer.remove_before(3)
+        yield writer.reset(None, 30)
+        yield writer.append(HardState(8, 7, 31), [entry(31)])
+        yield writer.close()
+
+    def files(prepare):
+        disk = MemoryDisk(random.Random(1))
+        opened(disk, HEAD + 200).append(None, [entry(1)])()
+        for job in prepare(jobs(LogWriter(disk, ROOT, read_log(disk, ROOT, ME), HEAD + 200))):
+            job()
+        return {name: disk.read(ROOT / name) for name in disk.list_files(ROOT)}
+
+    assert files(list) == files(iter)
+
+
+def test_a_new_segment_commits_nothing_of_a_batch_that_finds_no_room_in_it(disk):
+    writer = opened(disk, HEAD + 100)
+    writer.append(HardState(3, 7, 1), [entry(1)])()
+    disk.capacity = disk.used + 500
+    with pytest.raises(OSError, match="No space"):
+        writer.append(HardState(4, 8, 2), [entry(2, 2000)])()
+    assert names(disk) == [(1, 1), (2, 2)]
+    assert read_log(disk, ROOT, ME).hard_state == HardState(3, 7, 1)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_segment_follows_the_last_entry_and_vote_and_not_overwritten_ones(disk, restarts):
+    writer = opened(disk, HEAD + 300)
+    writer.append(HardState(3, 7, 1), [entry(index) for index in range(1, 5)])()
+    writer.append(HardState(4, 8, 1), [entry(2), entry(3)])()
+    writer = opened(disk, HEAD + 300) if restarts else writer
+    writer.append(None, [entry(4)])()
+    assert names(disk) == [(1, 1), (2, 4)]
+    assert read_log(disk, ROOT, ME).hard_state == HardState(4, 8, 1)

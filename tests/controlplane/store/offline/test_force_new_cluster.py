@@ -209,3 +209,18 @@ def test_a_member_that_never_joined_is_refused(tmp_path):
     inspect(DISK, tmp_path / "m1").snapshots[0].path.unlink()
     with pytest.raises(OfflineError, match=r"its own configuration \(empty\)"):
         recover(tmp_path / "m1")
+
+
+def test_a_last_voter_drops_its_learner_in_a_term_beyond_its_last_vote():
+    disk = MemoryDisk(random.Random(0))
+    learner = membership.Member("", ("http://new:1",), learner=True)
+    before = MEMBERS.with_removed(0xB).with_removed(0xC).with_added(0xD, learner)
+    member = WrittenMember(PATH, disk, segment_bytes=600)
+    member.write([configuration(1, configuration_of(before))], 0, term=7)
+    member.stop()
+    plan = force_new_cluster.plan(disk, PATH)
+    assert not plan.is_done
+    force_new_cluster.carry_out(disk, plan)
+    after = recovered(PATH, disk)
+    assert configuration_of_last(after) == configuration_of(before.with_removed(0xD))
+    assert after.hard_state == HardState(8, 0xA, 2)

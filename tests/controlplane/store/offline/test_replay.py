@@ -12,8 +12,10 @@ from podling.controlplane.store.offline import current_keys, replay, saved_snaps
 from podling.controlplane.wal.disk import OsDisk
 from podling.simulate.store.disk import MemoryDisk
 from tests.controlplane.store.offline.directories import (
+    THREE,
     WrittenMember,
     command_entry,
+    configuration,
     put,
     recovered,
     written,
@@ -66,3 +68,18 @@ def test_a_full_disk_is_left_without_a_partial_file(source):
         else:
             replay.save(disk, [Path("/m1")], Path("/out/saved"))
     assert disk.list_files(Path("/out")) == []
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_higher_vote_commit_or_snapshot_does_not_make_a_shorter_log_the_latest(order):
+    disk = MemoryDisk(Random(0))
+    entries = [command_entry(index, put(b"a")) for index in (1, 2, 3)]
+    short = WrittenMember(Path("/short"), disk, segment_bytes=600)
+    short.write(entries[:2], 2, term=9)
+    short.save(2)
+    short.stop()
+    long = WrittenMember(Path("/long"), disk, segment_bytes=600)
+    long.write([*entries, configuration(4, THREE)], 1)
+    long.stop()
+    replay.save(disk, [short.path, long.path][::order], Path("/saved"))
+    assert current_keys.load(disk, Path("/saved")).revision == 4
