@@ -409,3 +409,14 @@ async def test_uncommitted_entries_do_not_delay_the_election_after_a_leaders_end
     stage.link.receiver.gone(2)
     await at(TICK)
     assert len(stage.take(VoteRequest, 3)) == 1
+
+
+@staged
+async def test_a_leader_that_fails_during_its_handover_still_stops(stage):
+    replica = await stage.lead()
+    stage.link.connected = frozenset({2, 3})
+    stopping = await stage.call(replica.stop())
+    stage.link.receiver.removed(2)
+    await at(3)
+    assert stage.failures.pop()[2] is MemberRemoved
+    assert (outcome(stopping), stage.link.receiver) == (None, None)
