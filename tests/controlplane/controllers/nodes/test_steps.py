@@ -337,3 +337,32 @@ def test_an_instance_that_the_autoscaler_did_not_add_is_never_removed():
         bench.create(*a.nodes("ab"))
         bench.wait(20)
         assert (list(cloud.running), bench.names("Node")) == (["node-a", "node-c"], ["node-a"])
+
+
+def test_a_drain_needs_a_ready_target_and_goes_on_past_a_pod_that_its_budget_protects():
+    config = NodeAutoscalerConfig(9, scale_down_unneeded_time=0)
+    with Bench("", cloud := Cloud(a=False, b=True), node_autoscaler=config).running() as bench:
+        owned = {"owner": manifests.an_owner("ReplicaSet"), "namespace": "kube-public"}
+        pods = (a.pod(name, nodeName="node-b", **owned) for name in "pq")
+        bench.create(*pods, *a.nodes("ab"))
+        bench.report(NODE, conditions=[{"type": "Ready", "status": "Unknown"}])
+        bench.wait(4)
+        assert taints(bench, "Node/node-b") == bench.sent("POST *") == []
+        bench.link.answers["POST */p/eviction"] = (
+            429,
+            {"kind": "Status", "code": 429, "reason": "TooManyRequests"},
+        )
+        bench.report(NODE, conditions=[{"type": "Ready", "status": "True"}])
+        bench.wait(6)
+        assert list(map(meta.is_deleting, bench.all("Pod"))) == [False, True]
+        assert len(cloud.running) == 2
+
+
+def test_an_advance_of_the_clock_costs_neither_an_idle_nor_a_starting_instance():
+    cloud = Cloud(a=False, b=True, c=True)
+    with Bench("", cloud, node_autoscaler=NodeAutoscalerConfig(9)).running() as bench:
+        bench.create(*a.nodes("ab"))
+        bench.wait(2)
+        bench.skip(86_400)
+        bench.wait(120)
+        assert (len(cloud.running), bench.writes) == (3, [])

@@ -413,3 +413,16 @@ def test_each_ephemeral_volume_gets_a_claim_that_its_pod_owns(bench):
         bench.create(a.pod("q", volumes=[{"name": "x", "ephemeral": source}]))
         bench.become("ready")
         assert (bench.writes, bench.told) == (["POST persistentvolumeclaims"], [])
+
+
+def test_a_deleted_volume_keeps_its_folder_until_the_last_user_of_its_claim_is_gone(provisioning):
+    bench = provisioning
+    sizes = {"requests": {"storage": "1Gi"}, "limits": {"storage": "9Gi"}}
+    user = a.pod(volumes=a.uses(), nodeName="node-a")
+    bench.create(a.storage_class(own_volumes.SHARED), a.claim(resources=sizes), user)
+    assert bench.status(CLAIM)["capacity"] == sizes["requests"]
+    for target in (VOLUME, CLAIM, "Pod"):
+        bench.delete(target, grace=30)
+        assert bench.folders.handles, target
+    bench.delete("Pod")
+    assert not bench.folders.handles

@@ -302,3 +302,29 @@ def test_a_strategy_without_resources_weighs_cpu_and_memory_alike() -> None:
     plugins = {each.plugin.name: each.plugin for each in profile(strategy("")).plugins}
     pod = a_pod(requests={"cpu": "1", "memory": "6Gi"})
     assert points(plugins["NodeResourcesFit"], pod, a_node()) == [50]
+
+
+def test_the_first_and_the_longest_back_off_are_separate_settings() -> None:
+    pending = load(f"{HEAD}podInitialBackoffSeconds: 2\npodMaxBackoffSeconds: 7").pending
+    assert (pending.backoff_first, pending.backoff_cap) == (2, 7)
+
+
+@pytest.mark.parametrize(("selector", "fits"), [({}, False), ({"disk": "ssd"}, True)])
+def test_a_default_constraint_honors_affinity_and_ignores_taints(selector, fits) -> None:
+    owner = an_owner("ReplicaSet")
+    nodes = (
+        a_node("n1", [a_pod("there", owner=owner)], labels={"disk": "ssd"}),
+        a_node("n2", labels={"disk": "tape"}, taints=[{"key": "x", "effect": "NoSchedule"}]),
+    )
+    listed = profile(args("PodTopologySpread", f"defaultingType: List, {BY_DISK}"))
+    pod = a_pod(owner=owner, nodeSelector=selector)
+    assert isinstance(decide(pod, Snapshot.of(nodes), listed, Random(1)), Placement) is fits
+
+
+def test_the_arguments_of_several_plugins_all_apply() -> None:
+    found = profile(
+        "pluginConfig: [{name: VolumeBinding, args: {bindTimeoutSeconds: 7}},"
+        " {name: DefaultPreemption, args: {minCandidateNodesPercentage: 3}}, {name: NodeAffinity}]"
+    )
+    assert (found.volume_bind_timeout, found.preemption_candidates) == (7, (100, 3))
+    assert weights(found) == weights(a_profile())

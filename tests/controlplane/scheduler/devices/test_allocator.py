@@ -389,3 +389,31 @@ def test_one_term_of_a_node_selector_is_enough() -> None:
     assert selects(
         {"nodeSelectorTerms": rack("2")["nodeSelectorTerms"] + HERE["nodeSelectorTerms"]}, NODE
     )
+
+
+def test_devices_and_counters_of_one_name_are_separate_in_each_pool() -> None:
+    board = [{"name": "board", "counters": {"slots": {"value": "3"}}}]
+    halves = part("a", "2"), part("b", "2")
+    pools = [a_slice(*halves, node=node, sharedCounters=board) for node in ("n1", "")]
+    assert list(map(names, allocate(inventory_of(pools), [ONE] * 3))) == ["a", "a", "-"]
+
+
+def test_the_pool_of_another_driver_does_not_outdate_one_of_the_same_name() -> None:
+    inventory = inventory_of([*THREE, a_slice(gpu("n"), driver="other", generation=2)])
+    assert names(*allocate(inventory, [ALL])) == "abc"
+
+
+def test_an_outdated_slice_does_not_complete_its_pool() -> None:
+    inventory = inventory_of([a_slice(gpu("a"), of=2), a_slice(gpu("b"), of=2, generation=2)])
+    assert names(*allocate(inventory, [ONE])) == "-"
+
+
+def test_each_shared_device_has_its_own_capacity() -> None:
+    inventory = inventory_of([a_slice(*(gpu(n, "4", allowMultipleAllocations=True) for n in "ab"))])
+    assert list(map(names, allocate(inventory, [wanting("3")] * 3))) == ["a", "b", "-"]
+
+
+def test_the_limit_of_32_devices_holds_for_each_claim_of_a_pod_by_itself() -> None:
+    claims = a_claim(exactly(count=32), name="large"), ONE
+    requests = [each for claim in claims for each in requests_of(claim, {"gpus": {}}.get)]
+    assert len(Allocator(inventory_of(MANY), Allocations(), NODE).allocate(requests)) == 33
