@@ -175,9 +175,7 @@ def _required(pod: Object, affinity: str) -> list[Object]:
 
 
 def _requested(pods: Iterable[Object]) -> ResourceList:
-    each = (
-        {**pod_resources.of_pod(pod["spec"], pod_resources.REQUESTS), **_ONE_POD} for pod in pods
-    )
+    each = ({**pod_resources.charged(pod, pod_resources.REQUESTS), **_ONE_POD} for pod in pods)
     return reduce(resource_lists.add, each, {})
 
 

@@ -23,6 +23,7 @@ def host(*pods, **spec):
         ({"requests": THREE}, False),
         ({"container": {"resources": {"requests": {"cpu": "1"}, "limits": THREE}}}, True),
         ({"initContainers": [HELPER]}, False),
+        ({"overhead": THREE}, False),
     ],
 )
 def test_all_that_a_pod_requests_must_fit_beside_a_daemon_and_a_stopping_pod(fields, fits):
