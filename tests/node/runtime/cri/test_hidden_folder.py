@@ -76,8 +76,10 @@ async def test_there_is_no_way_around(node: Node) -> None:
 async def test_a_container_finds_no_disk_and_can_make_none(node: Node) -> None:
     """On the disk there is everything that is hidden from it."""
     volume = cri.Mount(container_path="/podling-dev", host_path="/dev")
+    # Other programs make private directories in /dev/shm, which `find` would fail to read.
     script = """
-find /dev/ /podling-dev/ -exec test -b {} -a -r {} \\; -print 2> /dev/null
+find /dev/ /podling-dev/ -ignore_readdir_race -name shm -prune -o \\
+    -exec test -b {} -a -r {} \\; -print 2> /dev/null
 ! mknod disk b 7 0 2> /dev/null; echo > /dev/null; test -r /dev/urandom
 """
     assert await run(node, script, mounts=[volume]) == ""
