@@ -1,7 +1,7 @@
 """Chooses CI's second tier: what needs root, and the most telling slow tests of each subsystem.
 
-CI runs the first tier as an ordinary user, and this one as root, in about 27 minutes. It has
-every test that the last run of the first tier skipped, those of `AGAIN_AS_ROOT`, and `CHOSEN`.
+CI runs the first tier as an ordinary user, and this one as root. It has every test that
+the last run of the first tier skipped, those of `AGAIN_AS_ROOT`, and `CHOSEN`.
 
 An entry there is a file, for all its slow tests, or a file with the beginning of a test's name.
 Files run in this order: the longest first, and those with the shortest deadlines after the busy
