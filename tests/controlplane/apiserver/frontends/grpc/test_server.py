@@ -373,9 +373,11 @@ async def test_fault_rules_apply_to_calls(api: Api, admin: Client) -> None:
 
 
 async def test_the_namespace_may_stand_only_in_the_object(admin: Client) -> None:
-    body = orjson.dumps({"metadata": {"name": "a", "namespace": "default"}})
-    await admin.objects.Create(cluster_pb2.CreateRequest(kind=CONFIG_MAP, object=body))
-    await admin.objects.Update(cluster_pb2.UpdateRequest(kind=CONFIG_MAP, name="a", object=body))
+    body = orjson.dumps({"metadata": {"name": "a", "namespace": "kube-public"}})
+    created = await admin.objects.Create(cluster_pb2.CreateRequest(kind=CONFIG_MAP, object=body))
+    update = cluster_pb2.UpdateRequest(kind=CONFIG_MAP, name="a", object=body)
+    for response in (created, await admin.objects.Update(update)):
+        assert orjson.loads(response.object)["metadata"]["namespace"] == "kube-public"
 
 
 async def test_a_missing_namespace_is_named(admin: Client) -> None:
