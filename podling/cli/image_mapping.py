@@ -2,19 +2,16 @@
 
 import asyncio
 import contextlib
-import os
 import shlex
 from pathlib import Path
 
 import click
 
-from podling.admin.projects import mapping_checks
-from podling.cli.image_context import registries, reported, say_where
+from podling.cli.image_context import reported, say_where
 from podling.cli.options import directory
 from podling.cli.value_types import Duration, UserPath
-from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
-from podling.node.images.image_store import ImageStore
+from podling.launcher.mapping import new_mapping
 from podling.node.images.mapped_images import MappedImage
 from podling.node.runtime import project_files
 
@@ -95,39 +92,21 @@ def map_image(
     """
     if not (command or project or venv):
         raise click.UsageError("Missing argument 'COMMAND...'.")
-    if command:
-        command = (_located(command[0], project), *command[1:])
-    if project and not venv:
-        venv = mapping_checks.default_venv(project)
     programs = {
-        path: (_located(program, project),) if equals else command
+        path: [program] if equals else None
         for path, equals, program in (each.partition("=") for each in paths)
     }
     try:
-        mapped = MappedImage(
-            command,
-            user,
-            programs,
-            project=str(project.resolve()) if project else "",
-            venv=str(venv.resolve()) if venv else "",
-            env=_variables(env),
-        )
-        mapping_checks.check_directories(mapped, layout)
+        with reported():
+            mapped = new_mapping.resolve(
+                command, project=project, venv=venv, env=_variables(env), user=user, paths=programs
+            )
+            warnings = new_mapping.store(layout, name, mapped)
     except ValueError as error:
         raise click.UsageError(str(error)) from None
-    with reported():
-        ImageTable(layout).add(name, mapped)
-        shadowed = ImageStore(layout.image_store).find(name)
     click.echo(f"{name} runs: {describe(mapped)}")
-    for warning in mapping_checks.warnings(name, mapped, layout):
+    for warning in warnings:
         click.echo(f"warning: {warning}", err=True)
-    if not registries(layout).policy.is_local(name):
-        click.echo("warning: the image policy has no rule with `local: true` for it", err=True)
-    if shadowed:
-        remedy = f"podling image remove {name}"
-        click.echo(
-            f"warning: a stored image of that name takes precedence; see: {remedy}", err=True
-        )
     say_where(layout)
 
 
@@ -161,15 +140,6 @@ def _variables(assignments: tuple[str, ...]) -> dict[str, str]:
         if "=" not in each:
             raise ValueError(f'--env takes NAME=VALUE, not "{each}"')
     return dict(each.split("=", 1) for each in assignments)
-
-
-def _located(program: str, project: Path | None) -> str:
-    """Make a path such as `bin/manager` absolute, since a container has another working
-    directory.
-    """
-    places = (os.path.join(project or "", program), program, os.path.expanduser(program))
-    found = filter(os.path.isfile, places)
-    return next(map(os.path.abspath, found), program) if "/" in program else program
 
 
 def describe(mapped: MappedImage) -> str:

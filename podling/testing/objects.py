@@ -1,6 +1,8 @@
 """The blocking helpers that clusters and their namespaces both have."""
 
 import contextlib
+import shlex
+import sys
 from abc import abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -28,6 +30,8 @@ INSTEAD_OF_READY = {
 
 #: A condition's type, such as `Ready` or `Ready=False`, or a function of the object.
 Condition = str | Callable[[Object], object]
+#: A program with its arguments. A string is split into words as by a shell.
+Command = str | Path | Sequence[str | Path]
 
 
 class WaitError(AssertionError):
@@ -118,6 +122,34 @@ class ObjectHelpers(ClusterAccess):
         path = kinds.POD.path(meta.namespace(pod), meta.name(pod), "log")
         query = urlencode({"container": container, "previous": str(previous).lower()})
         return str(self.api.request("GET", f"{path}?{query}"))
+
+    def map_image(
+        self,
+        name: str,
+        command: Command = (),
+        *,
+        project: str | Path | None = None,
+        venv: str | Path | None = None,
+        env: Mapping[str, object] | None = None,
+        user: str | int = "",
+        paths: Mapping[str, Command | None] | None = None,
+    ) -> None:
+        """Make an image run a program of this machine in the whole cluster: `podling image map`.
+
+        In `paths`, None stands for `command`. Warnings go to standard error. Raises ValueError.
+        """
+        from podling.launcher.mapping import new_mapping  # Simulated pods need no runtime code.
+
+        image = new_mapping.resolve(
+            _words(command),
+            project=project,
+            venv=venv,
+            env={variable: str(value) for variable, value in (env or {}).items()},
+            user=str(user),
+            paths={path: _words(each) if each else None for path, each in (paths or {}).items()},
+        )
+        for warning in new_mapping.store(self._layout, name, image):
+            sys.stderr.write(f"warning: image {name}: {warning}\n")
 
     def operator(
         self,
@@ -243,6 +275,12 @@ class ObjectHelpers(ClusterAccess):
         if not (selected := [pod for pod in pods if selector.matches(meta.labels(pod))]):
             raise LookupError(f"{owner['kind']} {meta.name(owner)} has no pods")
         return max(selected, key=lambda pod: (not meta.is_deleting(pod), _meets(pod, "Ready")))
+
+
+def _words(command: Command) -> list[str]:
+    if isinstance(command, str):
+        return shlex.split(command)
+    return [str(command)] if isinstance(command, Path) else [*map(str, command)]
 
 
 def _meets(obj: Object | None, condition: Condition) -> bool:

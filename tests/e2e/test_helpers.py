@@ -1,5 +1,6 @@
 """The helpers of clusters and namespaces: apply, wait, logs, kubeconfigs and port-forwards."""
 
+import os
 import subprocess
 import time
 import urllib.request
@@ -9,6 +10,7 @@ import pytest
 from podling.cluster.clients.api_client import ProbeError
 from podling.kube.objects import errors, meta
 from podling.testing import ManifestError, UnknownKind, WaitError
+from tests import manifests
 from tests.e2e.simulated_objects import CRD, GREETING, config_map, pod, workload
 
 pytestmark = pytest.mark.e2e
@@ -210,3 +212,23 @@ def test_kubectl_environment_changes_only_the_variables_of_kubectl(podling_api, 
     environment = podling_api.kubectl_environment()
     assert environment["PODLING_DIR"] == "/mine"
     assert environment["KUBECONFIG"] == str(podling_api.kubeconfig)
+
+
+def test_one_call_maps_an_image_with_all_options(podling_namespace, tmp_path, capsys):
+    (tmp_path / ".venv/bin").mkdir(parents=True)
+    (tmp_path / "app.sh").write_text('echo "$1, $COUNT, $VIRTUAL_ENV"')
+    name = f"example.com/{podling_namespace.name}"
+    paths = {"/app": None, "/other": "no-such-program --flag"}
+    options = {"project": tmp_path, "env": {"COUNT": 3}, "user": os.getuid(), "paths": paths}
+    podling_namespace.map_image(name, "sh app.sh 'two words'", **options)
+    assert '"no-such-program", the program of /other, was not found' in capsys.readouterr().err
+    for wrong in ({}, {"project": tmp_path / "gone"}, {"command": "sh", "user": "ada"}):
+        with pytest.raises(ValueError, match=r"needs a command|not a directory|must be UID"):
+            podling_namespace.map_image(name, **wrong)
+    podling_namespace.apply(
+        manifests.pod("app", image=name, command=["/app"], restartPolicy="Never")
+    )
+    podling_namespace.wait_for(
+        "pod/app", lambda it: it["status"]["phase"] == "Succeeded", timeout=90
+    )
+    assert podling_namespace.logs("pod/app") == f"two words, 3, {tmp_path}/.venv\n"

@@ -1,1 +1,1 @@
-"""Checks mapped images, and restarts the pods of a project when its files change."""
+"""Restarts the pods of a project when its files change."""

@@ -8,7 +8,7 @@ import signal
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from podling.admin.projects import mapping_checks, pod_restarts
+from podling.admin.projects import pod_restarts
 from podling.admin.projects.pod_logs import PodLogs
 from podling.admin.projects.project_changes import Change, ProjectChanges
 from podling.aiokit import ids
@@ -25,6 +25,7 @@ from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
+from podling.launcher.mapping import mapping_checks
 from podling.node.images.image_store import ImageStore
 from podling.node.runtime.cri.images import ImageTable
 

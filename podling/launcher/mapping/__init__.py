@@ -1,0 +1,1 @@
+"""Checks and stores new image mappings, for `podling image map` and for tests."""
