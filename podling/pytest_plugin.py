@@ -58,6 +58,8 @@ REPORTED = ("podling_api", "podling_namespace", "podling_cluster")
 _RECORDINGS: WeakKeyDictionary[pytest.Item, dict[str, Recording | Exception]] = WeakKeyDictionary()
 _IMPLIED: WeakKeyDictionary[pytest.Item, dict[str, Any]] = WeakKeyDictionary()
 """The fixture that `podling_kubeconfig` uses, which the test need not have named."""
+_SUBSTITUTES: WeakKeyDictionary[pytest.Config, dict[str, bool]] = WeakKeyDictionary()
+"""The images for which another program ran, each with whether that was a stand-in."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -144,7 +146,31 @@ def podling_clusters(request: pytest.FixtureRequest) -> Iterator[Clusters]:
     is_guarded = any("podling_kubeconfig" in each for each in names)
     clusters = Clusters(_watch_lag(request.config), set_kubeconfig=is_guarded)
     yield clusters
-    clusters.close()
+    try:
+        clusters.close()
+    finally:
+        found = _SUBSTITUTES.setdefault(request.config, {})
+        found.update(clusters._substitutes)
+        getattr(request.config, "workeroutput", {})["podling_substitutes"] = found
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_testnodedown(node: Any) -> None:
+    """Collect the findings of a pytest-xdist worker. One that has crashed has no output."""
+    found = getattr(node, "workeroutput", {}).get("podling_substitutes", {})
+    _SUBSTITUTES.setdefault(node.config, {}).update(found)
+
+
+def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
+    """Name the images that the tests did not really run, since a misspelled one can pass."""
+    if not (found := _SUBSTITUTES.get(config)):
+        return
+    terminalreporter.section("Podling: other programs ran for these images", yellow=True)
+    for image, is_stand_in in sorted(found.items()):
+        what = "a stand-in" if is_stand_in else "it was not pulled, so the pod's own command"
+        arguments = '"COMMAND"' if is_stand_in else 'project=".", writable=True'
+        terminalreporter.line(f"{image}: {what} ran on this machine. To map it:")
+        terminalreporter.line(f'    podling_cluster.map_image("{image}", {arguments})')
 
 
 @pytest.fixture

@@ -21,6 +21,8 @@ class MappedImage(tuple[str, ...]):
     """The virtual environment that comes first on PATH, if any."""
     env: Mapping[str, str]
     """Environment variables, which those of a container override."""
+    writable: bool
+    """Whether each container can write in the project, to a layer of its own."""
 
     def __new__(
         cls,
@@ -31,12 +33,16 @@ class MappedImage(tuple[str, ...]):
         project: str = "",
         venv: str = "",
         env: Mapping[str, str] | None = None,
+        writable: bool = False,
     ) -> Self:
         """Create a mapping. Raises ValueError for an invalid user, path or variable."""
         image = super().__new__(cls, command)
         image.user = user
         image.paths = {path: tuple(words) for path, words in (paths or {}).items()}
         image.project, image.venv, image.env = project, venv, dict(env or {})
+        image.writable = writable
+        if writable and not project:
+            raise ValueError("only a mapping with a project can be writable")
         numeric = re.fullmatch("[0-9]{1,10}(:[0-9]{1,10})?", user)
         if user and not (numeric and max(map(int, user.split(":"))) <= MAX_ID):
             raise ValueError(f'the user must be UID or UID:GID, in numbers, not "{user}"')

@@ -25,7 +25,7 @@ class _MapCommand(click.Command):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         at, words = 0, 0
         while at < len(args) and args[at] != "--":
-            if words > 1 and args[at].partition("=")[0] in _OPTIONS:
+            if words > 1 and args[at].partition("=")[0] in (*_OPTIONS, "--writable"):
                 args = [*args[:at], "--", *args[at:]]
                 break
             words += not args[at].startswith("-")
@@ -42,6 +42,12 @@ class _MapCommand(click.Command):
     type=_DIRECTORY,
     metavar="DIR",
     help="Working directory of the containers, which they see live and cannot change.",
+)
+@click.option(
+    "--writable",
+    is_flag=True,
+    help="Let each container write in the project, and keep those files to itself. It still sees "
+    "your edits, but gets no inotify events for them (default: read-only).",
 )
 @click.option(
     "--venv",
@@ -71,7 +77,7 @@ class _MapCommand(click.Command):
     help="Run PROGRAM (default: COMMAND) where a manifest, probe or exec names PATH. Repeatable.",
 )
 @click.pass_obj
-def map_image(
+def map_image(  # noqa: PLR0913 - one for each option
     layout: Layout,
     name: str,
     command: tuple[str, ...],
@@ -80,6 +86,7 @@ def map_image(
     project: Path | None = None,
     venv: Path | None = None,
     env: tuple[str, ...] = (),
+    writable: bool = False,
 ) -> None:
     """Make image NAME run COMMAND, a program of this machine.
 
@@ -99,7 +106,13 @@ def map_image(
     try:
         with reported():
             mapped = new_mapping.resolve(
-                command, project=project, venv=venv, env=_variables(env), user=user, paths=programs
+                command,
+                project=project,
+                venv=venv,
+                env=_variables(env),
+                user=user,
+                paths=programs,
+                writable=writable,
             )
             warnings = new_mapping.store(layout, name, mapped)
     except ValueError as error:
@@ -144,7 +157,7 @@ def _variables(assignments: tuple[str, ...]) -> dict[str, str]:
 
 def describe(mapped: MappedImage) -> str:
     settings = {
-        "project": mapped.project,
+        "writable project" if mapped.writable else "project": mapped.project,
         "venv": mapped.venv,
         "env": ", ".join(mapped.env),
         "user": mapped.user,

@@ -16,11 +16,12 @@ That is version 1, which is written as long as it suffices. Version 2 has users 
         paths: {/manager: [/src/operator/bin/manager]}
 
 Version 3 adds `project`, `venv` and `env`. With one of the first two, `command` is optional.
+Version 4 adds `writable`.
 """
 
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, Literal
 
 import yaml
 from msgspec import Struct
@@ -31,7 +32,7 @@ from podling.cluster.private_files import locked, write_private
 from podling.kube.encoding import config_fields, config_files
 from podling.node.images.mapped_images import MappedImage
 
-VERSION = 3
+VERSION = 4
 
 Stamp = tuple[int, int]
 """A file's inode and modification time, which both change when it is replaced."""
@@ -110,7 +111,7 @@ class ImageTable(Mapping[str, MappedImage]):
 
 def _needed_version(image: MappedImage) -> int:
     if image.project or image.venv or image.env:
-        return 3
+        return 4 if image.writable else 3
     return 2 if image.user or image.paths else 1
 
 
@@ -123,6 +124,7 @@ def _entry(image: MappedImage) -> dict[str, object]:
         "project": image.project,
         "venv": image.venv,
         "env": image.env,
+        "writable": image.writable,
     }
     return {key: value for key, value in entry.items() if value}
 
@@ -134,6 +136,7 @@ class _Entry(Struct, forbid_unknown_fields=True):
     project: str = ""
     venv: str = ""
     env: dict[str, str] = {}
+    writable: Literal["true", "false"] = "false"  # Every value is read as it was typed.
 
 
 def _parse(content: Any) -> dict[str, MappedImage]:
@@ -142,7 +145,7 @@ def _parse(content: Any) -> dict[str, MappedImage]:
     # In version 1, `version` is the name of an image like any other.
     if isinstance(entries.get("version", []), list):
         entries = {name: {"command": command} for name, command in entries.items()}
-    elif str(entries["version"]) in ("2", "3"):
+    elif str(entries["version"]) in ("2", "3", "4"):
         entries = config_fields.convert(entries.get("images") or {}, dict[str, Any], "images")
     else:
         raise ValueError(f"it has version {entries['version']}, and this Podling knows {VERSION}")
@@ -161,6 +164,7 @@ def _image(name: str, fields: Any) -> MappedImage:
             project=entry.project,
             venv=entry.venv,
             env=entry.env,
+            writable=entry.writable == "true",
         )
     except ValueError as error:
         raise ValueError(f"{name}: {error}") from None

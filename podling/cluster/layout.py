@@ -15,6 +15,7 @@ data/volumes/DRIVER/         the volumes that claims are bound to
 data/moved_ports.1/          the ports that the cluster leaves to the machine, in format 1
 logs/NAME.log                each process's log; older parts are NAME.log.1 and NAME.log.2
 logs/NAME-audit.jsonl        each replica's audit log
+logs/substitutes.1.jsonl     the images for which another program ran, in format 1
 run/NAME.lock                held by the running process, holds its pid
 run/NAME.version             the version of Podling that the process runs
 run/NAME.ready               holds the pid of a process without a port, once it is ready
@@ -173,6 +174,10 @@ class Layout:
 
     def access_log(self, node: str) -> Path:
         return self.root / "logs" / f"{node}-access.jsonl"
+
+    @property
+    def substitute_log(self) -> Path:
+        return self.root / "logs" / "substitutes.1.jsonl"
 
     def lock(self, name: str) -> Path:
         return self.root / "run" / f"{name}.lock"

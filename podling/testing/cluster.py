@@ -18,6 +18,7 @@ from podling.controlplane.controllers import selection
 from podling.kube.client.client import Client
 from podling.launcher.chaos import Chaos
 from podling.launcher.local_cluster import LocalCluster
+from podling.node.substitute_log import Substitute, SubstituteLog
 from podling.testing.access import KubeconfigPath
 from podling.testing.handle import KUBECTL_SECONDS as KUBECTL_SECONDS
 from podling.testing.handle import NAME_LETTERS as NAME_LETTERS
@@ -68,6 +69,8 @@ class TestCluster(ClusterHandle):
         self.launcher = launcher
         self._tether = tether
         self.chaos = ClusterChaos(launcher, rng)
+        self._substitutes: set[Substitute] = set()
+        """What `remove` has saved for pytest's summary."""
 
     def up(self, spec: ClusterSpec | None = None) -> None:
         """Start the processes that are not running and wait until all is Ready."""
@@ -107,6 +110,7 @@ class TestCluster(ClusterHandle):
 
     def remove(self) -> None:
         """Stop the cluster and remove all its files."""
+        self._substitutes.update(SubstituteLog(self.launcher.layout.substitute_log).read())
         self.launcher.down(purge=True)
         with contextlib.suppress(OSError):
             self.kubeconfig.parent.rmdir()

@@ -17,6 +17,7 @@ from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.launcher.local_cluster import LocalCluster
+from podling.node.substitute_log import Substitute
 from podling.testing import default_cluster
 from podling.testing.cluster import TestCluster
 
@@ -41,6 +42,7 @@ class Clusters:
         self._shared: dict[tuple[ClusterSpec, Prepare | None], TestCluster] = {}
         self._failed: dict[tuple[ClusterSpec, Prepare | None], Exception] = {}
         self._exemptions = contextlib.ExitStack()
+        self._substitutes: set[Substitute] = set()
 
     def shared(self, replicas: int = 1, nodes: int = 1, **options: Any) -> TestCluster:
         """Return the cluster of this size that tests share. Raises LauncherError.
@@ -121,6 +123,7 @@ class Clusters:
         root = Path(tempfile.mkdtemp(prefix="podling-"))
         launcher = LocalCluster(Layout.at(root), ids.system_rng(), _quiet)
         cluster = TestCluster(launcher, self._read, ids.system_rng())
+        cluster._substitutes = self._substitutes
         try:
             cluster.up(spec)
             self._exempt(cluster)

@@ -129,6 +129,7 @@ class ObjectHelpers(ClusterAccess):
         command: Command = (),
         *,
         project: str | Path | None = None,
+        writable: bool = False,
         venv: str | Path | None = None,
         env: Mapping[str, object] | None = None,
         user: str | int = "",
@@ -143,6 +144,7 @@ class ObjectHelpers(ClusterAccess):
         image = new_mapping.resolve(
             _words(command),
             project=project,
+            writable=writable,
             venv=venv,
             env={variable: str(value) for variable, value in (env or {}).items()},
             user=str(user),

@@ -119,3 +119,32 @@ def test_an_overridden_fixture_and_an_async_preparation_do_no_harm(tmp_path):
     with inner_pytest(tmp_path, UNUSUAL) as (inner, _):
         report, _ = inner.communicate(timeout=120)
     assert "1 failed, 1 passed" in report
+
+
+SUBSTITUTED = """
+import pytest
+
+@pytest.mark.podling(fresh=FRESH, replicas=1, nodes=1)
+def test_it(podling_namespace):
+    podling_namespace.map_image("mapped", "true")
+    images = enumerate(["127.0.0.1:1/typo:1", "busybox", "mapped"])
+    containers = [{"name": f"c{n}", "image": image, "command": ["true"]} for n, image in images]
+    podling_namespace.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "task"},
+                             "spec": {"restartPolicy": "Never", "containers": containers}})
+    podling_namespace.wait_for("pod/task", lambda it: it["status"]["phase"] == "Succeeded",
+                               timeout=120)
+    podling_namespace.delete("pod/task")
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("workers", [0, 1])
+def test_the_summary_names_the_images_for_which_another_program_ran(tmp_path, workers):
+    code = SUBSTITUTED.replace("FRESH", str(not workers))
+    with inner_pytest(tmp_path, code, f"-n{workers}") as (inner, _):
+        report, _ = inner.communicate(timeout=300)
+    assert inner.returncode == 0, report
+    assert "127.0.0.1:1/typo:1: it was not pulled" in report
+    assert 'map_image("127.0.0.1:1/typo:1", project=".", writable=True)' in report
+    assert "busybox: a stand-in ran" in report
+    assert '"mapped"' not in report

@@ -81,6 +81,48 @@ def check_project(machine, name, project, venv):
 
 
 @every_user
+def test_a_writable_project_keeps_a_pod_s_files_private_and_shows_every_edit(machine):
+    machine("mkdir -p shop/src shop/.venv/bin; cd shop; echo old | tee edited src/saved gone own")
+    machine("podling image map shop --writable --project shop -- sleep 600")
+    inside = start(machine, pod("app", container={"securityContext": {"runAsUser": 1000}}))
+    show = "echo $(grep -s . edited src/saved gone late own out/file)"
+    assert inside(f"rm -f own; mkdir out; echo pod | tee own >out/file; {show}") == (
+        "edited:old src/saved:old gone:old own:pod out/file:pod"
+    )
+    machine("cd shop; echo new | tee edited late; sed -i s/old/new/ src/saved; rm gone")
+    expected = "edited:new src/saved:new late:new own:pod out/file:pod"
+    eventually(lambda: inside(show) == expected, SECONDS, lambda: inside(show))
+    assert machine(f"cd shop; {show}") == "edited:new src/saved:new late:new own:old\n"
+    assert "Read-only file system" in inside("touch .venv/file")
+
+    machine("podling image map shop --project shop")
+    machine.apply(pod("refused", command=["touch", "file"], restartPolicy="Never"))
+    wait_for(machine, "podling kubectl get events", "ReadOnlyProject.*/mnt/shop.*--writable")
+
+
+@every_user
+def test_a_writable_project_hides_credentials_and_clusters(lan):
+    machine = lan[1]
+    machine("mkdir -p shop/cluster; ln -s shop/cluster .podling; podling up --replicas 1 --nodes 1")
+    machine("export PODLING_DIR=shop/other; podling up --in-memory; podling down")
+    machine("echo PRIVATE KEY >.netrc; podling image map shop --project . --writable -- sleep 600")
+    inside = start(machine, pod("app"))
+    machine("sed -i s/KEY/KEYS/ .netrc; echo PRIVATE KEY >shop/shown")
+    assert inside("touch shop/file; grep -rlsE 'PRIVATE KEY|client-key-data' .") == "./shop/shown"
+
+
+@pytest.mark.parametrize("lan", [USER], indirect=True)
+def test_a_task_over_its_memory_limit_is_killed_with_a_warning(lan):
+    machine = lan[1]
+    machine("podling up --replicas 1 --nodes 1 --oom-kill; podling image map shop -- python")
+    code = "import signal; held = b'x' * (64 << 20); signal.pause()"
+    limited = {"resources": {"limits": {"memory": "32Mi"}}}
+    machine.apply(pod("task", args=["-c", code], container=limited, restartPolicy="Never"))
+    wait_for(machine, "podling kubectl get pods", "OOMKilled")
+    wait_for(machine, "podling kubectl get events", "MemoryLimitExceeded.*its limit is 32Mi")
+
+
+@every_user
 def test_credentials_and_the_cluster_stay_hidden_if_the_project_is_the_home(machine):
     machine("mkdir .ssh src; echo secret | tee .ssh/key .netrc; echo old | tee page src/page")
     assert "only its subdirectories" in machine("podling image map shop --project . -- sleep 600")

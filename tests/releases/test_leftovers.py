@@ -6,12 +6,14 @@ import subprocess
 import pytest
 
 from podling.cluster import ownership
+from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file, faults
 from podling.drill import scenario
 from podling.node.runtime.official_images.catalogue import IMAGES
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from podling.node.runtime.shim.isolation import credentials
+from podling.node.substitute_log import SubstituteLog
 from tests.releases.record import HERE
 
 
@@ -73,3 +75,19 @@ def test_a_silent_kill_stays_silent(path, tmp_path):
     shutil.copy(path, tmp_path / "run")
     found = faults.load(Layout(tmp_path)).faults
     assert [fault.target for fault in found if fault.is_silent_kill] == ["node-1"]
+
+
+def test_a_writable_mapping_is_read_and_written_in_its_format(tmp_path):
+    stored = HERE / "formats/images-4.yaml"
+    layout = Layout(tmp_path)
+    layout.create()
+    shutil.copy(stored, layout.images)
+    table = ImageTable(layout)
+    assert table["shop"].writable
+    table.add("shop", table["shop"])
+    assert layout.images.read_text() == stored.read_text()
+
+
+def test_the_log_of_substitutes_is_read():
+    found = SubstituteLog(HERE / "formats/substitutes.1.jsonl").read()
+    assert found == {("busybox", True), ("example.com/shop:1", False)}

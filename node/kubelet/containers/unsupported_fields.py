@@ -22,8 +22,13 @@ _ABOUT_IDS = frozenset({
 })  # fmt: skip
 """The capabilities that need no root if a pod has all its user and group IDs."""
 _MEMORY_LIMIT = (
-    "limits.memory (instead of an OOM kill, allocations fail when a process has mapped twice the "
-    "limit plus 1 GiB)"
+    "limits.memory (usage is only sampled, and allocations fail when a process has mapped twice "
+    "the limit plus 1 GiB)"
+)
+_UNMOUNTED = (
+    ". Without mounts, a container with a volume starts only if it is a stand-in, which gets the "
+    "volume at another path, if its image is mapped and the path of a writable mount is the value "
+    "of one of its variables, or if the volume is a hostPath at its own path"
 )
 _MEMORY_VOLUME = (
     "sizeLimit of a memory emptyDir (it shows the size of the machine's /dev/shm, and instead of "
@@ -96,7 +101,8 @@ def of_volumes(volumes: Iterable[Object]) -> list[str]:
 def message(fields: list[str], handler: str) -> str:
     """Return the message that lists unsupported fields, for an Event or a container status."""
     level = f' at isolation level "{handler}"' if handler else ""
-    return f"this node cannot apply{level}: {', '.join(fields)}"
+    note = _UNMOUNTED if any(each.startswith("mountPath ") for each in fields) else ""
+    return f"this node cannot apply{level}: {', '.join(fields)}{note}"
 
 
 def _pod_features(pod: Object) -> Iterator[Row]:
@@ -147,8 +153,7 @@ def _container_features(pod: Object, spec: Object) -> Iterator[Row]:
         )
     for mount in spec.get("volumeMounts") or ():
         if not mount["name"].startswith(pod_spec.API_ACCESS):
-            moved = f"mountPath {mount['mountPath']} (the volume gets another path)"
-            yield Feature.NAMESPACES, moved, True
+            yield Feature.NAMESPACES, f"mountPath {mount['mountPath']}", True
             yield Feature.NAMESPACES, "readOnly of a volume", mount.get("readOnly")
         if mount.get("mountPropagation") not in (None, "None"):
             # The kubelet makes its own directory a shared mount, whatever the machine's root is.

@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 
 from podling.kube.objects.meta import Object
+from podling.node import container_notes
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import container_config, linux_resources
 from podling.node.kubelet.cri.runtime_cache import Snapshot
@@ -82,6 +83,8 @@ def container(status: cri.ContainerStatus, sandbox_id: str) -> Container:
         log_path=status.log_path,
         user=_user(status.user.linux) if status.HasField("user") else None,
         resources=linux_resources.reported(status),
+        project=status.annotations.get(container_notes.PROJECT, ""),
+        over_memory=status.annotations.get(container_notes.OVER_MEMORY, ""),
     )
 
 

@@ -71,6 +71,9 @@ class Container:
     """The `user` field of the container's status; None if the runtime does not report it."""
     resources: LinuxResources | None = None
     """The container's actual resources; None if the runtime does not report them."""
+    project: str = ""
+    over_memory: str = ""
+    """The notes of Podling's runtime (see `container_notes`)."""
 
     @property
     def running(self) -> bool:

@@ -33,6 +33,7 @@ from podling.node.kubelet.planning.runtime_status import PodRuntime
 from podling.node.kubelet.planning.start_failures import PULL_BACK_OFF, RETRY, StartFailures
 from podling.node.kubelet.planning.timeline import Timeline
 from podling.node.kubelet.pods.container_start import ContainerStart
+from podling.node.kubelet.pods.container_warnings import ContainerWarnings
 from podling.node.kubelet.pods.interruptions import Interruptions
 from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
 from podling.node.kubelet.pods.pod_actions import PodActions
@@ -106,6 +107,7 @@ class PodWorker:
         self._rejection: Rejection | None = None
         self._backing_off: set[tuple[str, int]] = set()
         self._missing_ids = missing_ids.MissingIds()
+        self._warnings = ContainerWarnings()
         self._wake = asyncio.Event()
         self._tasks = TaskSet(f"pod/{self.key}", contain)
         self._probes = PodProbes(
@@ -194,6 +196,8 @@ class PodWorker:
         plan = pod_plan.plan(view, now)
         self._back_off_events(view, plan)
         self._missing_ids_events(runtime)
+        for name, reason, text in self._warnings.new(runtime):
+            self._tools.event(self._pod, WARNING, reason, text, container=name)
         self._execute_plan(view, plan)
         self._report(view, plan, now)
         if plan.wake_after is not None:

@@ -120,9 +120,17 @@ def own_directories(mountinfo: str, membership: str) -> dict[str, str]:
 
 def memory_limit_file() -> str:
     """Return the file in /sys in which this process would find its memory limit, or ""."""
+    return _limit_file({"memory": "memory.limit_in_bytes", UNIFIED: "memory.max"})
+
+
+def cpu_limit_file() -> str:
+    return _limit_file({"cpu": "cpu.cfs_quota_us", UNIFIED: "cpu.max"})
+
+
+def _limit_file(names: dict[str, str]) -> str:
     with contextlib.suppress(OSError):
         own = _own_cgroups()
-        for hierarchy, name in (("memory", "memory.limit_in_bytes"), (UNIFIED, "memory.max")):
+        for hierarchy, name in names.items():
             directory = own.get(hierarchy, "")
             if directory.startswith("/sys/fs/cgroup") and os.access(directory, os.X_OK):
                 return f"{directory}/{name}"

@@ -26,7 +26,7 @@ from podling.node.runtime.cri import (
 from podling.node.runtime.cri.container_images import ContainerImages
 from podling.node.runtime.cri.cri_errors import Code, CriError
 from podling.node.runtime.cri.nri.plugins import Plugins
-from podling.node.runtime.cri.pod_cgroups import PodCgroups
+from podling.node.runtime.cri.pod_cgroups import PodCgroups, limits_of
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import ContainerRecord
 from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
@@ -152,6 +152,7 @@ class ContainerCalls:
             spec = self.cgroups.create(sandbox, record, spec)
             process = await _launched(self._shim.start_process(record.id, spec))
             self._table.set_process(process)
+            self._table.on_limits_set(record)
             with contextlib.suppress(OSError):  # It runs, even if the disk is full.
                 self._table.files.save_container(record)
         finally:
@@ -214,8 +215,10 @@ class ContainerCalls:
         await self.plugins.notify(nri.UpdateContainer, record, request.linux)
         record = self._table.container(record.id)  # It may have been removed meanwhile.
         self.cgroups.update_container(record, self._table.process(record.id), request.linux)
-        if (memory := request.linux.memory_limit_in_bytes) > 0:
-            shown_limits.update(self._table.files.changes(record), memory)
+        shown_limits.update(
+            self._table.files.changes(record), limits_of(record.config.linux.resources)
+        )
+        self._table.on_limits_set(record)
         self._table.files.save_container(record)
         await self.plugins.notify(nri.PostUpdateContainer, record)
         return cri.UpdateContainerResourcesResponse()

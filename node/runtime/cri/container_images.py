@@ -49,6 +49,7 @@ from podling.node.runtime.official_images import sleeping, versions, written_vol
 from podling.node.runtime.official_images.catalogue import OfficialImage
 from podling.node.runtime.official_images.stand_in import NotInstalled, StandIn, find_program
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
+from podling.node.substitute_log import Substitute, SubstituteLog
 
 OUT_OF_REACH: Final = 60.0
 """Seconds for which an unreachable registry is not contacted again."""
@@ -69,6 +70,7 @@ class StandInRules:
     """Whether only mappings and the built-in names may run programs of the node."""
     real: Collection[str] = ()
     """The complete names of the real images that pods ran before the cluster was restored."""
+    log: SubstituteLog | None = None
 
 
 class ContainerImages:
@@ -292,6 +294,8 @@ class ContainerImages:
         except (NoCommand, NotInstalled) as error:
             reasons = "; ".join(filter(None, (self.substitution(name, sandbox.level), str(error))))
             raise CriError("not_found", f"ErrImagePull: {reasons}") from None
+        if self._rules.log and not self._programs.mapped(name):
+            self._rules.log.add(Substitute(name, self._programs.official(name) is not None))
 
     def hold(self, record: ContainerRecord, path: Path) -> None:
         """Protect the files of a container's images from removal while the file `path` exists."""

@@ -1,11 +1,13 @@
 """Converts CRI security contexts and mounts into namespace and root file system specs. Pure."""
 
+import json
 import re
 from collections.abc import Collection
 from dataclasses import replace
 from pathlib import PurePath
 from typing import Final
 
+from podling.node import container_notes
 from podling.node.cripb import api_pb2 as cri
 from podling.node.isolation_levels import MASKED_PATHS, READ_ONLY_PATHS, Feature, sysctl_feature
 from podling.node.runtime.cri import pod_files
@@ -133,6 +135,7 @@ def binds(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> 
     replaces.
     """
     config = record.config
+    layered = json.loads(config.annotations.get(container_notes.COPY_ON_WRITE, "[]"))
     found = [
         Bind(
             mount.image_sub_path if mount.image.image else mount.host_path,
@@ -141,6 +144,7 @@ def binds(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> 
             mount.recursive_read_only,
             _PROPAGATION[mount.propagation],
             tuple(record.image_volumes.get(mount.container_path, ())),
+            copy_on_write=mount.container_path in layered,
         )
         for mount in config.mounts
     ]

@@ -1,14 +1,16 @@
 """Shows a container the project and the virtual environment of its mapped image.
 
-An overlay keeps serving a file that an editor has replaced, so both are read-only bind mounts. They
-keep their own paths, which scripts and editable installs have recorded. The shim hides the cluster
-directory in them, as it does in any volume.
+Both are read-only bind mounts at their own paths, which scripts and editable installs have
+recorded. The shim hides the cluster directory in them, as it does in any volume. A writable project
+is an overlay instead. That is not the default, because an overlay passes on no inotify events, on
+which many servers' live reload depends.
 """
 
+import json
 import os
 from pathlib import Path
 
-from podling.node import rootless
+from podling.node import container_notes, rootless
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.mapped_images import MappedImage
 from podling.node.runtime import project_files
@@ -54,8 +56,14 @@ def mount(image: MappedImage, config: cri.ContainerConfig, folder: Path) -> None
         empty.chmod(0o755)
         config.mounts.add(container_path=str(path), host_path=str(empty))
     live = {part for path in needed for part in project_files.live_parts(path)}
+    layered: set[Path] = set()
+    if image.project and not config.linux.security_context.readonly_rootfs:
+        config.annotations[container_notes.PROJECT] = image.project
+        if image.writable:
+            layered = set(project_files.live_parts(Path(image.project))) - volumes
+            config.annotations[container_notes.COPY_ON_WRITE] = json.dumps([*map(str, layered)])
     for path in sorted(live - volumes):
-        if live.isdisjoint(path.parents):
+        if path in layered or (live - layered).isdisjoint(path.parents):
             config.mounts.add(
                 container_path=str(path),
                 host_path=str(path),

@@ -59,8 +59,8 @@ class PodCgroups:
             data_bytes=memory and _data_limit(memory),
             user_tasks=pids and pids + _tasks_of_machine(),
         )
-        file = self._shim.capabilities.get("memory_limit_file", "")
-        return shown_limits.show(replace(spec, resources=limits), file, memory)
+        shown = replace(own, memory=memory)
+        return shown_limits.show(replace(spec, resources=limits), self._shim.capabilities, shown)
 
     def update_container(
         self,

@@ -38,6 +38,8 @@ class PodTable:
         self._shown: dict[str, cri.ContainerState.ValueType] = {}
         """The state in each container's last event."""
         self.on_exited: Callable[[ContainerRecord], None] = lambda _: None
+        self.on_limits_set: Callable[[ContainerRecord], None] = lambda _: None
+        """Called when a container has started or has been resized."""
 
     def load(self) -> None:
         """Load all records from disk. Raises StateError if one is damaged."""
@@ -153,6 +155,10 @@ class PodTable:
         for record in self.containers():
             self._publish_state(record)
         return [process.id for process in processes if process.id not in self._sandbox_of]
+
+    def publish_again(self, record: ContainerRecord) -> None:
+        """Repeat the last event of a started container, whose annotations have changed."""
+        self._emit(record.id, record.sandbox_id, _STATE_EVENTS[self.state(record)])
 
     def _insert(self, record: ContainerRecord) -> None:
         self._containers[record.sandbox_id][record.id] = record

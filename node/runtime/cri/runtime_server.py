@@ -25,6 +25,7 @@ from podling.node.runtime.cri.container_process import DEFAULT_ENVIRONMENT
 from podling.node.runtime.cri.events import EventStream
 from podling.node.runtime.cri.image_calls import ImageCalls
 from podling.node.runtime.cri.images import ImageTable
+from podling.node.runtime.cri.memory_watch import MemoryWatch
 from podling.node.runtime.cri.node_calls import NodeCalls
 from podling.node.runtime.cri.nri.plugins import Plugins
 from podling.node.runtime.cri.pod_table import PodTable
@@ -73,6 +74,8 @@ class RuntimeConfig:
     stand_ins: StandInRules = field(default_factory=StandInRules)
     lenient: bool = True
     """Whether a pull falls back on the stored image, and a port-forward on the pod's address."""
+    oom_kill: bool = False
+    """Whether to kill a container that exceeds a memory limit which no cgroup enforces."""
 
 
 class RuntimeServer:
@@ -126,6 +129,10 @@ class RuntimeServer:
         for record in self._table.sandboxes():
             await self._network.restore(record.id, record.addresses, host_ports(record))
         await self._shim.start(self._config.shim_timeout)
+        memory = MemoryWatch(self._table, self._shim, self._tasks, kills=self._config.oom_kill)
+        self._table.on_limits_set = memory.add
+        for container in self._table.containers():
+            memory.add(container)
         # Threads start with the first directory to remove, not before.
         self._remover = ThreadPoolExecutor(1, thread_name_prefix="runtime-files")
         await self._streaming.start()

@@ -86,6 +86,8 @@ class ShimClient:
         """Start a container's process. Raises ShimError or ShimGone, as all calls here do."""
         if "socket_access" not in self.capabilities:  # The shim is of an earlier release.
             spec = replace(spec, name_servers=())
+        if "copy_on_write" not in self.capabilities:
+            spec = replace(spec, binds=tuple(replace(b, copy_on_write=False) for b in spec.binds))
         if spec.host_network and not self._lenient and "guards_low_ports" in self.capabilities:
             spec = replace(spec, guards_low_ports=True)
         if self.capabilities and "reads_deletions" not in self.capabilities:

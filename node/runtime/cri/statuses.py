@@ -13,10 +13,15 @@ ended otherwise              CONTAINER_EXITED     Error
 
 from collections.abc import Mapping
 
-from podling.node import real_images
+from podling.node import container_notes, real_images
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
-from podling.node.runtime.shim.protocol import EXIT_UNKNOWN, STATUS_UNKNOWN, ProcessRecord
+from podling.node.runtime.shim.protocol import (
+    EXIT_UNKNOWN,
+    OOM_KILLED,
+    STATUS_UNKNOWN,
+    ProcessRecord,
+)
 
 
 def state_of(
@@ -83,6 +88,8 @@ def _add_process(status: cri.ContainerStatus, process: ProcessRecord) -> None:
     status.message = process.message
     if process.reason:
         status.reason = process.reason
+    elif process.signal and container_notes.OOM_KILL in status.annotations:
+        status.reason = OOM_KILLED
     elif not process.ran and process.signal == 0:
         status.reason, status.exit_code = "StartError", 128
     else:

@@ -178,7 +178,7 @@ def _isolate(plan: ChildPlan, kept: list[int]) -> None:
     if plan.namespaces is not None:
         # A volume may hang, and copies of the shim's descriptors would then keep the streams and
         # namespaces of other pods open.
-        linux.close_all_but([*kept, *plan.namespaces.sandbox.namespaces.values()])
+        linux.close_all_but([*kept, *plan.namespaces.descriptors()])
         plan.namespaces.enter_root()
 
 

@@ -26,7 +26,9 @@ from typing import Any, Literal
 VERSION = 7
 """The protocol version, raised with every incompatible change. Both sides require a match."""
 
-_OPTIONAL = frozenset({"as_node_user", "name_servers", "guards_low_ports"})
+_OPTIONAL = frozenset(
+    {"as_node_user", "name_servers", "guards_low_ports", "copy_on_write", "cgroup_namespace"}
+)
 """Fields that are sent only if set, because an earlier shim of this version does not know them."""
 
 FRAME_LIMIT = 64 * 1024 * 1024
@@ -78,6 +80,8 @@ class Bind:
     """For an image volume, its layers as in `Root`; `source` is then a path in that image."""
     device: bool = False
     """Whether the source is a device that was assigned to the container."""
+    copy_on_write: bool = False
+    """Whether a read-only directory gets a writable layer of this process, if that is possible."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,6 +138,8 @@ class Resources:
     """The RLIMIT_DATA of the processes, in bytes."""
     user_tasks: int = 0
     """The RLIMIT_NPROC of the processes."""
+    cgroup_namespace: bool = False
+    """Without `cgroup`, whether the processes see the shim's cgroup as the root."""
 
 
 @dataclass(frozen=True, slots=True)

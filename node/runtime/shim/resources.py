@@ -38,6 +38,7 @@ def no_cgroup(reason: str) -> dict[str, str]:
         "cgroup_controllers": "",
         "cgroup_reason": reason,
         "memory_limit_file": delegation.memory_limit_file(),
+        "cpu_limit_file": delegation.cpu_limit_file(),
     }
 
 
@@ -73,7 +74,7 @@ def join_cgroup(descriptors: list[int], spec: ProcessSpec) -> None:
     for fd in descriptors:
         os.write(fd, b"0")
         os.close(fd)
-    if has_cgroup_namespace(spec):
+    if has_cgroup_namespace(spec) or spec.resources.cgroup_namespace:
         linux.unshare(linux.CLONE_NEWCGROUP)
 
 

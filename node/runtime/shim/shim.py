@@ -20,6 +20,7 @@ from podling.aiokit.clock import WallClock
 from podling.node.runtime.shim import child, process_table
 from podling.node.runtime.shim.attachments import Attachment
 from podling.node.runtime.shim.isolation.capabilities import Capabilities
+from podling.node.runtime.shim.isolation.live_overlays import LiveOverlays
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.isolation.namespaces import Namespaces
 from podling.node.runtime.shim.isolation.sandboxes import Sandboxes
@@ -180,6 +181,8 @@ class Shim:
         self._records[process_id] = record
         self._files.save(record)
         record.message = await _release_child(forked.child, self._keeper(plan.spec))
+        if plan.namespaces and plan.namespaces.live:
+            plan.namespaces.live.refresh_until(process.ended)
         self._starting.discard(process_id)
         record.ran = not record.message
         record.started_at = self._now()
@@ -342,7 +345,9 @@ class Shim:
         if spec.sandbox:
             target = self._running_process(spec.pid_target).pid if spec.pid_target else 0
             sandbox = self.sandboxes.get(spec.sandbox)
-            namespaces = Namespaces(spec, sandbox, self._node_files, container, target)
+            has_overlays = not container and any(bind.copy_on_write for bind in spec.binds)
+            live = LiveOverlays() if has_overlays else None
+            namespaces = Namespaces(spec, sandbox, self._node_files, container, target, live)
         elif unseen := [bind for bind in spec.binds if not _same_file(bind.source, bind.target)]:
             raise ShimError(
                 "start_failed",

@@ -78,6 +78,14 @@ class StrictSettings(KubeadmSettings):
         "cannot pull again.",
         restarts=Restart.NODES,
     )
+    oom_kill: bool = setting(
+        False,
+        Section.CAPACITY,
+        "On a node without cgroups, end a container as OOMKilled when it is found over its memory "
+        "limit (default: only record a Warning).",
+        check=_check_switch,
+        restarts=Restart.NODES,
+    )
 
     def exceptions_to_strict(self) -> list[str]:
         """Return the flags by which these settings differ from the preset."""

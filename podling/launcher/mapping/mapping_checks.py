@@ -157,7 +157,8 @@ def _suggest(name: str, image: MappedImage, command: Sequence[str], **changed: s
         ("--path", path if program == image else f"{path}={program[0]}")
         for path, program in image.paths.items()
     ]
-    words = [name, *itertools.chain(*options), "--", *command[len(assignments) :]]
+    flags = ["--writable"] if image.writable else []
+    words = [name, *itertools.chain(*options), *flags, "--", *command[len(assignments) :]]
     return f"; try: podling image map {shlex.join(words)}"
 
 

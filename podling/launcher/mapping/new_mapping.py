@@ -21,6 +21,7 @@ def resolve(
     env: Mapping[str, str],
     user: str,
     paths: Mapping[str, Sequence[str] | None],
+    writable: bool,
 ) -> MappedImage:
     """Return the mapping with absolute paths and its default venv. Raises ValueError.
 
@@ -36,7 +37,13 @@ def resolve(
         for path, words in paths.items()
     }
     return MappedImage(
-        _located(command, project), user, programs, project=project, venv=_directory(venv), env=env
+        _located(command, project),
+        user,
+        programs,
+        project=project,
+        venv=_directory(venv),
+        env=env,
+        writable=writable,
     )
 
 

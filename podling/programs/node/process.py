@@ -44,6 +44,7 @@ from podling.node.network.pod_network import PodNetwork
 from podling.node.runtime.cri.container_images import StandInRules
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
+from podling.node.substitute_log import SubstituteLog
 from podling.programs.adapters.local_cloud_provider import ThisMachine
 from podling.programs.node.halt_server import HaltServer
 from podling.programs.node.network import NodeNetwork, internal_address, machine_address
@@ -155,6 +156,7 @@ def _runtime(
             environment={"PATH": _search_path()},
             registries=cluster.registries,
             lenient=cluster.lenient_pods,
+            oom_kill=cluster.oom_kill,
             stand_ins=StandInRules(
                 cluster.stand_ins == STAND_INS_FIRST,
                 WrittenVolumes(layout.volumes),
@@ -162,6 +164,7 @@ def _runtime(
                 lambda: cluster.sleep_ignores_sigterm and not is_halting(),
                 never=cluster.stand_ins == STAND_INS_NEVER,
                 real=cluster.real_images.split(),
+                log=SubstituteLog(layout.substitute_log),
             ),
         ),
         network,

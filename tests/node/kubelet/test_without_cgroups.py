@@ -20,7 +20,7 @@ async def test_events_name_the_reason_and_the_limits_that_do_not_hold(idle_node:
     await idle_node.until_event("FieldsNotApplied")
     said = {e["reason"]: e["message"] for e in (await idle_node.client.list(kinds.EVENT)).items}
     assert said["CgroupsUnavailable"].endswith("it is read-only")
-    assert "limits.cpu, limits.memory (instead of an OOM kill, alloc" in said["FieldsNotApplied"]
+    assert "limits.cpu, limits.memory (usage is only sampled" in said["FieldsNotApplied"]
 
 
 def test_the_size_of_a_memory_volume_is_named_if_it_cannot_be_mounted() -> None:
@@ -28,3 +28,11 @@ def test_the_size_of_a_memory_volume_is_named_if_it_cannot_be_mounted() -> None:
     limited = {"spec": {"containers": [], "volumes": volumes}}
     assert unsupported_fields.ignored(limited, []) == []
     assert "evicted" in unsupported_fields.ignored(limited, [Feature.PRIVILEGES])[0]
+
+
+def test_the_event_about_a_missing_mount_does_not_promise_that_the_container_starts() -> None:
+    mounting = pod(container={"volumeMounts": [{"name": "v", "mountPath": "/v"}]})
+    fields = unsupported_fields.ignored(mounting, [Feature.NAMESPACES])
+    text = unsupported_fields.message(fields, "process")
+    assert "mountPath /v. Without mounts, a container with a volume starts only if" in text
+    assert unsupported_fields.message(["hostname"], "").endswith("hostname")

@@ -85,7 +85,7 @@ def test_version_3_has_projects_and_is_written_only_for_them(layout: Layout) -> 
 @pytest.mark.parametrize(
     ("content", "cause"),
     [
-        ("version: 4", "it has version 4"),
+        ("version: 5", "it has version 5"),
         ("version: 3\nimages: {web: {project: src}}", "web: .* must be an absolute path"),
         ("version: 2\nimages: {web: {command: [a], usr: 1}}", "web: unknown field `usr`"),
         ("version: 2\nimages: {web: {command: [a], user: www}}", "web: the user must be UID"),

@@ -29,8 +29,8 @@ class Capabilities:
     def to_json(self) -> dict[str, str]:
         """Return the capabilities as JSON, plus `uid` and the root mount's `propagation`.
 
-        An earlier version's shim lacks `joins_network_owner` (see `Sandbox.users`) and
-        `reads_deletions` (see `layer_deletions`).
+        An earlier version's shim lacks `joins_network_owner` (see `Sandbox.users`),
+        `reads_deletions` (see `layer_deletions`) and `copy_on_write` (see `Bind`).
         """
         rows = map(bytes.split, Path("/proc/self/mountinfo").read_bytes().splitlines())
         shared = any(row[4] == b"/" and row[6].startswith(b"shared:") for row in rows)
@@ -44,6 +44,7 @@ class Capabilities:
             "low_ports": "" if low_ports.is_denied(_DNS_PORT) else "true",
             "joins_network_owner": "true",
             "reads_deletions": "true",
+            "copy_on_write": "true",
         }
 
 

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 
 from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.isolation import root_filesystem, user_namespaces
+from podling.node.runtime.shim.isolation.live_overlays import LiveOverlays
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.isolation.sandboxes import Sandbox
 from podling.node.runtime.shim.protocol import ProcessSpec
@@ -30,6 +31,12 @@ class Namespaces:
     """For an exec, the PID of the container in which the command runs."""
     target: int = 0
     """The pid of the container that `spec.pid_target` names."""
+    live: LiveOverlays | None = None
+
+    def descriptors(self) -> list[int]:
+        """Return the descriptors that `enter_root` needs."""
+        own = [self.live.sender.fileno()] if self.live else []
+        return [*own, *self.sandbox.namespaces.values()]
 
     def prepare(self) -> ProcessSpec:
         """In the shim, create what the child will join, and return the spec that it can apply."""
@@ -57,7 +64,7 @@ class Namespaces:
             names = ("mnt", "user") if ids else ("mnt",)
             linux.join_namespaces([f"/proc/{self.container}/ns/{name}" for name in names])
         else:
-            root_filesystem.enter(self.spec, self.sandbox, self.node)
+            root_filesystem.enter(self.spec, self.sandbox, self.node, self.live)
         if self.sandbox.way == "subordinate":
             users = self.sandbox.users(user_namespaces.own_ids(self.spec))
             linux.set_namespace(users, linux.CLONE_NEWUSER)

@@ -54,6 +54,17 @@ class Overlays:
             self.writable.clear()
             self._mount(node, image)
 
+    def mount_over(self, directory: str, name: str) -> str:
+        """After `mount`, put a writable layer over a directory, and return where that is."""
+        target = f"{self._changes}/{name}"
+        layer = f"{target}.layer"
+        os.mkdir(target)
+        _make_like(layer, directory)
+        if rootless.is_real_root() and self._spec.user:
+            os.chown(layer, self._spec.user, -1)
+        self._overlay(_escaped(directory), layer, target)
+        return target
+
     def _mount(self, node: NodeFiles, image: str) -> None:
         os.mkdir(self.root)
         if layers := self._spec.root.layers:

@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from podling.aiokit.file_trees import is_mount_point
-from podling.node.runtime.shim import linux
+from podling.node.runtime.shim import linux, process_table
 from podling.node.runtime.shim.isolation import (
     credentials,
     declared_volumes,
@@ -25,6 +25,7 @@ from podling.node.runtime.shim.isolation import (
     mount_plan,
     overlays,
 )
+from podling.node.runtime.shim.isolation.live_overlays import LiveOverlays
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.isolation.sandboxes import Sandbox
 from podling.node.runtime.shim.protocol import Bind, ProcessSpec
@@ -41,7 +42,7 @@ class _Volume:
     """The container paths at which the volume would expose hidden files of the node."""
 
 
-def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
+def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles, live: LiveOverlays | None) -> None:
     """Switch this process to the container's root, and create `spec.cwd` in it.
 
     Leaves descriptors open. Raises OSError with the name of the failed call.
@@ -58,6 +59,8 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     masked = _to_mask(spec, [*reserved, *credentials.common(), *node.secret])
     covered = filter(os.path.isfile, (*masked, *(bind.target for bind in spec.binds)))
     layers.mount(replace(node, covered=tuple(map(os.path.realpath, covered))))
+    if live and not sandbox.spec.mapped_ids:
+        volumes = [_copy_on_write(each, layers, live, node) for each in volumes]
     for number, bind in enumerate(spec.binds):
         if bind.layers:
             volumes.append(_image_volume(bind, f"{spec.root.changes}/image-{number}", sandbox))
@@ -129,6 +132,24 @@ def _node_volume(bind: Bind, spec: ProcessSpec, sandbox: Sandbox, node: NodeFile
     if not spec.root.privileged and (bind.source == "/" or mount_plan.is_in(bind.source, "/dev")):
         secret += kernel_files.disks()
     return _Volume(bind, tree, tuple(mount_plan.seen_through(bind, secret)))
+
+
+def _copy_on_write(
+    volume: _Volume, layers: overlays.Overlays, live: LiveOverlays, node: NodeFiles
+) -> _Volume:
+    """Return a volume with the writable layer that it asks for, or else unchanged."""
+    if not volume.bind.copy_on_write:
+        return volume
+    source = volume.bind.source
+    inner = (each for each in process_table.mounts() if each.startswith(f"{source}/"))
+    if not all(mount_plan.is_in(each, node.hidden) for each in inner):
+        return volume  # An overlay would hide the files of those mounts.
+    try:
+        tree = linux.clone_tree(layers.mount_over(source, f"volume-{volume.tree}"))
+        live.add(tree)
+    except OSError:
+        return volume
+    return replace(volume, tree=tree)
 
 
 def _image_volume(bind: Bind, directory: str, sandbox: Sandbox) -> _Volume:

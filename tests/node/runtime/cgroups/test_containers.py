@@ -9,13 +9,14 @@ from typing import Any
 import grpc.aio
 import pytest
 
+from podling.node import container_notes
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cgroups import delegation
 from podling.node.runtime.cgroups.cgroup import CONTROLLERS, Cgroup
 from podling.node.runtime.shim.leftovers import kill_leftovers
 from podling.node.runtime.shim.process_files import ProcessFiles
 from tests import abilities
-from tests.node.runtime.launched import ShimProcess, alive
+from tests.node.runtime.launched import ShimProcess, alive, marked
 from tests.node.runtime.served import Node
 from tests.waiting import until
 
@@ -35,6 +36,12 @@ def root(shim: ShimProcess) -> Cgroup:
 
 def limited(**resources: Any) -> cri.LinuxContainerConfig:
     return cri.LinuxContainerConfig(resources=cri.LinuxContainerResources(**resources))
+
+
+def topmost_limit_file() -> str:
+    own = Path(delegation.memory_limit_file())
+    top = "memory.max" if own.name == "memory.max" else "memory/memory.limit_in_bytes"
+    return f"/sys/fs/cgroup/{top}" if own.exists() else str(own)
 
 
 def exists(cgroup: Cgroup) -> bool:
@@ -170,7 +177,7 @@ async def test_without_cgroups_rlimits_stop_a_runaway(bare: Node) -> None:
 @pytest.mark.slow
 async def test_without_cgroups_a_program_finds_its_memory_limit(bare: Node) -> None:
     abilities.require(abilities.PRIVATE_MOUNTS)
-    file = delegation.memory_limit_file()
+    file = topmost_limit_file()
     container = await bare.run("sleep", "600", linux=limited(memory_limit_in_bytes=128 * MIB))
     assert int((await execute(bare, container, f"cat '{file}'")).stdout) == 128 * MIB
     more = cri.LinuxContainerResources(memory_limit_in_bytes=512 * MIB)
@@ -191,3 +198,27 @@ time.sleep(600)"""
     await until(lambda: bare.log().count("up") == 4, "four processes")
     found = await bare.cri.ContainerStats(cri.ContainerStatsRequest(container_id=container))
     assert 64 * MIB < found.stats.memory.working_set_bytes.value < 128 * MIB
+
+
+@pytest.mark.slow
+async def test_without_cgroups_excess_memory_is_noted_and_kills_only_on_request(bare: Node) -> None:
+    def noted() -> set[str]:
+        statuses = (each for event in bare.events for each in event.containers_statuses)
+        return {each.id for each in statuses if container_notes.OVER_MEMORY in each.annotations}
+
+    hold = ("sh", "-c", HOLD_32_MIB)
+    within = await bare.run(*hold, name="within", linux=limited(memory_limit_in_bytes=40 * MIB))
+    over = await bare.run(
+        *hold, f"{bare.folder}-over", linux=limited(memory_limit_in_bytes=24 * MIB)
+    )
+    await until(lambda: over in noted(), "the note")
+    assert (await execute(bare, over, "true")).exit_code == 0
+    await bare.stop()
+    await bare.start(oom_kill=True)
+    await until(lambda: not marked(f"{bare.folder}-over"), "the kill")
+    await bare.cri.StopContainer(cri.StopContainerRequest(container_id=over))
+    status = await bare.status(over)
+    assert (status.reason, status.exit_code) == ("OOMKilled", 137)
+    assert noted() == {over}
+    await bare.cri.StopContainer(cri.StopContainerRequest(container_id=within))
+    assert (await bare.status(within)).reason == "Error"

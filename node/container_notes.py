@@ -1,0 +1,12 @@
+"""The annotations that Podling's runtime adds to a container, some of them for the kubelet."""
+
+from typing import Final
+
+PROJECT: Final = "podling.io/project"
+"""The directory of the mapped project that is mounted in the container."""
+COPY_ON_WRITE: Final = "podling.io/copy-on-write"
+"""The mounts of that project in which the container may write, as a JSON list of paths."""
+OVER_MEMORY: Final = "podling.io/over-memory-limit"
+"""The message about a container that has exceeded a memory limit which no cgroup enforces."""
+OOM_KILL: Final = "podling.io/oom-kill"
+"""Present if the runtime has sent SIGKILL for that reason."""

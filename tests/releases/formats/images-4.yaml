@@ -1,0 +1,5 @@
+images:
+  shop:
+    project: /src/shop
+    writable: true
+version: 4
