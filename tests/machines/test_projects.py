@@ -100,6 +100,15 @@ def test_a_writable_project_keeps_a_pod_s_files_private_and_shows_every_edit(mac
     wait_for(machine, "podling kubectl get events", "ReadOnlyProject.*/mnt/shop.*--writable")
 
 
+@pytest.mark.parametrize("lan", [0], indirect=True)
+def test_a_project_with_a_mount_point_stays_complete_and_read_only(machine):
+    machine("mkdir -p shop/disk; mount -t tmpfs none shop/disk; echo shown >shop/disk/file")
+    machine("podling image map shop --writable --project shop -- sleep 600")
+    inside = start(machine, pod("app"))
+    assert inside("cat disk/file") == "shown"
+    assert "Read-only file system" in inside("touch file")
+
+
 @every_user
 def test_a_writable_project_hides_credentials_and_clusters(lan):
     machine = lan[1]

@@ -1,5 +1,6 @@
 """The user and the program paths of a mapped image, through CRI."""
 
+import asyncio
 import shutil
 
 import pytest
@@ -70,3 +71,18 @@ async def test_a_variable_leads_to_its_volume_at_every_level(node: Node, tmp_pat
     await node.start_container(container)
     assert await output(node, container, "sh", "-c", 'echo $OTHER >"$DATA/file"') == ""
     assert (volume / "file").read_text() == "/database\n"
+
+
+@pytest.mark.parametrize("read_only", [False, True])
+async def test_a_writable_project_is_private_and_live(node: Node, tmp_path, read_only) -> None:
+    abilities.require(abilities.CONTAINERS)
+    await restart(node, MappedImage(["sleep", "600"], project=str(tmp_path), writable=True))
+    security = {"run_as_user": {"value": 5}, "readonly_rootfs": read_only}
+    tmp_path.chmod(0o755)
+    container = await node.run(image=SPEC, linux={"security_context": security})
+    assert bool(await output(node, container, "touch", "own")) == read_only
+    assert not (tmp_path / "own").exists()
+    assert "No such file" in await output(node, container, "cat", "late")
+    (tmp_path / "late").touch()
+    async with asyncio.timeout(30):
+        await output(node, container, "sh", "-c", "until [ -e late ]; do sleep 0.02; done")
