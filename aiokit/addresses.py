@@ -191,7 +191,7 @@ def _set_filter(own: socket.SocketType, steps: Sequence[_Step]) -> bool:
 
 def is_bound(address: IPv4Address | str, port: int, kind: int) -> bool:
     """Whether a socket of this type has the port at a local address, or at all addresses."""
-    trial = socket.SocketType(socket.AF_INET, kind)  # `socket.socket` is slower.
+    trial = socket.SocketType(family_of(str(address)), kind)  # `socket.socket` is slower.
     try:
         trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, kind == socket.SOCK_STREAM)
         trial.bind((str(address), port))

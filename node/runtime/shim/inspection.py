@@ -46,6 +46,11 @@ def socket_inode(pid: int, descriptor: int) -> int:
     return int(target[8:-1]) if target.startswith("socket:[") else 0
 
 
+def socket_protocol(pid: int, descriptor: int) -> bytes:
+    """Return the kernel's name for the protocol of a socket, such as `TCPv6`."""
+    return read_proc(pid, f"fd/{descriptor}", lambda at: os.getxattr(at, "system.sockprotoname"))
+
+
 def sockets(pid: int) -> dict[int, int]:
     """Return a descriptor for the inode of each socket that a process holds."""
     found = {}

@@ -373,14 +373,12 @@ class Shim:
         )
         rules = None if spec.host_network else self._files.rules
         dns = [IPv4Address(each) for each in spec.name_servers]
-        lends = self._socket_access == "lent"
         keeper = SocketKeeper(
             sockets,
             self._files.listeners,
             rules,
             self._cuts,
             dns,
-            lends=lends,
             guards_low_ports=spec.guards_low_ports,
         )
         return self._keepers.setdefault(

@@ -4,6 +4,6 @@
 socket is bound and what it calls, and `datagrams` sends and receives in a pod's place. `outgoing`
 applies the node's packet rules, and `pod_cuts` carries out `podling chaos cut`. `trial` finds out
 what the machine allows, and `lent_sockets` makes up for a missing pidfd_getfd(2).
-`descriptors` numbers UDP sockets so that the data of other sockets need not be intercepted.
-`receiver` protects waiting calls from signals.
+`ipv6_ports` gives each pod its own ::1. `receiver` protects waiting calls from signals, and lets
+those of established connections proceed.
 """

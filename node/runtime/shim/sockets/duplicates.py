@@ -92,12 +92,15 @@ class Duplicate(socket.SocketType):
         """Bind to another address if possible, and keep the port.
 
         Linux releases a port that it chose itself when the socket is disconnected. It keeps one
-        that was asked for by number, so a bound socket can be moved only once.
+        that was asked for by number, so a bound socket can be moved only once. An IPv6-only
+        socket stops being that if it gets a single IPv4 address.
         """
         port = self.local.port
         with contextlib.suppress(OSError):
             if port:
                 self._release_port(to_listen)
+            if ip.version == 4 and not ip.is_unspecified and self.only_ipv6:
+                self.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
             self.setsockopt(socket.IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, not self.is_udp)
             try:
                 self.bind(self.name(Address(ip, port)))

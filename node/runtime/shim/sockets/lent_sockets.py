@@ -13,10 +13,18 @@ from dataclasses import dataclass
 from typing import Final
 
 from podling.node.runtime.shim import inspection, process_table
+from podling.node.runtime.shim.sockets import seccomp
 
 SWEEP_SECONDS: Final = 0.25
 SWEEP_AFTER: Final = 256
 """The number of additional sockets at which the next sweep does not wait for its time."""
+_TYPE_MASK: Final = 0xF
+_MPTCP: Final = 262
+_PROTOCOLS: Final[dict[int, tuple[int, ...]]] = {
+    socket.SOCK_STREAM: (0, socket.IPPROTO_TCP, _MPTCP),
+    socket.SOCK_DGRAM: (0, socket.IPPROTO_UDP),
+}
+"""The sockets that need no privilege. With any other, a pod could gain those of the shim."""
 
 
 @dataclass(slots=True)
@@ -35,13 +43,21 @@ class LentSockets:
         self._sweep_at = SWEEP_AFTER
         self._timer: asyncio.TimerHandle | None = None
 
-    def keep(self, made: socket.socket, thread: int, descriptor: int) -> None:
-        """Keep a copy of a socket that a pod has just got."""
-        self._loans[os.fstat(made.fileno()).st_ino] = _Loan(
-            os.dup(made.fileno()), (thread, descriptor)
-        )
+    def create(self, call: seccomp.Call) -> int | None:
+        """Carry out a `socket` call, or return None to leave it to the kernel. Raises OSError."""
+        family, flags, protocol = (each & 0x7FFFFFFF for each in call.arguments[:3])
+        if protocol not in _PROTOCOLS.get(flags & _TYPE_MASK, ()):
+            return None
+        network = inspection.read_proc(call.pid, "ns/net", os.readlink)
+        if network != os.readlink("/proc/self/ns/net"):
+            return None
+        with socket.socket(family, flags, protocol) as made:
+            number = seccomp.add_descriptor(call, made.fileno(), flags & os.O_CLOEXEC)
+            inode = os.fstat(made.fileno()).st_ino
+            self._loans[inode] = _Loan(made.detach(), (call.pid, number))
         if self._timer is None or len(self._loans) >= self._sweep_at:
             self.sweep()
+        return number
 
     def copy(self, thread: int, descriptor: int) -> int | None:
         """Return a new descriptor of a pod's socket, or None if it is not lent. Raises OSError."""

@@ -6,7 +6,7 @@ Every pod has its own address on the machine, but programs bind all addresses, o
 | --- | --- |
 | bind 0.0.0.0:80, [::]:80    | the pod's address, port 80, so several pods can use a port  |
 | bind 127.0.0.1:80           | the same, so that localhost is the pod's own                |
-| bind [::]:80, IPv6 only     | some port of [::1]; only its IPv4 socket matters            |
+| bind [::1]:80, or IPv6 only | some port of [::1], to which `ipv6_ports` leads its calls   |
 | connect 127.0.0.1:80, ::1   | the pod's address, port 80, with 127.0.0.1 as the source    |
 | connect within the cluster  | the pod's address as the connection's source                |
 | connect x.y.253.1:80        | the machine's 127.0.0.1:80; this is host.podling.internal   |

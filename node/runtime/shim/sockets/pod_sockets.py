@@ -7,9 +7,10 @@ it would receive at once, so it has the pod's address until it first sends to an
 
 import os
 import socket
+from collections import deque
 from collections.abc import Sequence
 from ipaddress import IPv4Address, IPv4Network
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from podling.aiokit.addresses import is_bound, is_bound_everywhere, is_local
 from podling.aiokit.low_ports import actual_port
@@ -19,14 +20,18 @@ from podling.node.runtime.shim import inspection, process_table
 from podling.node.runtime.shim.sockets import pod_addresses
 from podling.node.runtime.shim.sockets.bound_ports import LOCALHOST_TTL, BoundPorts
 from podling.node.runtime.shim.sockets.duplicates import Duplicate
+from podling.node.runtime.shim.sockets.ipv6_ports import Ipv6Ports
 from podling.node.runtime.shim.sockets.pod_addresses import (
     ANY,
     ANY_IPV4,
     ITSELF,
     LOCALHOST,
     LOCALHOST_IPV4,
+    LOCALHOST_IPV6,
     Address,
 )
+
+OUTWARD_MAX: Final = 1024
 
 
 class Route(NamedTuple):
@@ -57,6 +62,9 @@ class PodSockets:
         self._machine = pod_addresses.machine_address(pod)
         self._host_network = host_network
         self._bound = BoundPorts()
+        self._ipv6 = Ipv6Ports()
+        self._outward: deque[int] = deque(maxlen=OUTWARD_MAX)
+        """The inodes of the latest UDP sockets that were connected from the machine's address."""
         self._ipv4_ports: set[int] = set()
         self._connected: dict[int, tuple[int, IPv4Address]] = {}
         """By their ports, the peer's port and own address of UDP sockets connected to localhost."""
@@ -64,6 +72,17 @@ class PodSockets:
     def is_server(self, own: Duplicate) -> bool:
         """Whether the program chose the socket's address or port."""
         return self._bound.scope(own) is not None
+
+    def shown_address(self, own: Duplicate) -> Address | None:
+        """Return what `getsockname` shows in place of the real address, if anything.
+
+        Programs learn their address by connecting a UDP socket to another host. With IPv6 they get
+        ::1, or else getaddrinfo(3) would prefer any route of IPv6 to a pod's loopback address.
+        """
+        local = own.local
+        if own.inode not in self._outward or local.ip in ITSELF:
+            return None
+        return local.with_ipv4(self.pod) if local.ipv4 else Address(LOCALHOST_IPV6, local.port)
 
     def bind(self, own: Duplicate, wanted: Address) -> bool:
         """Bind a socket, or return False to leave that to the kernel."""
@@ -77,9 +96,10 @@ class PodSockets:
             if not own.is_udp or own.local.port or (self._host_network and own.only_ipv6):
                 return False
             own.move(found.ip)
+            self._ipv6.add(own)
             return bool(own.local.port)
-        if found.ipv4 is None:
-            own.bind(own.name(found))
+        if found.ipv4 is None or (wanted.ip == LOCALHOST_IPV6 and not can_share):
+            self._ipv6.bind(own, wanted)
         elif wanted.ip in LOCALHOST:
             self._bound.bind(own, found, "localhost")
         else:
@@ -94,19 +114,24 @@ class PodSockets:
     def listen(self, own: Duplicate, backlog: int) -> None:
         is_new = not own.is_listening
         if not own.is_udp and own.local.ip in ANY:
-            own.move(pod_addresses.LOCALHOST_IPV6 if own.only_ipv6 else self.pod, to_listen=True)
+            own.move(LOCALHOST_IPV6 if own.only_ipv6 else self.pod, to_listen=True)
         own.listen(backlog)
         if is_new:
+            self._ipv6.add(own)
             self._bound.steer(own)
 
     def prepare_connection(self, own: Duplicate, wanted: Address) -> Address:
         """Give a socket its source address, and return the address to connect it to."""
+        if found := self._prepare_ipv6(own, wanted):
+            return found
         found = self._to_connect(wanted, own.protocol)
         local = own.local
         if wanted.ip in ITSELF and found.ipv4 == self.pod:
             return self._prepare_localhost(own, wanted, found)
         if not self._is_in_cluster(found):
             self._let_out(own, found)
+            if own.is_udp and own.local.ip in ANY and not self._host_network:
+                self._outward.append(own.inode)
         elif local.ip in (ANY if self._host_network else ITSELF) or not local.port:
             own.move(self.pod)
         return found
@@ -115,9 +140,12 @@ class PodSockets:
         """Bind a UDP socket as a datagram to `wanted` needs it, and return the route."""
         if wanted.ipv4 == self._machine and not self.pod.is_loopback and self.is_server(own):
             return Route(wanted, wanted)  # In a private network, proxies call from that address.
+        if found := self._prepare_ipv6(own, wanted):
+            return Route(found, found)
         found = self._to_send(wanted)
         is_inside = self._is_in_cluster(found)
-        if (is_inside or self._is_loopback(found)) and not own.local.port:
+        needs_address = not own.local.port or (own.only_ipv6 and not self._ipv6.is_server(own))
+        if (is_inside or self._is_loopback(found)) and needs_address:
             own.move(self.pod)
         if wanted.ip in ITSELF and (caller := self._connected_caller(own, wanted)):
             return Route(caller, caller)
@@ -195,6 +223,23 @@ class PodSockets:
         """Whether a port is bound on the pod's address, and not merely on all addresses."""
         return is_bound(self.pod, port, kind) and not is_bound_everywhere(port, kind)
 
+    def _prepare_ipv6(self, own: Duplicate, wanted: Address) -> Address | None:
+        """Return the real destination of a call that must not be turned into one over IPv4."""
+        if wanted.ipv4 is not None:  # The pod's address is what `getsockname` shows for "::".
+            return wanted if own.only_ipv6 and wanted.ipv4 != self.pod else None
+        if wanted.ip not in ITSELF or not (server := self._ipv6.find(own.type, wanted.port)):
+            return None
+        # Of a server's two sockets, that for IPv4 has the right port, which redirects may show.
+        may_use_ipv4 = (server.wanted.ip in ANY and not own.only_ipv6) or self.is_server(own)
+        over_ipv4 = _shifted(Address(self.pod, wanted.port), own.protocol)
+        if may_use_ipv4 and self._has(over_ipv4.port, own.type):
+            return None
+        if own.is_udp and not self.is_server(own) and (own.local.ipv4 or not own.local.port):
+            own.move(ANY_IPV4)
+        if own.is_udp:
+            self._ipv6.add(own)
+        return Address(LOCALHOST_IPV6, server.port)
+
     def _prepare_localhost(self, own: Duplicate, wanted: Address, found: Address) -> Address:
         if own.is_udp and (caller := self._connected_caller(own, wanted)):
             return caller
@@ -219,6 +264,8 @@ class PodSockets:
     def _let_out(self, own: Duplicate, destination: Address) -> None:
         """Undo the shim's choice of a UDP socket's address, if that cannot reach `destination`."""
         if not own.is_udp or self._is_loopback(destination) or self.is_server(own):
+            return
+        if own.local.ip == destination.ip:
             return
         if own.local.ipv4 == self.pod or (own.local.ip in LOCALHOST and not self._host_network):
             own.move(ANY_IPV4)

@@ -3,6 +3,9 @@
 The shim may be busy, or have used up its share of the CPU. This process does so little that the
 scheduler runs it at once. It sends the shim a listener's number with each notification, or the
 number alone to return a listener that has ended or brings a stream of datagrams.
+
+A seccomp filter cannot see a socket's type, so it also stops calls that matter only with UDP. This
+process lets those of other sockets proceed, so that their data never waits for the shim.
 """
 
 import asyncio
@@ -13,8 +16,8 @@ from collections.abc import Callable
 from typing import Final
 
 from podling.aiokit import scheduling
-from podling.node.runtime.shim import linux
-from podling.node.runtime.shim.sockets import seccomp
+from podling.node.runtime.shim import inspection, linux
+from podling.node.runtime.shim.sockets import messages, seccomp
 
 STREAM: Final = 16
 """The number of datagrams in a row after which the detour is not worth its time."""
@@ -77,6 +80,19 @@ class Receiver:
 RECEIVER: Final = Receiver()
 
 
+def _may_proceed(call: seccomp.Call) -> bool:
+    """Whether the shim would leave a call as it is."""
+    if not call.has_datagram and call.name != "getsockname":
+        return False
+    if call.has_datagram and messages.flags(call) & int(socket.MSG_FASTOPEN):
+        return False
+    try:
+        protocol = inspection.socket_protocol(call.pid, call.descriptor)
+    except OSError:
+        return False
+    return protocol.startswith((b"TCP", b"MPTCP", b"UNIX", b"NETLINK"))
+
+
 def _run(channel: socket.socket) -> None:
     linux.close_all_but([channel.fileno()])
     os.setsid()  # The scheduler may divide the CPU by sessions.
@@ -96,8 +112,11 @@ def _run(channel: socket.socket) -> None:
                 poll.register(listeners[0], select.POLLIN)
                 continue
             if events & select.POLLIN and (notification := seccomp.receive_bytes(ready)):
-                has_datagram = seccomp.parse(ready, notification).has_datagram
-                datagrams[ready] = datagrams[ready] + 1 if has_datagram else 0
+                call = seccomp.parse(ready, notification)
+                if _may_proceed(call):
+                    seccomp.answer(call, None)
+                    continue
+                datagrams[ready] = datagrams[ready] + 1 if call.has_datagram else 0
                 channel.send(numbers[ready] + notification)
             if events & select.POLLHUP or datagrams[ready] == STREAM:
                 poll.unregister(ready)

@@ -9,7 +9,6 @@ import ctypes
 import errno
 import fcntl
 import os
-import re
 import socket
 import struct
 from dataclasses import asdict, dataclass
@@ -27,16 +26,9 @@ _ALLOW, _NOTIFY = 0x7FFF0000, 0x7FC00000
 _RECEIVE, _SEND = 0xC0502100, 0xC0182101
 _ID_VALID, _SET_FLAGS = 0x40082102, 0x40082104
 _ADD_DESCRIPTOR = 0x40182103
-_CONTINUE = _SYNC_WAKE_UP = _SET_NUMBER = 1
+_CONTINUE = _SYNC_WAKE_UP = 1
 _UNWATCHED = 0x40000000
 """MSG_CMSG_CLOEXEC, which means nothing to `sendmsg`, and exempts that of `hand_over`."""
-
-TYPE_MASK: Final = 0xF
-WATCHED: Final = (range(768, 1024), range(3584, 4096), range(15360, 16384), range(248, 256))
-"""The descriptors whose `sendmsg` and `recvmsg` are intercepted, in the order in which UDP sockets
-get them. The first range suits select(2), and the last one a low limit on open files.
-"""
-_CAN_ADD: Final = [int(each) for each in re.findall(r"\d+", os.uname().release)] >= [5, 9]
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,13 +47,12 @@ class Numbers:
     recvmsg: int
     recvmmsg: int
     socket: int
-    dup: int
-    fcntl: int
+    getsockname: int
 
 
 NUMBERS: Final = {
-    "x86_64": Numbers(0xC000003E, 317, 49, 42, 44, 50, 46, 307, 45, 47, 299, 41, 32, 72),
-    "aarch64": Numbers(0xC00000B7, 277, 200, 203, 206, 201, 211, 269, 207, 212, 243, 198, 23, 25),
+    "x86_64": Numbers(0xC000003E, 317, 49, 42, 44, 50, 46, 307, 45, 47, 299, 41, 51),
+    "aarch64": Numbers(0xC00000B7, 277, 200, 203, 206, 201, 211, 269, 207, 212, 243, 198, 204),
 }.get(os.uname().machine)
 """The numbers for this machine; None if its architecture is not supported."""
 _NAMES: Final = {number: name for name, number in asdict(NUMBERS).items()} if NUMBERS else {}
@@ -88,8 +79,6 @@ class Call(NamedTuple):
 
 def hand_over(channel: socket.socket, *, creation: bool = False) -> None:
     """Begin to `watch`, and send the listener over a Unix socket. Raises OSError."""
-    with contextlib.suppress(OSError):  # With threads, a table of descriptors is slow to grow.
-        os.close(fcntl.fcntl(channel, fcntl.F_DUPFD, WATCHED[0].start))
     listener = watch(creation=creation)
     with contextlib.suppress(OSError):  # Since Linux 6.6, both sides can stay on one CPU.
         fcntl.ioctl(listener, _SET_FLAGS, _SYNC_WAKE_UP)
@@ -101,7 +90,7 @@ def hand_over(channel: socket.socket, *, creation: bool = False) -> None:
 def watch(*, creation: bool = False) -> int:
     """Intercept the socket calls that may have an address, in this process and its children.
 
-    With `creation`, that of all IP sockets is intercepted, and not only UDP's. Returns the listener
+    With `creation`, the calls that create IP sockets are intercepted too. Returns the listener
     descriptor; once its last copy closes, those calls fail with ENOSYS. Without root, or without
     CAP_SYS_ADMIN, this also sets no_new_privs. Raises OSError.
     """
@@ -157,10 +146,9 @@ def is_waiting(call: Call) -> bool:
     return True
 
 
-def add_descriptor(call: Call, descriptor: int, flags: int, number: int = 0) -> int:
+def add_descriptor(call: Call, descriptor: int, flags: int) -> int:
     """Copy a descriptor into the caller, and return its number there. It needs Linux 5.9."""
-    how = _SET_NUMBER if number else 0
-    request = bytearray(struct.pack("=QIIII", call.id, how, descriptor, number, flags))
+    request = bytearray(struct.pack("=QIIII", call.id, 0, descriptor, 0, flags))
     return int(fcntl.ioctl(call.listener, _ADD_DESCRIPTOR, request))
 
 
@@ -177,26 +165,15 @@ def answer(call: Call, result: int | None) -> None:
 def _program(numbers: Numbers, creation: bool) -> bytes:
     """A classic BPF program over `struct seccomp_data`: (code, jump if true, if false, value)."""
     load, equal, leave = 0x20, 0x15, 0x06
-    mask, at_least = 0x54, 0x35
     allow, notify = (leave, 0, 0, _ALLOW), (leave, 0, 0, _NOTIFY)
     # `send` and `recv` are these calls with a null address, which is the fifth argument.
     if_address = [(load, 0, 0, 48), (equal, 0, 3, 0), (load, 0, 0, 52), (equal, 0, 1, 0), allow]
     if_ip = [(load, 0, 0, 16), (equal, 2, 0, socket.AF_INET), (equal, 1, 0, socket.AF_INET6), allow]
-    if_udp = [(load, 0, 0, 24), (mask, 0, 0, TYPE_MASK), (equal, 1, 0, socket.SOCK_DGRAM), allow]
-    if_dup = [(load, 0, 0, 24), (equal, 2, 0, fcntl.F_DUPFD), (equal, 1, 0, fcntl.F_DUPFD_CLOEXEC)]
-    if_watched = [(load, 0, 0, 16)]
-    for each in WATCHED:
-        if_watched += [(at_least, 0, 2, each.start), (at_least, 1, 0, each.stop), notify]
-    if_watched.append(allow)
-    if_message = if_watched if _CAN_ADD else []
     conditions = {
-        numbers.socket: if_ip if creation else if_ip + if_udp,
+        numbers.socket: if_ip if creation else [allow],
         numbers.sendto: if_address,
         numbers.recvfrom: if_address,
-        numbers.sendmsg: [(load, 0, 0, 32), (equal, 0, 1, _UNWATCHED), allow, *if_message],
-        numbers.recvmsg: if_message,
-        numbers.dup: if_watched,
-        numbers.fcntl: [*if_dup, allow, *if_watched],
+        numbers.sendmsg: [(load, 0, 0, 32), (equal, 0, 1, _UNWATCHED), allow],
     }
     steps = [(load, 0, 0, 4), (equal, 1, 0, numbers.audit), allow, (load, 0, 0, 0)]
     for number in sorted(_NAMES.keys() - {numbers.audit, numbers.seccomp}):

@@ -26,7 +26,6 @@ from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import inspection
 from podling.node.runtime.shim.sockets import (
     datagrams,
-    descriptors,
     messages,
     name_servers,
     outgoing,
@@ -67,12 +66,10 @@ class SocketKeeper:
         cuts: PodCuts,
         dns: Sequence[IPv4Address] = (),
         *,
-        lends: bool = False,
         guards_low_ports: bool = False,
     ) -> None:
         """`dns` has the name servers of a pod that cannot be given its own resolv.conf."""
         self._dns = dns
-        self._lends = lends
         self._guards_low_ports = guards_low_ports
         self._sockets = sockets
         self._pod = sockets.pod
@@ -124,10 +121,9 @@ class SocketKeeper:
             elif call.name.startswith("send"):
                 result = self._send(call)
             elif call.name == "socket":
-                result = descriptors.create(call, lend=self._lends)
-            elif call.name in ("dup", "fcntl"):
-                with Duplicate.of(call.pid, call.descriptor) as own:
-                    result = descriptors.duplicate(call, own)
+                result = LENT.create(call)
+            elif call.name == "getsockname":
+                result = self._show_address(call)
             elif call.name == "listen":
                 result = self._listen(call)
             else:
@@ -138,6 +134,19 @@ class SocketKeeper:
                 text = "cannot redirect the sockets of pid %d to pod address %s: %s"
                 log.warning(text, call.pid, self._pod, reason)
         seccomp.answer(call, result)
+
+    def _show_address(self, call: Call) -> int | None:
+        if (own := _duplicate(call)) is None:
+            return None
+        with own:
+            if (shown := self._sockets.shown_address(own)) is None:
+                return None
+        _, pointer, size_at, *_ = call.arguments
+        (size,) = struct.unpack("I", inspection.read_memory(call.pid, size_at, 4))
+        sockaddr = pod_addresses.to_sockaddr(shown)
+        inspection.write_memory(call.pid, pointer, sockaddr[:size])
+        inspection.write_memory(call.pid, size_at, struct.pack("I", len(sockaddr)))
+        return 0
 
     def _listen(self, call: Call) -> int | None:
         if (own := _duplicate(call)) is None:

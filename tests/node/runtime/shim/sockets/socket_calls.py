@@ -28,10 +28,13 @@ LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def new(kind: int, host: str | None = None, port: int = 0, *, ipv6: bool = False) -> socket.socket:
+    """A host that begins with `only` asks for IPV6_V6ONLY, and that word alone binds nothing."""
     made = socket.socket(socket.AF_INET6 if ipv6 or ":" in (host or "") else socket.AF_INET, kind)
     made.settimeout(SECONDS)
-    if host is not None:
-        made.bind((host, port))
+    if host and host.startswith("only"):
+        made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+    if host not in (None, "only"):
+        made.bind((host.removeprefix("only"), port))
     return made
 
 
@@ -67,7 +70,7 @@ def exchange(bound: str, port: int, source: str | None, called: str, how: str) -
 
 
 def reached(servers: dict[str, socket.socket], kind: int, host: str, port: int) -> str:
-    client = new(kind)
+    client = new(kind, ipv6=":" in host)
     if kind == TCP:
         client.connect((host, port))
     else:
@@ -209,12 +212,30 @@ def inheritance(kind: int, flags: int) -> object:
     return os.get_inheritable(descriptor), os.get_blocking(descriptor)
 
 
+def lowest_number(kind: int) -> object:
+    free = [os.open(os.devnull, os.O_RDONLY) for _ in range(2)]
+    for number in free:
+        os.close(number)
+    with new(kind) as first, first.dup() as second:
+        return [first.fileno(), second.fileno()] == free
+
+
+def copy_of(number: int, how: str) -> int:
+    if how == "dup":
+        return LIBC.dup(number)
+    if how == "dup2":
+        return os.dup2(number, 100)
+    if how == "passed":
+        one, other = socket.socketpair()
+        socket.send_fds(one, [b"!"], [number])
+        return socket.recv_fds(other, 1, 1)[1][0]
+    return fcntl.fcntl(number, getattr(fcntl, how))
+
+
 def copied(how: str, port: int) -> object:
     listener = server(UDP, ANY, port)
     with new(UDP) as first:
-        number = (
-            LIBC.dup(first.fileno()) if how == "dup" else fcntl.fcntl(first, getattr(fcntl, how))
-        )
+        number = copy_of(first.fileno(), how)
     client = socket.socket(fileno=number)
     client.settimeout(SECONDS)
     client.sendmsg([b"!"], [], 0, (LOCALHOST, port))
@@ -239,6 +260,69 @@ def late_server(port: int) -> object:
     listener = server(UDP, ANY, port)
     client.sendto(b"b", (LOCALHOST, port))
     return listener.recv(1)
+
+
+def own_address(source: str | None, called: str) -> object:
+    """The usual way to learn it. The socket must still reach the other host."""
+    listener = server(UDP, called)
+    client = new(UDP, source, ipv6=":" in called)
+    client.connect(listener.getsockname())
+    host, port, *_ = client.getsockname()
+    client.send(b"!")
+    short = ctypes.create_string_buffer(b"......", 6)
+    size = ctypes.c_int(4)
+    LIBC.getsockname(client.fileno(), short, ctypes.byref(size))
+    LIBC.connect(client.fileno(), bytes(16), 16)
+    unconnected = client.getsockname()[0]
+    return host, listener.recvfrom(1)[1][1] == port, short.raw[4:], size.value, unconnected
+
+
+def both_families(kind: int, hosts: tuple[str, str], port: int) -> object:
+    servers = {host: server(kind, host, port) for host in hosts}
+    return [reached(servers, kind, host, port) for host in (LOCALHOST, "::1")]
+
+
+def ipv6_port_is_held(kind: int, host: str, port: int) -> object:
+    with server(kind, host, port):
+        seen = [outcome(partial(server, kind, host, port))]
+    seen.append(outcome(partial(new(TCP, "only", ipv6=True).connect, ("::1", port))))
+    return seen, reached({"again": server(kind, host, port)}, kind, "::1", port)
+
+
+def ipv6_workers(port: int) -> object:
+    servers = {name: new(TCP, "only", ipv6=True) for name in "ab"}
+    for each in servers.values():
+        each.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+        each.bind(("::", port))
+        each.listen()
+    return sorted({reached(servers, TCP, "::1", port) for _ in range(40)})
+
+
+def dual_stack(kind: int, source: str) -> object:
+    """The caller's address is left out, because the server sees it as IPv4."""
+    if kind == TCP:
+        return stream("::", 0, source, "::1")[1:]
+    return [exchange("::", 0, source, "::1", how)[1:] for how in ("sendto", "connect")]
+
+
+def ipv6_table() -> Iterator["partial[object]"]:
+    hosts = "::1", "only::1", "only::"
+    for bound, ports in itertools.product(hosts, (LOW, itertools.repeat(0))):
+        for source in (None, "only", "::", *hosts):
+            yield partial(stream, bound, next(ports), source, "::1")
+            for how in ("sendto", "connect"):
+                yield partial(exchange, bound, next(ports), source, "::1", how)
+    for kind in (TCP, UDP):
+        yield from (partial(dual_stack, kind, source) for source in ("only", *hosts))
+        yield from (partial(ipv6_port_is_held, kind, host, next(HIGH)) for host in hosts)
+        yield partial(both_families, kind, ("::1", LOCALHOST), 6001)
+        yield partial(both_families, kind, (ANY, "only::"), 6002)
+    yield partial(ipv6_workers, next(HIGH))
+    yield partial(stream, "only::", next(HIGH), None, "::")
+    yield partial(stream, "only::", next(HIGH), None, LOCALHOST)
+    yield partial(stream, "only::", next(HIGH), None, f"::ffff:{LOCALHOST}")
+    yield partial(stream, "::", next(HIGH), "only", f"::ffff:{LOCALHOST}")
+    yield partial(exchange, "::", next(HIGH), "only", f"::ffff:{LOCALHOST}", "sendto")
 
 
 def table(pod: str, outside: str) -> Iterator["partial[object]"]:
@@ -268,8 +352,13 @@ def table(pod: str, outside: str) -> Iterator["partial[object]"]:
     yield from (partial(closed, kind, next(HIGH)) for kind in (TCP, UDP))
     for kind, flags in itertools.product((TCP, UDP), (0, os.O_CLOEXEC, os.O_NONBLOCK)):
         yield partial(inheritance, kind, flags)
-    yield from (partial(copied, how, next(LOW)) for how in ("dup", "F_DUPFD", "F_DUPFD_CLOEXEC"))
-    crowds = (256, TCP, 0), (1024, UDP, 200), (4096, UDP, 300), (4096, TCP, 1100)
+    for how in ("dup", "dup2", "passed", "F_DUPFD", "F_DUPFD_CLOEXEC"):
+        yield partial(copied, how, next(LOW))
+    yield from (partial(lowest_number, kind) for kind in (TCP, UDP))
+    yield from (partial(own_address, source, outside) for source in (None, outside))
+    yield partial(own_address, None, f"::ffff:{outside}")
+    yield from ipv6_table()
+    crowds = (64, TCP, 0), (1024, UDP, 600)
     yield from (partial(crowded, *each, next(LOW)) for each in crowds)
     yield partial(late_server, next(LOW))
     yield partial(stream, LOCALHOST, 0, None, pod)

@@ -48,7 +48,7 @@ async def keep():
     records = ListenRecords(pathlib.Path(folder))
     sockets = pod_sockets.PodSockets(ipaddress.IPv4Address(pod), records, host_network=False)
     cuts = pod_cuts.PodCuts()
-    keeper = socket_keeper.SocketKeeper(sockets, records, None, cuts, lends=access == "lent")
+    keeper = socket_keeper.SocketKeeper(sockets, records, None, cuts)
     keeper.serve(socket.recv_fds(ours, 1, 1)[1][0])
     await asyncio.to_thread(os.wait)
 
@@ -64,6 +64,13 @@ DIFFERENT = {
     "stream 127.0.0.1 0 None POD": "('POD', True)",
     "stream POD 0 None 127.0.0.1": "('127.0.0.1', True)",
     "stream :: 0 None ::1": "('::ffff:127.0.0.1', True)",
+    "both_families 1 ('0.0.0.0', 'only::') 6002": "['0.0.0.0', '0.0.0.0']",
+    "both_families 2 ('0.0.0.0', 'only::') 6002": "['0.0.0.0', '0.0.0.0']",
+}
+#: The namespace has the other host's address too, and so gives that where a real pod gets its own.
+OWN_ADDRESS = {
+    "own_address None 192.0.2.1": "('POD', True, b'..', 16, '0.0.0.0')",
+    "own_address None ::ffff:192.0.2.1": "('::ffff:POD', True, b'..', 28, '::')",
 }
 
 
@@ -81,7 +88,7 @@ def test_socket_calls_end_as_in_a_network_namespace(tmp_path: Path, access: str)
     real = outcomes(tmp_path, "10.1.70.2")
     redirected = outcomes(tmp_path, "127.1.70.2", access)
     assert "timeout" not in real.values()
-    expected = dict(DIFFERENT)
+    expected = DIFFERENT | OWN_ADDRESS
     if access == "lent":  # Localhost and the pod's address cannot have the same TCP port.
         shared = [row for row in real if row.startswith(("both 1", "restarted 1"))]
         expected |= dict.fromkeys(shared, "EADDRINUSE")

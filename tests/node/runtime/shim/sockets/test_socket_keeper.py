@@ -45,14 +45,15 @@ from podling.node.runtime.shim.sockets import seccomp
 
 server = socket.create_server(("127.0.0.1", 0))
 client = socket.create_connection(server.getsockname())
+accepted = server.accept()[0]
 os.close(seccomp.watch())
-socket.socket().close()
-client.dup().sendmsg([b"!"])
-print(server.accept()[0].recvmsg(1)[0].decode())
+socket.socket(type=socket.SOCK_DGRAM).close()
+client.dup().send(b"!")
+print(accepted.recv(1).decode())
 """
 
 
-def test_an_established_connection_does_not_need_the_shim() -> None:
+def test_calls_that_cannot_have_an_address_are_not_intercepted() -> None:
     assert subprocess.check_output([sys.executable, "-c", WITHOUT_A_SHIM], timeout=120) == b"!\n"
 
 

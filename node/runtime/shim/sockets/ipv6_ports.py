@@ -1,0 +1,62 @@
+"""Gives a pod its own ports on ::1, although it shares that address with the machine.
+
+An IPv6-only socket gets any free port there. Only the pod's own calls are led to it, as in a
+Kubernetes cluster whose pods have no IPv6 address.
+"""
+
+from typing import NamedTuple
+
+from podling.aiokit.addresses import is_bound
+from podling.node.runtime.shim import process_table
+from podling.node.runtime.shim.sockets.duplicates import Duplicate
+from podling.node.runtime.shim.sockets.pod_addresses import ITSELF, LOCALHOST_IPV6, Address
+
+
+class Binding(NamedTuple):
+    wanted: Address
+    port: int
+    """The real port."""
+    inode: int
+
+
+class Ipv6Ports:
+    """The sockets of one pod that receive on ::1. It does not learn when they are closed."""
+
+    def __init__(self) -> None:
+        self._bindings: dict[tuple[int, int], Binding] = {}
+        """By type and port. A socket appears under its real port too, which `getsockname` shows."""
+
+    def bind(self, own: Duplicate, wanted: Address) -> None:
+        """Bind a socket in place of `wanted`. Raises OSError."""
+        port = 0
+        if (earlier := self.find(own.type, wanted.port)) and _is_open(earlier.inode):
+            port = earlier.port  # The kernel decides whether the two may share it.
+        own.bind((str(LOCALHOST_IPV6), port))
+        binding = Binding(wanted, own.local.port, own.inode)
+        self._bindings[own.type, binding.port] = binding
+        self._bindings[own.type, wanted.port or binding.port] = binding
+
+    def add(self, own: Duplicate) -> None:
+        """Note a socket that has got its port without `bind`, if it receives on ::1."""
+        local = own.local
+        if local.ipv4 is None and local.ip in ITSELF and self._of(own) is None:
+            wanted = Address(LOCALHOST_IPV6, 0)
+            self._bindings[own.type, local.port] = Binding(wanted, local.port, own.inode)
+
+    def find(self, kind: int, port: int) -> Binding | None:
+        """Return the socket that a call to this port of ::1 means."""
+        found = self._bindings.get((kind, port))
+        return found if found and is_bound("::1", found.port, kind) else None
+
+    def is_server(self, own: Duplicate) -> bool:
+        """Whether the program chose the socket's port."""
+        found = self._of(own)
+        return found is not None and found.wanted.port != 0
+
+    def _of(self, own: Duplicate) -> Binding | None:
+        found = self._bindings.get((own.type, own.local.port))
+        return found if found and found.inode == own.inode else None
+
+
+def _is_open(inode: int) -> bool:
+    return any(each == inode for each, _, _ in process_table.sockets_of_descendants())
