@@ -34,6 +34,8 @@ STREAMS_MAX = 256
 """Most open TCP connections. The oldest is closed to make room for a new one."""
 STREAM_IDLE_SECONDS = 10.0
 FIRST_LIST_SECONDS = 2.0
+GLIBC_PAYLOAD = 1200
+"""The size that glibc offers with the option `edns0`. Go, c-ares and dig offer 1232."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,9 +178,17 @@ class DnsServer:
         self._zone = None
         self._cache, self._cache_bytes = {}, 0
 
-    def _answer_foreign(self, query: Query, client: str) -> Answer | None:
+    def _has_searched(self, query: Query) -> bool:
+        """Whether a pod's resolver applies the search domains itself, so that a name is complete.
+
+        A query does not show whether the name had a final dot. But the variables that give glibc
+        those domains also turn on EDNS, which proves that it read them unless resolv.conf does too.
+        """
+        return query.message.payload == GLIBC_PAYLOAD and "edns0" not in self._upstream.options()
+
+    def _answer_foreign(self, query: Query, search_path: Sequence[str]) -> Answer | None:
         """Return the answer for a name outside the zone, or None to forward the query."""
-        if search_path := self._config.search_path(client):
+        if search_path:
             zone = self._current_zone() or records.Zone()
             if found := search(query.name, query.type, zone, self._config.domain, search_path):
                 return found
@@ -190,7 +200,11 @@ class DnsServer:
         if isinstance(query, bytes):
             return query
         try:
-            found = self._answer(query) or self._answer_foreign(query, client)
+            search_path = self._config.search_path(client)
+            if search_path and self._has_searched(query):
+                search_path = ()
+                data = wire.question(query, query.name)  # Some name servers fail with EDNS.
+            found = self._answer(query) or self._answer_foreign(query, search_path)
             if found is None:
                 return await self._upstream.ask(data, whole=stream)
             if found.alias:

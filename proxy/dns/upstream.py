@@ -39,6 +39,10 @@ class Upstream:
         """Whether a name counts as unknown, without a query."""
         return False
 
+    def options(self) -> Sequence[str]:
+        """Return the options of the machine's resolver."""
+        return ()
+
     async def ask(self, query: bytes, *, whole: bool) -> bytes:
         """Return the first answer. With `whole`, retry a truncated one over TCP. Raises
         UpstreamError.
@@ -87,6 +91,10 @@ class MachineUpstream(Upstream):
         """If the machine is itself a pod, our pods must not find the Services around it."""
         self._reread()
         return self._listed.is_in_outer_cluster(name)
+
+    def options(self) -> Sequence[str]:
+        self._reread()
+        return self._listed.options
 
     async def ask(self, query: bytes, *, whole: bool) -> bytes:
         self._reread()

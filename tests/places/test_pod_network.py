@@ -20,6 +20,18 @@ DENY_ALL = """
 {apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny-all},
  spec: {podSelector: {matchLabels: {app: web}}}}
 """
+SEND_ON_COPIES = """
+import os, socket, sys
+first = socket.socket(type=socket.SOCK_DGRAM)
+one, other = socket.socketpair()
+socket.send_fds(one, [b"!"], [first.fileno()])
+passed = socket.recv_fds(other, 1, 1)[1][0]
+for copy in passed, os.dup(passed), os.dup2(first.fileno(), 50):
+    try:
+        socket.socket(fileno=copy).sendmsg([b"!"], [], 0, (sys.argv[1], 8080))
+    except ConnectionRefusedError:
+        print("refused")
+"""
 NAMES = "web web.shop web.shop.svc.cluster.local db-0.db db-0.db.shop"
 RESOLVERS = {
     "names.py": "import socket, sys\nprint(*map(socket.gethostbyname, sys.argv[1:]))",
@@ -126,6 +138,11 @@ def test_each_pod_resolves_short_names(shop, variables):
         assert shop.run(f"k exec {pod} -- {command}").split() == shop.expected_addresses()
 
 
+def test_each_pod_leaves_an_absolute_name_as_it_is(shop):
+    shop.run("k exec sleeper -- getent ahosts web.shop web.shop.svc.cluster.local.")
+    assert "exit code 2" in shop.run("! k exec sleeper -- getent ahosts web.shop.")
+
+
 @pytest.mark.parametrize("file", ["go names.go", "node names.js", "java Names.java"])
 def test_other_languages_resolve_them_too(shop, file):
     language, source = file.split()
@@ -145,6 +162,8 @@ def test_each_pod_obeys_a_policy_through_a_service(shop):
         shop.until(f"! k exec {pod} -- curl -fsm 5 web:8080")
         shop.until(f"k events | grep 'Denied TCP from pod shop/{pod} '")
     shop.until("k exec sleeper -- curl -fsm 5 db-0.db:8080")
+    web = shop.field("pods -l app=web", ".items[0].status.podIP")
+    assert shop.run(f"k exec -i sleeper -- python - {web}", SEND_ON_COPIES) == "refused\n" * 3
 
 
 def test_below_another_listener_the_user_is_told_and_no_pod_is_ready_by_mistake():

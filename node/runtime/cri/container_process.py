@@ -96,7 +96,9 @@ def environment_of(
         env["HOSTNAME"] = sandbox.config.hostname
     dns = sandbox.config.dns_config
     if dns.searches and not sandbox.isolated:  # They override the machine's resolv.conf(5).
-        env.update(LOCALDOMAIN=" ".join(dns.searches), RES_OPTIONS=" ".join(dns.options))
+        env["LOCALDOMAIN"] = " ".join(dns.searches)
+        # This option tells cluster DNS that a resolver has read these variables.
+        env["RES_OPTIONS"] = " ".join([*dns.options, "edns0"])
     env.update(variables(record.config))
     if record.image and not env.get("HOME"):
         env["HOME"] = record.image.user.home

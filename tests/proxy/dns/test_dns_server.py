@@ -307,6 +307,25 @@ async def test_a_name_fails_and_is_not_denied_until_services_and_slices_are_list
         assert (await ask((ADDRESS, port), "web.default.svc.cluster.local")).answer
 
 
+@pytest.mark.parametrize(
+    ("payload", "options", "is_completed"),
+    [(1200, "", False), (1232, "", True), (None, "", True), (1200, "edns0", True)],
+)
+async def test_a_name_is_not_completed_for_a_resolver_that_has_the_search_domains(
+    tmp_path, payload, options, is_completed
+):
+    file = tmp_path / "resolv.conf"
+    file.write_text(f"nameserver {ADDRESS}\noptions {options}")
+    query = dns.message.make_query("web.default.", "A", payload=payload)
+    async with serving(Cluster(), domain="default") as outer:
+        upstream = MachineUpstream(file, outer)
+        path = ["svc.cluster.local"]
+        async with serving(with_pods(1), upstream, search_path=lambda _: path) as port:
+            response = await dns.asyncquery.udp(query, ADDRESS, TIMEOUT, port)
+    assert bool(response.answer) == is_completed
+    assert is_completed or (response.rcode(), response.edns) == (dns.rcode.NXDOMAIN, -1)
+
+
 def test_the_cache_ignores_only_the_id_and_starts_over_when_it_is_full(monkeypatch):
     monkeypatch.setattr(dns_server, "CACHE_BYTES", 1000)
     server = DnsServer(DnsConfig(ADDRESS, 0), with_pods(9).informers, Upstream(()))
