@@ -13,7 +13,8 @@ from measuring import fresh_cluster, report
 PROGRAM = """
 import socket, sys, timeit
 server = socket.create_server(("127.0.0.1", 0))
-client = socket.create_connection(server.getsockname())
+listening = server.getsockname()
+client = socket.create_connection(listening)
 client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 peer = server.accept()[0]
 sender, receiver = (socket.socket(type=socket.SOCK_DGRAM) for _ in range(2))
@@ -23,6 +24,7 @@ print(min(timeit.repeat(sys.argv[1], number=200, repeat=20, globals=globals())) 
 """
 WORK = {
     "TCP sendmsg and recvmsg": "client.sendmsg([b'x']); peer.recvmsg(1)",
+    "TCP connection": "socket.create_connection(listening).close(); server.accept()[0].close()",
     "UDP datagram": "sender.sendto(b'x', address); receiver.recvfrom(1)",
 }
 

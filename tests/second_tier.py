@@ -58,6 +58,7 @@ places/test_visit.py
 
 # A machine that has servers of its own
 places/test_lived_in.py
+places/test_language_suites.py
 node/network/test_preflight.py
 machines/test_other_servers.py::machines_with_different
 machines/test_other_servers.py::a_taken_node_port_host_port_or_ingress_port_is_a_problem[1234
@@ -74,6 +75,7 @@ machines/test_loopback_sockets.py
 machines/test_ping.py
 machines/test_firewalls.py::status_and_doctor_notice
 node/runtime/shim/sockets/test_pod_sockets.py
+node/runtime/shim/sockets/test_receiver.py::established
 node/runtime/cri/test_stand_in_rules.py
 node/runtime/cri/test_container_images.py::a_directory_in_a_volume_of_the_image
 node/runtime/cgroups/test_containers.py
