@@ -167,8 +167,7 @@ class StandIn:
                 os.path.lexists, targets.replace("@PROGRAM@", self._program).split(":")
             )
             if target := next(existing, ""):
-                self._at(name).parent.mkdir(parents=True, exist_ok=True)
-                self._at(name).symlink_to(target)
+                _link(self._at(name), target)
 
     def _write_accounts(self) -> list[str]:
         """Write passwd and group files with the node's, the image's and the container's users.
@@ -216,6 +215,17 @@ class StandIn:
 
     def _at(self, path: str) -> Path:
         return self._root / path.lstrip("/")
+
+
+def _link(path: Path, target: str) -> None:
+    """Make a symlink, or a script in its place if the target needs a wrapper."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    wrapper = FILES / "wrappers" / path.name
+    if wrapper.exists() and not os.statvfs(path.parent).f_flag & os.ST_NOEXEC:
+        path.write_text(wrapper.read_text().replace("@PROGRAM@", target))
+        path.chmod(0o755)
+    else:
+        path.symlink_to(target)
 
 
 def _files(directory: Path) -> Iterator[Path]:
