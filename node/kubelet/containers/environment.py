@@ -43,7 +43,6 @@ class EnvironmentInputs:
     """Returns the text of a file, given the name of one of the pod's volumes and a path."""
     tolerates: Callable[[str], bool] = lambda fault: True
     """Returns whether to allow something that fails on Kubernetes."""
-    adds_pod_ip: bool = True
 
 
 def build(pod: Object, spec: Object, inputs: EnvironmentInputs) -> dict[str, str]:
@@ -56,7 +55,7 @@ def build(pod: Object, spec: Object, inputs: EnvironmentInputs) -> dict[str, str
         if value is not None:
             values[entry["name"]] = value
     gaps = dict(inputs.services)
-    if inputs.facts.pod_ips and inputs.adds_pod_ip:
+    if inputs.facts.pod_ips:
         gaps["POD_IP"] = inputs.facts.pod_ips[0]
     return values | {name: value for name, value in gaps.items() if name not in values}
 

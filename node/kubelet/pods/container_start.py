@@ -68,7 +68,7 @@ class ContainerStart:
             image = await self._pull(self._spec)
             if problem := security_context.breaks_non_root(pod, self._spec, image):
                 raise self._failed(CONFIG_ERROR, problem)
-            variables = await self._environment(image)
+            variables = await self._environment()
             pin = tools.facts.mounts_files_at(handler)
             async with tools.volumes.mounted(pod, self._spec, variables, pin=pin) as mounts:
                 await self._complete(mounts)
@@ -97,7 +97,7 @@ class ContainerStart:
             notes[real_images.ANNOTATION] = "true"
         return cri.ImageSpec(image=name, user_specified_image=name, annotations=notes)
 
-    async def _environment(self, image: cri.Image) -> dict[str, str]:
+    async def _environment(self) -> dict[str, str]:
         tools, pod = self._tools, self._pod
         sources = references.Sources()
         if wanted := list(references.of_environment(self._spec)):
@@ -108,7 +108,6 @@ class ContainerStart:
             tools.pod_facts(self._addresses),
             partial(tools.volumes.read, pod),
             self._tolerates,
-            adds_pod_ip=tools.lenient or not real_images.is_real(self._spec["image"], image.id),
         )
         return environment.build(pod, self._spec, inputs)
 

@@ -19,6 +19,7 @@ KNOWN = {
     "kernel-files": "devices are bind mounts",
     "log-of-terminal": "the terminal is /dev/console",
     "env-of-exec": "PODLING_CONTAINER",
+    "env-pod-ip-undeclared": "POD_IP",
     "command-in-bad-directory": "a relative workingDir",
     "grace-shortened": "a bug of 1.34",
     "resize-infeasible": "later versions refuse it at once",

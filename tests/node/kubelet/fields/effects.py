@@ -148,9 +148,9 @@ def _read(wanted: Iterator[references.Reference]) -> dict[tuple[str, str], Objec
 def environment(pod: Object, app: Object, file: str = "") -> dict[str, str]:
     sources = Sources(_read(references.of_environment(app)))
     texts = {("v", "env"): file}
-    return build(
-        pod, app, EnvironmentInputs(sources, {}, FACTS, lambda *at: texts[at], adds_pod_ip=False)
-    )
+    found = build(pod, app, EnvironmentInputs(sources, {}, FACTS, lambda *at: texts[at]))
+    del found["POD_IP"]  # Every container has it.
+    return found
 
 
 def pull(pod: Object, app: Object) -> list[str]:

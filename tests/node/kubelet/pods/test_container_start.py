@@ -49,7 +49,7 @@ async def test_a_container_that_cannot_be_configured_is_not_created_and_says_why
 
 @pytest.mark.parametrize("lenient", [True, False])
 @on_virtual_node
-async def test_a_strict_node_gives_a_real_image_no_extra_variables_or_nested_files(node, lenient):
+async def test_a_strict_node_sets_pod_ip_but_no_binary_variables_or_nested_files(node, lenient):
     await node.start(lenient=lenient)
     await node.create(kinds.CONFIG_MAP, "c", data={"A": "a"}, binaryData={"B": "Yg=="})
     mounts = [{"name": "v", "mountPath": "/v"}, {"name": "v", "mountPath": "/v/f", "subPath": "A"}]
@@ -59,7 +59,7 @@ async def test_a_strict_node_gives_a_real_image_no_extra_variables_or_nested_fil
         {each.key for each in r.config.envs} & {"A", "B", "POD_IP"}
         for r in node.wire.requests("CreateContainer")
     ]
-    assert names == [{"A", "B", "POD_IP"} if lenient else {"A"}, {"POD_IP"}]
+    assert names == [{"A", "B", "POD_IP"} if lenient else {"A", "POD_IP"}, {"POD_IP"}]
 
     await node.stop()
     node.runtime.capabilities = json.dumps({"mount_namespace": "none"})  # So nothing is mounted.

@@ -79,7 +79,8 @@ def env_configmap_missing_then_made(trial):
 
 
 def env_complete(trial):
-    trial.run("env | sort", spec="containers: [{name: d, tag: bare, sh: env | sort}]")
+    script = "env | grep -v ^POD_IP= | sort"  # `env_pod_ip_undeclared` shows that difference.
+    trial.run(script, spec=f"containers: [{{name: d, tag: bare, sh: {script}}}]")
 
 
 def env_on_host_network(trial):
