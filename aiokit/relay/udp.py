@@ -3,11 +3,16 @@
 A flow is identified by a client's address and port. It has its own connected socket, and keeps its
 endpoint until it goes idle or the endpoint is removed; a refusal may end it too. A datagram that
 cannot be sent immediately is dropped.
+
+When sockets are scarce, the flow that has been idle longest is parked: it loses its socket, and so
+its source port, but returns to the same endpoint with its client's next datagram.
 """
 
 import asyncio
 import contextlib
 import math
+import re
+import resource
 import socket
 from collections import OrderedDict
 from collections.abc import Callable
@@ -15,14 +20,21 @@ from dataclasses import dataclass
 from functools import partial
 
 from podling.aiokit.addresses import family_of
+from podling.aiokit.low_ports import actual_port
 from podling.aiokit.relay.destinations import Address, Destinations, Outbound
 
 IDLE_SECONDS = 120.0
 """Idle timeout of a flow, as in conntrack. A flow ends after one to two such periods of silence."""
 FLOWS_MAX = 512
-"""Most flows per listener, so that a flood cannot use up all descriptors. The flow that has been
-idle longest is dropped first.
+"""Most sockets per listener while descriptors or ports are scarce, and always for DNS, where each
+query is a new flow.
 """
+SOCKETS_MAX = 8192
+"""Most sockets per listener at other times."""
+PORTS_SCARCE = 14000
+"""The number of UDP sockets that take half of a machine's usual ephemeral ports."""
+PARKED_MAX = 32768
+DNS_PORT = 53
 DATAGRAM_MAX = 65535
 BATCH = 32
 """Most datagrams read from one socket in one iteration of the event loop."""
@@ -53,6 +65,10 @@ class UdpRelay:
         self._destinations = destinations
         self._outbound = outbound
         self._flows: OrderedDict[Address, _Flow] = OrderedDict()
+        self._parked: OrderedDict[Address, tuple[Address, float]] = OrderedDict()
+        """The endpoint of each parked flow, and the time at which it was parked."""
+        host, port = listener.getsockname()[:2]
+        self._sockets_max = FLOWS_MAX if port == actual_port(host, DNS_PORT, "UDP") else SOCKETS_MAX
         self._loop = asyncio.get_running_loop()
         self._timer = self._loop.call_later(IDLE_SECONDS, self._expire)
         listener.setsockopt(socket.IPPROTO_IP, _IP_PKTINFO, 1)
@@ -122,9 +138,12 @@ class UdpRelay:
         endpoints = self._destinations.order(client[0], self._loop.time())
         if not endpoints:
             return None
-        if len(self._flows) >= FLOWS_MAX:
-            self._end(next(iter(self._flows.values())))
-        host, port = self._outbound.address(endpoints[0], "UDP")
+        endpoint = endpoints[0]
+        if (parked := self._parked.pop(client, None)) and parked[0] in self._destinations:
+            endpoint = parked[0]
+        if not self._has_room():
+            self._park(next(iter(self._flows.values())))
+        host, port = self._outbound.address(endpoint, "UDP")
         local = next((socket.inet_ntoa(info[8:]) for _, _, info in called), "")
         upstream = self._outbound.source(socket.SOCK_DGRAM, client[0], local, host)
         upstream = upstream or socket.socket(family_of(host), socket.SOCK_DGRAM)
@@ -134,12 +153,31 @@ class UdpRelay:
         except OSError:
             upstream.close()
             raise
-        self._destinations.connected(client[0], endpoints[0], self._loop.time())
+        self._destinations.connected(client[0], endpoint, self._loop.time())
         # struct in_pktinfo: any interface, and the header's destination as the source.
         reply_from = [(level, kind, bytes(4) + info[8:] * 2) for level, kind, info in called]
-        flow = self._flows[client] = _Flow(client, endpoints[0], upstream, reply_from)
+        flow = self._flows[client] = _Flow(client, endpoint, upstream, reply_from)
         self._loop.add_reader(upstream, self._from_endpoint, flow)
         return flow
+
+    def _has_room(self) -> bool:
+        """Whether another socket would leave enough descriptors to TCP, and ports to others."""
+        descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        if len(self._flows) <= min(FLOWS_MAX - 1, descriptors // 16):
+            return True
+        if len(self._flows) >= self._sockets_max:
+            return False
+        with contextlib.suppress(OSError), open("/proc/net/sockstat", "rb", buffering=0) as counts:
+            used = re.search(rb"UDP: inuse (\d+)", counts.read())
+            # A new descriptor is the lowest free one, so it shows how many the process has open.
+            return counts.fileno() < descriptors // 3 and (not used or int(used[1]) < PORTS_SCARCE)
+        return False
+
+    def _park(self, flow: _Flow) -> None:
+        self._end(flow)
+        self._parked[flow.client] = flow.endpoint, self._loop.time()
+        if len(self._parked) > PARKED_MAX:
+            self._parked.popitem(last=False)
 
     def _touch(self, flow: _Flow) -> None:
         flow.active = True
@@ -156,3 +194,6 @@ class UdpRelay:
             if not flow.active:
                 self._end(flow)
             flow.active = False
+        for client, (_, since) in list(self._parked.items()):
+            if self._loop.time() - since >= IDLE_SECONDS:
+                del self._parked[client]

@@ -39,6 +39,8 @@ class Target(NamedTuple):
     affinity_seconds: int = 0
     is_dropped: bool = False
     """Whether they get no answer instead, as when a traffic policy excludes all endpoints."""
+    serving: tuple[Endpoint, ...] = ()
+    """Endpoints that keep their UDP flows even if they get no new ones, such as draining ones."""
 
     def clients_of(self, endpoint: Endpoint) -> str:
         """Return the name of the set of clients that session affinity keeps with an endpoint."""
@@ -54,6 +56,8 @@ class ServiceTable:
         """It gets the first packet of each connection, with the endpoint's address as prefix."""
         self.written: Mapping[Frontend, Target] | None = None
         """What the kernel has, or None if that is nothing or the work of an earlier process."""
+        self._marks: dict[tuple[Frontend, Endpoint], int] | None = None
+        """The marks that UDP flows may have, by frontend and endpoint."""
         self._router = router
         self._name = "services{2}-{3}".format(*pods.network_address.packed)
         with router.namespace.entered():
@@ -61,8 +65,15 @@ class ServiceTable:
             # A late packet would otherwise keep the endpoint's address, and provoke a reset.
             set_sysctls({"netfilter/nf_conntrack_tcp_be_liberal": 1})
 
-    def write(self, targets: Mapping[Frontend, Target]) -> None:
-        """Put `targets` in force. TCP connections keep their endpoints, even those that left."""
+    def write(self, targets: Mapping[Frontend, Target], *, is_suspended: bool = False) -> None:
+        """Put `targets` in force, but leave new connections to the relay if it `is_suspended`.
+
+        A TCP connection always keeps its endpoint, and a UDP flow while that is serving.
+        """
+        self._write_rules({} if is_suspended else targets)
+        self._forget_stale_flows(targets)
+
+    def _write_rules(self, targets: Mapping[Frontend, Target]) -> None:
         before = self.written
         if targets == before:
             return
@@ -82,11 +93,21 @@ class ServiceTable:
             if target.affinity_seconds:
                 used.update(map(target.clients_of, target.endpoints))
         nft.prune(self._connection, self._name, used)
-        if before is None:
-            conntrack.forget(self._connection, self.log_group << 16, _NODE_BITS)
-        for flow in _flows(before or {}) - _flows(targets):
-            conntrack.forget(self._connection, self._mark(*flow))
         self.written = targets
+
+    def _forget_stale_flows(self, targets: Mapping[Frontend, Target]) -> None:
+        if self._marks is None:  # Only the kernel knows the flows of an earlier process.
+            found = conntrack.marked(self._connection, self.log_group << 16, _NODE_BITS)
+            self._marks = {((*each.called, "UDP"), each.reached): each.mark for each in found}
+        marks = {
+            (frontend, endpoint): self._mark(frontend, endpoint)
+            for frontend, target in targets.items()
+            if frontend[2] == "UDP"
+            for endpoint in {*target.endpoints, *target.serving}
+        }
+        for stale in self._marks.keys() - marks.keys():
+            conntrack.forget(self._connection, self._marks[stale])
+        self._marks = marks
 
     def delete(self) -> None:
         """Leave everything to the relay. This breaks the connections that were translated."""
@@ -138,13 +159,9 @@ class ServiceTable:
         yield from nft.table(self._name, [chain], Sets())
 
     def _mark(self, frontend: Frontend, endpoint: Endpoint) -> int:
+        # Flows outlast an upgrade, so their marks must stay the same in every release.
         return self.log_group << 16 | zlib.crc32(f"{frontend} {endpoint}".encode()) & ~_NODE_BITS
 
 
 def _chain_name(frontend: Frontend) -> str:
     return "{2}-{0}-{1}".format(*frontend)
-
-
-def _flows(targets: Mapping[Frontend, Target]) -> set[tuple[Frontend, Endpoint]]:
-    """Return the ways of UDP flows, which have no end at which they would choose again."""
-    return {(at, one) for at in targets if at[2] == "UDP" for one in targets[at].endpoints}

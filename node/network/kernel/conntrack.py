@@ -1,15 +1,52 @@
-"""Deletes tracked connections. Constants: linux/netfilter/nfnetlink_conntrack.h."""
+"""Lists and deletes tracked connections. Constants: linux/netfilter/nfnetlink_conntrack.h."""
 
 import socket
+from collections.abc import Iterator
+from typing import NamedTuple
 
 from podling.node.network.kernel import netlink
-from podling.node.network.kernel.netlink import Message, attribute
+from podling.node.network.kernel.netlink import Message, attribute, attributes
 
+_GET = 1 << 8 | 1
 _DELETE = 1 << 8 | 2
 _MARK, _MARK_MASK = 8, 21
+_ORIGINAL = 1
+_REPLY = 2
+_ADDRESSES = 1
+_PORTS = 2
+_SOURCE = (1, 2)
+_DESTINATION = (2, 3)
+"""The attributes of one end, among a direction's addresses and among its ports."""
 
 
-def forget(connection: socket.socket, mark: int, mask: int = 0xFFFFFFFF) -> None:
-    """Delete the connections whose mark has these bits under `mask`. Raises OSError."""
-    chosen = attribute(_MARK, mark.to_bytes(4)) + attribute(_MARK_MASK, mask.to_bytes(4))
+class Tracked(NamedTuple):
+    """A connection's mark, and its destination before and after translation."""
+
+    mark: int
+    called: tuple[str, int]
+    reached: tuple[str, int]
+
+
+def marked(connection: socket.socket, mark: int, mask: int) -> Iterator[Tracked]:
+    """Yield the IPv4 connections whose mark has these bits under `mask`. Raises OSError."""
+    query = Message(_GET, netlink.DUMP, bytes([socket.AF_INET, 0, 0, 0]) + _filter(mark, mask))
+    for reply in netlink.request(connection, "list UDP flows", query):
+        found = attributes(reply[4:])
+        called = _end(found[_ORIGINAL], *_DESTINATION)
+        yield Tracked(int.from_bytes(found[_MARK]), called, _end(found[_REPLY], *_SOURCE))
+
+
+def forget(connection: socket.socket, mark: int) -> None:
+    """Delete the connections that have this mark. Raises OSError."""
+    chosen = _filter(mark, 0xFFFFFFFF)
     netlink.request(connection, "forget UDP flows", Message(_DELETE, 0, bytes(4) + chosen))
+
+
+def _filter(mark: int, mask: int) -> bytes:
+    return attribute(_MARK, mark.to_bytes(4)) + attribute(_MARK_MASK, mask.to_bytes(4))
+
+
+def _end(direction: bytes, address: int, port: int) -> tuple[str, int]:
+    parts = attributes(direction)
+    host = socket.inet_ntoa(attributes(parts[_ADDRESSES])[address])
+    return host, int.from_bytes(attributes(parts[_PORTS]).get(port, b""))

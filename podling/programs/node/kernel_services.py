@@ -37,8 +37,9 @@ def targets(table: Table, node: ProxyNode, pods: IPv4Network) -> dict[Frontend, 
         )
         if not needs_relay:
             is_dropped = bool(route.endpoints) and not endpoints
+            serving = route.ready + route.draining if frontend.protocol == "UDP" else ()
             found[frontend] = Target(
-                route.service, route.port, endpoints, route.affinity_seconds, is_dropped
+                route.service, route.port, endpoints, route.affinity_seconds, is_dropped, serving
             )
     return found
 
@@ -97,7 +98,8 @@ class KernelServices:
         try:
             table = self._table_for(pods)
             if self._enabled:
-                table.write({} if self._is_suspended else targets(self._routes, self._node, pods))
+                wanted = targets(self._routes, self._node, pods)
+                table.write(wanted, is_suspended=self._is_suspended)
         except OSError as error:
             self._enabled = False
             self._on_failure(

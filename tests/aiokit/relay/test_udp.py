@@ -1,15 +1,17 @@
 """Real datagrams through a relay."""
 
 import asyncio
+import os
+import resource
 import socket
-from collections.abc import AsyncIterator, Sequence
-from contextlib import ExitStack, closing
+from collections.abc import AsyncIterator, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
 
 import pytest
 
 from podling.aiokit.addresses import listen
 from podling.aiokit.relay.destinations import Address, Outbound
-from podling.aiokit.relay.udp import FLOWS_MAX, UdpRelay
+from podling.aiokit.relay.udp import UdpRelay
 
 HOST = "127.1.0.5"
 
@@ -25,6 +27,7 @@ class Rig(list[Address]):
             stack.callback(self._loop.remove_reader, server)
             self.append(server.getsockname())
         self.flows = 0
+        self.sources: list[Address] = []
         self.listener = listen(HOST, 0, "UDP")
         stack.enter_context(closing(UdpRelay(self.listener, self, Outbound(lambda *_: None))))
 
@@ -39,8 +42,18 @@ class Rig(list[Address]):
         client.send(bytes(size))
         return (await asyncio.wait_for(self._loop.sock_recv(client, 100), 30)).decode()
 
+    async def ask_from(self, number: int) -> str:
+        """Ask as one of many clients. The listener keeps their port free on other addresses."""
+        address = f"127.1.{100 + number // 256}.{number % 256}"
+        with listen(address, self.listener.getsockname()[1], "UDP") as client:
+            return await self.ask(client)
+
+    async def ask_from_many(self, count: int) -> list[str]:
+        return [await self.ask_from(number) for number in range(count)]
+
     def _answer(self, server: socket.socket, name: str) -> None:
         data, source = server.recvfrom(65535)
+        self.sources.append(source)
         server.sendto(f"{name} {len(data)}".encode(), source)
 
 
@@ -59,14 +72,37 @@ async def test_a_flow_keeps_its_endpoint_until_that_is_withdrawn(rig: Rig) -> No
         assert await rig.ask(one) == "b 1"
 
 
-@pytest.mark.slow
-async def test_among_too_many_flows_the_longest_silent_ends(rig: Rig) -> None:
-    with listen(HOST, 0, "UDP") as busy, listen(HOST, 0, "UDP") as silent:
-        await rig.ask(silent)
-        for number in range(FLOWS_MAX):
+@contextmanager
+def file_limit(files: int) -> Iterator[None]:
+    before = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(files, before[1]), before[1]))
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, before)
+
+
+async def test_flows_leave_descriptors_free_and_keep_their_endpoints_without_them(rig: Rig) -> None:
+    before = len(os.listdir("/dev/fd"))
+    with file_limit(before + 150):
+        first = await rig.ask_from_many(201)
+        assert len(os.listdir("/dev/fd")) - before <= (before + 150) // 3
+        assert await rig.ask_from_many(201) == first
+        del rig[0]
+        assert set(await rig.ask_from_many(201)) == {"b 1"}
+
+
+async def test_the_longest_silent_flow_gives_up_its_socket(rig: Rig) -> None:
+    with file_limit(len(os.listdir("/dev/fd")) + 150), listen(HOST, 0, "UDP") as busy:
+        for number in range(100):
             await rig.ask(busy)
-            with listen(f"127.1.{100 + number // 256}.{number % 256}", 0, "UDP") as other:
-                await rig.ask(other)
-        assert rig.flows == FLOWS_MAX + 2
-        await rig.ask(silent)
-        assert rig.flows == FLOWS_MAX + 3
+            await rig.ask_from(number)
+    assert len(set(rig.sources[::2])) == 1
+
+
+@pytest.mark.parametrize("clients", [601, pytest.param(5001, marks=pytest.mark.slow)])
+async def test_many_clients_keep_their_endpoints_and_source_ports(rig: Rig, clients: int) -> None:
+    with file_limit(16384):
+        first = await rig.ask_from_many(clients)
+        assert await rig.ask_from_many(clients) == first
+    assert rig.sources[:clients] == rig.sources[clients:]

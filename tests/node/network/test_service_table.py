@@ -93,9 +93,9 @@ class Node:
         self.stack.callback(server.close)
         await loop.create_datagram_endpoint(lambda: Echo(name, self), sock=datagrams)
 
-    def route(self, *names, port=PORT, **fields):
+    def route(self, *names, port=PORT, draining=(), **fields):
         endpoints = tuple(Endpoint(self.addresses[name], port) for name in names)
-        return Route("default/web", "", endpoints, (), **fields)
+        return Route("default/web", "", endpoints, draining, **fields)
 
     async def serve(self, *names, **fields):
         route = self.route(*names, **fields)
@@ -348,3 +348,51 @@ async def test_a_flow_stays_when_other_endpoints_leave_or_another_node_starts(no
     with closing(ServiceTable(node.network.router, IPv4Network("10.44.66.0/24"))) as other:
         other.write({})
     assert {await ask(each) for each in flows} == {"near"}
+
+
+async def flows_to(node, name):
+    flows = [await node.connect(UDP) for _ in range(20)]
+    assert await answers_to(flows) == {name}
+    return flows
+
+
+async def answers_to(flows):
+    return {await ask(each) for each in flows}
+
+
+@BOTH
+async def test_a_flow_stays_with_a_draining_endpoint_until_that_is_gone(node):
+    await node.serve("near")
+    flows = await flows_to(node, "near")
+    await node.serve("far", draining=node.route("near").ready)
+    assert await answers_to(flows) == {"near"}
+    assert await node.answers(UDP, 20) == {"far"}
+    await node.serve("far")
+    assert await answers_to(flows) == {"far"}
+
+
+async def test_a_restart_moves_only_the_flows_whose_endpoint_went_meanwhile(node):
+    await node.serve("near")
+    staying = await flows_to(node, "near")
+    await node.serve("process", draining=node.route("near").ready)
+    moving = await flows_to(node, "process")
+    await node.kernel.stop()
+    await node.start()
+    await node.serve("far", draining=node.route("near").ready)
+    assert await answers_to(staying) == {"near"}
+    assert await answers_to(moving) == {"far"}
+    await node.serve("far")
+    assert await answers_to(staying) == {"far"}
+
+
+async def test_a_drill_moves_a_flow_only_when_its_endpoint_is_gone(node):
+    await node.serve("near")
+    flows = await flows_to(node, "near")
+    await node.serve("near", "far")
+    node.kernel.suspend(True)
+    assert await answers_to(flows) == {"near"}
+    await node.serve("far")
+    assert await answers_to(flows) == {"far"}
+    await node.serve("near", "far")
+    node.kernel.suspend(False)
+    assert await answers_to(flows) == {"far"}
