@@ -5,7 +5,7 @@
 | network, user, IPC, UTS | joins the sandbox's | the same |
 | PID | its own, the pod's, the node's, or another container's | joins the container's |
 | mount | its own | joins the container's |
-| user, nested | its own, if it wants other ids and the node is not root | joins the container's |
+| user, nested | without root, joins the sandbox's for the IDs it wants | joins the container's |
 | user, with subordinate IDs | joins one of the sandbox's, once its mounts are made | the same |
 """
 
@@ -34,6 +34,8 @@ class Namespaces:
     def prepare(self) -> ProcessSpec:
         """In the shim, create what the child will join, and return the spec that it can apply."""
         if self.sandbox.way != "subordinate":
+            if ids := self._mapped_ids():
+                self.sandbox.users(ids)
             return self.spec
         self.sandbox.users(user_namespaces.own_ids(self.spec))
         return replace(self.spec, groups=user_namespaces.mapped_groups(self.spec))
@@ -64,7 +66,7 @@ class Namespaces:
         elif self.sandbox.spec.mapped_ids:
             user_namespaces.enter_as_root(self.sandbox.namespaces["user"])
         elif ids and not self.container:
-            linux.unshare_user(*ids)
+            linux.set_namespace(self.sandbox.users(ids), linux.CLONE_NEWUSER)
 
     def _pid_namespace(self) -> tuple[str, ...]:
         if self.spec.pids == "pod":
@@ -74,7 +76,7 @@ class Namespaces:
             return ()
         return (f"/proc/{other}/ns/pid",)
 
-    def _mapped_ids(self) -> tuple[int, int] | None:
+    def _mapped_ids(self) -> user_namespaces.OwnIds | None:
         if os.getuid() == 0 or self.spec.user is None:
             return None
-        return self.spec.user, self.spec.group or 0
+        return user_namespaces.OwnIds(self.spec.user, self.spec.group or 0)

@@ -62,12 +62,15 @@ class Sandbox:
     def users(self, own: OwnIds) -> int:
         """Return the pod's user namespace in which the node's user has these IDs. Raises OSError.
 
-        It is for a node with subordinate IDs, and is created when a container first needs it.
-        The one in which no IDs are swapped comes with the pod's network namespace, which it owns,
-        so that `NET_RAW` and `NET_ADMIN` apply there.
+        It is for a node without root, and is created when a container first needs it. Containers
+        share it, or one could not look into another's /proc/PID/root. With subordinate IDs, the
+        one in which none are swapped comes with the pod's network namespace, which it owns, so
+        that `NET_RAW` and `NET_ADMIN` apply there.
         """
         name = f"user as {own.uid}:{own.gid}"
-        if name not in self.namespaces:
+        if name not in self.namespaces and self.way == "user":
+            self.namespaces[name] = _nest_one_user(self.namespaces["user"], own)
+        elif name not in self.namespaces:
             owner = None
             if own == OwnIds(0, 0) and "net" in self.namespaces:
                 owner = user_namespaces.nested_owner(self.namespaces["net"])
@@ -177,6 +180,27 @@ def _create(spec: SandboxSpec, way: Way) -> Sandbox:
         if init:
             init[1].close()
     return sandbox
+
+
+def _nest_one_user(parent: int, own: OwnIds) -> int:
+    """Open a new user namespace below `parent`, which has only these IDs. Raises OSError."""
+    channel, remote = socket.socketpair()
+    with channel:
+        with remote:
+            if (pid := linux.fork()) == 0:
+                try:
+                    channel.close()
+                    linux.set_namespace(parent, linux.CLONE_NEWUSER)
+                    linux.unshare_user(*own)
+                    remote.send(_OK)
+                    remote.recv(1)
+                except OSError as error:
+                    remote.send(linux.describe(error).encode())
+                finally:
+                    os._exit(0)
+        if (answer := channel.recv(4096)) != _OK:
+            raise OSError(f"cannot create a user namespace: {answer.decode(errors='replace')}")
+        return os.open(f"/proc/{pid}/ns/user", os.O_RDONLY)
 
 
 def _expect_ok(channel: socket.socket) -> None:

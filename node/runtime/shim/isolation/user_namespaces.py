@@ -15,7 +15,7 @@ _NS_GET_USERNS = 0xB701
 
 
 class OwnIds(NamedTuple):
-    """The IDs that the user who runs the node has in a container, with subordinate IDs."""
+    """The IDs that the user who runs the node has in a container."""
 
     uid: int
     gid: int

@@ -250,6 +250,17 @@ async def test_a_debug_container_sees_its_target(node: Node) -> None:
     assert await output(node, sandbox, "cat /proc/1/comm /proc/1/root/a", security) == "sleep found"
 
 
+async def test_only_containers_of_the_same_user_see_each_others_files(node: Node) -> None:
+    sandbox = await new_sandbox(node)
+    user = {"run_as_user": {"value": 1000}}
+    target = await start(node, sandbox, "echo found > /tmp/a; sleep 600", user)
+    await execute(node, target, "until test -s /tmp/a; do :; done")
+    debug = {"namespace_options": {"pid": cri.TARGET, "target_id": target}}
+    script = "id -u; cat /proc/1/root/tmp/a 2>/dev/null"
+    assert await output(node, sandbox, script, debug | user) == "1000 found"
+    assert await output(node, sandbox, script, debug | {"run_as_user": {"value": 7}}) == "7"
+
+
 async def test_a_pods_init_reveals_nothing_and_is_replaced_when_killed(node: Node) -> None:
     sandbox = await new_sandbox(node, pid=cri.POD)
     container, _ = await sleeper(node, sandbox, "exec {}")
