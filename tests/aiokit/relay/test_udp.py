@@ -10,6 +10,7 @@ from contextlib import ExitStack, closing, contextmanager
 import pytest
 
 from podling.aiokit.addresses import listen
+from podling.aiokit.relay import udp
 from podling.aiokit.relay.destinations import Address, Outbound
 from podling.aiokit.relay.udp import UdpRelay
 
@@ -106,3 +107,15 @@ async def test_many_clients_keep_their_endpoints_and_source_ports(rig: Rig, clie
         first = await rig.ask_from_many(clients)
         assert await rig.ask_from_many(clients) == first
     assert rig.sources[:clients] == rig.sources[clients:]
+
+
+@pytest.mark.parametrize("limit", ["PORTS_SCARCE", "SOCKETS_MAX"])
+async def test_sockets_and_parked_flows_are_limited(monkeypatch, limit: str) -> None:
+    for name in (limit, "FLOWS_MAX", "PARKED_MAX"):
+        monkeypatch.setattr(udp, name, 2)
+    with ExitStack() as stack:
+        rig = Rig(stack)
+        assert await rig.ask_from_many(5) == ["a 1", "b 1", "a 1", "b 1", "a 1"]
+        rig.flows = 0  # A new flow gets `a`.
+        assert await rig.ask_from(1) == "b 1"
+        assert await rig.ask_from(0) == "b 1"  # It was forgotten.

@@ -15,7 +15,9 @@ from tests.twin.nodes.scenarios import SCENARIOS
 def main():
     parser = argparse.ArgumentParser("python -m tests.twin.nodes", description=__doc__)
     parser.add_argument("--only", default="", metavar="REGEX", help="the scenarios to run")
-    parser.add_argument("--up", default=sides.STRICT, help="flags of `podling up`, or `real`")
+    parser.add_argument(
+        "--up", default=sides.STRICT, help="flags of `podling up`, `default` or `real`"
+    )
     parser.add_argument("--record", type=Path, help="keep and reuse the real node's results")
     parser.add_argument("--parallel", type=int, default=PARALLEL, help="scenarios at a time")
     parser.add_argument("--wording", action="store_true", help="also compare messages")

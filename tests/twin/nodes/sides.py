@@ -17,6 +17,9 @@ from tests.twin.nodes.machine import WORK, shell
 
 REAL = "real"
 STRICT = "--strict"
+DEFAULT = "default"
+"""`podling up` without flags, by a user who has neither subordinate IDs nor cgroups."""
+USER = 54321
 ROOT = Path(__file__).parents[3]
 PROGRAMS = os.path.abspath(os.environ.get("KUBERNETES_PROGRAMS", ""))
 PATH = f"{PROGRAMS}:{os.environ['PATH']}:/usr/sbin:/sbin"
@@ -93,7 +96,7 @@ def missing_programs():
 def call(side, function, *arguments):
     """Call a module's function beside a new cluster. Its arguments and result travel as JSON.
 
-    `side` is REAL, or flags of `podling up`, such as STRICT.
+    `side` is REAL, DEFAULT, or flags of root's `podling up`, such as STRICT.
     """
     name = f"{sys.modules[function.__module__].__spec__.name}:{function.__name__}"
     with tempfile.TemporaryDirectory(prefix="twin-node-") as work:
@@ -115,21 +118,25 @@ def _call_inside(work, side, name, arguments):
     if side == REAL:
         _prepare_for_kubernetes()
         _start_kubernetes()
+    elif side == DEFAULT:
+        _start_podling("", USER)
     else:
         _start_podling(side)
     (WORK / "result.json").write_text(json.dumps(function(*json.loads(arguments))))
 
 
-def _start_podling(flags):
+def _start_podling(flags, user=0):
+    become = f"setpriv --reuid={user} --regid={user} --clear-groups" if user else ""
+    podling = f"{become} {sys.executable} -m podling"
     shell(f"""
         mount --make-rshared /
         unset KUBECONFIG
         export HOME={WORK}/home PODLING_DIR={WORK}/home/cluster
-        mkdir home
+        install -d -o {user} -g {user} home
         cd home
-        {sys.executable} -m podling up --replicas 1 --nodes 1 {flags} >../up.log
-        {sys.executable} -m podling image load ../image.tar
-        {sys.executable} -m podling kubeconfig >../kubeconfig
+        {podling} up --replicas 1 --nodes 1 {flags} >../up.log
+        {podling} image load ../image.tar
+        {podling} kubeconfig >../kubeconfig
     """)
 
 

@@ -1,6 +1,9 @@
-"""A strict node does what a real one does."""
+"""A strict node does what a real one does, and a default one differs only for known reasons."""
+
+from pathlib import Path
 
 import pytest
+import yaml
 
 from tests import abilities
 from tests.twin.nodes import record, sides
@@ -65,3 +68,29 @@ def test_all_scenarios_agree_with_the_record():
 @pytest.mark.skipif(not EVERYTHING, reason="$TWIN is not `all`")
 def test_only_the_known_scenarios_differ():
     assert not lasting_differences(SCENARIOS) - KNOWN.keys()
+
+
+def unexplained(recorded, ours):
+    """Describe the differences for which default_differences.yaml gives no reason."""
+    reasons = yaml.safe_load(Path(__file__).with_name("default_differences.yaml").read_text())
+    known = {name: keys for group in reasons.values() for name, keys in group.items()}
+
+    def rest(side):
+        return {
+            name: {key: value for key, value in seen.items() if key not in known.get(name, ())}
+            for name, seen in side.items()
+        }
+
+    return differences(rest(recorded), rest(ours))
+
+
+@pytest.mark.timeout(2400)
+def test_an_ordinary_users_default_cluster_differs_only_for_known_reasons():
+    recorded = record.read()
+    ours = observe(sides.DEFAULT, SCENARIOS)
+    for _ in range(RUNS - 1):
+        ours |= observe(sides.DEFAULT, unexplained(recorded, ours))
+    found = differences(recorded, ours)
+    print(f"{len(ours) - len(found)} of {len(ours)} agree. These differ:", *found)
+    new = unexplained(recorded, ours)
+    assert not new, "\n".join(f"{name}\n{text}" for name, text in new.items())
