@@ -23,7 +23,7 @@ def wget(tmp_path):
     if not shutil.which("busybox"):
         pytest.skip("needs busybox")
 
-    def start(*options, image="busybox"):
+    def start(*options, image="busybox", accepts=True):
         StandIn(IMAGES[image], cri.ContainerConfig(), tmp_path, os.environ["PATH"]).mount()
         server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         server.settimeout(PATIENCE)
@@ -31,6 +31,8 @@ def wget(tmp_path):
         command = [tmp_path / "bin/wget", "-qO-", url, *options]
         process = subprocess.Popen(command, env={}, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         stack.enter_context(process)
+        if not accepts:
+            return process, None
         connection = stack.enter_context(server.accept()[0])
         connection.settimeout(PATIENCE)
         return process, connection
@@ -61,7 +63,7 @@ def test_a_failure_keeps_its_message_and_status(wget):
 
 
 def test_a_silent_server_times_out(wget):
-    process, _ = wget("--timeout=1")
+    process, _ = wget("--timeout=1", accepts=False)
     assert result(process) == (b"", b"wget: download timed out\n", 1)
 
 
