@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from fnmatch import fnmatch
@@ -76,7 +77,7 @@ def compare(sides, command, at_least):
     passing = [name for name, outcome in outside.items() if outcome == "passed"]
     assert len(passing) >= at_least
     differing = [name for name in passing if inside.get(name) != "passed"]
-    print(f"{len(differing)} of {len(passing)} differ at the first try:", *differing)
+    sys.stdout.write(f"{len(differing)} of {len(passing)} differ at the first try: {differing}\n")
     new = [name for name in differing if not any(fnmatch(name, each) for each in KNOWN)]
     for _ in range(TRIES - 1):
         if new:
