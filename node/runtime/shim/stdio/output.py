@@ -27,6 +27,9 @@ PREFIX = 40
 """The length in bytes of the prefix before the text of a CRI log line."""
 READ_COST = 16 * 1024
 """The least bytes that a read counts against the rate, so that small writes are read in batches."""
+MICROSECONDS = 1_000_000
+STEP_BACK_MAX = 60 * MICROSECONDS
+"""Timestamps follow a clock that is set back further, or they could stay wrong for years."""
 
 
 class Sink(Protocol):
@@ -40,47 +43,62 @@ class Sink(Protocol):
 
 
 class LineCutter:
-    """Cuts the bytes of one stream into CRI log lines; keeps an unfinished line back."""
+    """Cuts one stream into CRI log lines without timestamps; keeps an unfinished line back."""
 
     def __init__(self, stream: str) -> None:
-        self._full = f" {stream} F ".encode()
-        self._piece = f" {stream} P ".encode()
+        self._full = f"{stream} F ".encode()
+        self._piece = f"{stream} P ".encode()
         self._rest = b""
-        """The bytes after the last newline, fewer than PIECE."""
+        """The bytes after the last newline, at most PIECE."""
 
-    def cut(self, data: bytes, now: bytes) -> bytes:
-        """The log lines that `data` completes, each stamped with `now`."""
+    def cut(self, data: bytes) -> list[bytes]:
+        """Return the log lines that `data` completes."""
         *lines, rest = (self._rest + data).replace(b"\r\n", b"\n").split(b"\n")
         out: list[bytes] = []
-        if lines and max(map(len, lines)) <= PIECE:
-            out += (now, self._full, (b"\n" + now + self._full).join(lines), b"\n")
-        else:
-            for line in lines:
-                line = self._pieces(line, now, out)
-                out += (now, self._full, line, b"\n")
-        self._rest = self._pieces(rest, now, out)
-        return b"".join(out)
+        for line in lines:
+            if len(line) > PIECE:
+                line = self._pieces(line, out)
+            out.append(self._full + line)
+        self._rest = self._pieces(rest, out)
+        return out
 
-    def end(self, now: bytes) -> bytes:
-        """Return the buffered unfinished line, if any, as a partial log line, since it had no
-        newline.
-        """
+    def end(self) -> list[bytes]:
+        """Return the unfinished line, if any, as a partial one, since it had no newline."""
         rest, self._rest = self._rest, b""
-        return b"".join((now, self._piece, rest, b"\n")) if rest else b""
+        return [self._piece + rest] if rest else []
 
-    def _pieces(self, line: bytes, now: bytes, out: list[bytes]) -> bytes:
+    def _pieces(self, line: bytes, out: list[bytes]) -> bytes:
         start = 0
         while len(line) - start > PIECE:
-            out += (now, self._piece, line[start : start + PIECE], b"\n")
+            out.append(self._piece + line[start : start + PIECE])
             start += PIECE
-        return line[start:] if start else line
+        return line[start:]
 
 
-def timestamp(seconds: float) -> bytes:
-    """Format a Unix time as RFC 3339 with nanoseconds, in UTC."""
-    whole = int(seconds)
-    prefix = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(whole))
-    return f"{prefix}.{int((seconds - whole) * 1e9):09d}Z".encode()
+class Stamper:
+    """Gives each line of a log a later timestamp than the line before.
+
+    Clients such as Dagster join or drop lines whose timestamps do not rise. The least step is a
+    microsecond, because Python's `datetime` holds nothing finer.
+    """
+
+    def __init__(self) -> None:
+        self._last = 0
+        """The latest timestamp, in microseconds."""
+
+    def stamp(self, lines: list[bytes], now: float) -> bytes:
+        """Join lines that were read at the Unix time `now`, each after its timestamp."""
+        moment = int(now * MICROSECONDS)
+        if 0 <= self._last - moment <= STEP_BACK_MAX:
+            moment = self._last + 1
+        out: list[bytes] = []
+        while len(out) < len(lines):
+            second, first = divmod(moment + len(out), MICROSECONDS)
+            form = time.strftime("%Y-%m-%dT%H:%M:%S.%%06d000Z %%b\n", time.gmtime(second)).encode()
+            numbered = zip(range(first, MICROSECONDS), lines[len(out) :], strict=False)
+            out += [form % each for each in numbered]
+        self._last = moment + len(lines) - 1
+        return b"".join(out)
 
 
 class LogFile:
@@ -90,6 +108,7 @@ class LogFile:
         """Open the log file. Raises OSError if `path` cannot be written."""
         self._path = path
         self._wall_clock = wall_clock
+        self._stamper = Stamper()
         self._max_bytes = max_bytes
         self._files = files
         self._fd = -1
@@ -102,9 +121,6 @@ class LogFile:
         """The sink of `stdout` or `stderr`. Both must be taken, and the file closes after both."""
         return _LogStream(self, LineCutter(name))
 
-    def now(self) -> bytes:
-        return timestamp(self._wall_clock())
-
     def reopen(self) -> None:
         """Reopen the file if it was renamed (log rotation)."""
         fd = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o640)
@@ -113,13 +129,14 @@ class LogFile:
         self._fd = fd
         self._size = os.fstat(fd).st_size
 
-    def append(self, lines: bytes) -> None:
+    def append(self, lines: list[bytes]) -> None:
         if not lines or self._fd < 0:
             return
+        data = self._stamper.stamp(lines, self._wall_clock())
         try:
-            if self._size and self._size + len(lines) > self._max_bytes:
+            if self._size and self._size + len(data) > self._max_bytes:
                 self._rotate()
-            if (written := os.write(self._fd, lines)) < len(lines):
+            if (written := os.write(self._fd, data)) < len(data):
                 # Half a line would swallow the first one that is written when there is room again.
                 os.ftruncate(self._fd, os.fstat(self._fd).st_size - written)
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
@@ -154,10 +171,10 @@ class _LogStream:
         self._cutter = cutter
 
     def write(self, data: bytes) -> None:
-        self._file.append(self._cutter.cut(data, self._file.now()))
+        self._file.append(self._cutter.cut(data))
 
     def end(self) -> None:
-        self._file.append(self._cutter.end(self._file.now()))
+        self._file.append(self._cutter.end())
         self._file.writer_ended()
 
 

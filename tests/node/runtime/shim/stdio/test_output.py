@@ -1,51 +1,54 @@
 """CRI log lines: every byte comes back, and every line says where it was cut."""
 
+from datetime import datetime, timedelta
+from itertools import pairwise
 from pathlib import Path
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from podling.node.runtime.shim.stdio.output import PIECE, Capture, LineCutter, LogFile, timestamp
+from podling.node.runtime.shim.stdio.output import PIECE, Capture, LineCutter, LogFile, Stamper
 
-NOW = b"2026-01-31T12:00:00.000000000Z"
+NOON = 1_769_860_800.0
 
 
-def text_of(log: bytes) -> bytes:
+def text_of(lines: list[bytes]) -> bytes:
     out = b""
-    for line in log.splitlines(keepends=True):
-        now, stream, tag, text = line.split(b" ", 3)
-        assert (now, stream) == (NOW, b"stdout")
-        out += text if tag == b"F" else text.removesuffix(b"\n")
+    for line in lines:
+        stream, tag, text = line.split(b" ", 2)
+        assert stream == b"stdout"
+        out += text + b"\n" if tag == b"F" else text
     return out
 
 
-def test_lines_are_stamped_and_an_unfinished_one_waits() -> None:
+def test_an_unfinished_line_waits() -> None:
     cutter = LineCutter("stdout")
-    assert cutter.cut(b"one\ntw", NOW) == NOW + b" stdout F one\n"
-    assert cutter.cut(b"o\n\n", NOW) == NOW + b" stdout F two\n" + NOW + b" stdout F \n"
-    assert cutter.cut(b"end", NOW) == b""
-    assert cutter.end(NOW) == NOW + b" stdout P end\n"
-    assert cutter.end(NOW) == b""
+    assert cutter.cut(b"one\ntw") == [b"stdout F one"]
+    assert cutter.cut(b"o\n\n") == [b"stdout F two", b"stdout F "]
+    assert cutter.cut(b"end") == []
+    assert cutter.end() == [b"stdout P end"]
+    assert cutter.end() == []
 
 
 def test_a_long_line_comes_in_pieces() -> None:
-    cutter = LineCutter("stdout")
-    log = cutter.cut(b"x" * (2 * PIECE + 5) + b"\n", NOW)
-    assert [line.split(b" ", 3)[2] for line in log.splitlines()] == [b"P", b"P", b"F"]
-    assert text_of(log) == b"x" * (2 * PIECE + 5) + b"\n"
+    lines = LineCutter("stdout").cut(b"x" * (2 * PIECE + 5) + b"\n")
+    assert [line.split()[1] for line in lines] == [b"P", b"P", b"F"]
+    assert text_of(lines) == b"x" * (2 * PIECE + 5) + b"\n"
 
 
 @given(st.lists(st.one_of(st.text("ab\n", max_size=9), st.just("c" * (PIECE - 3))), max_size=12))
 def test_every_byte_comes_back(parts: list[str]) -> None:
     cutter = LineCutter("stdout")
-    log = b"".join(cutter.cut(part.encode(), NOW) for part in parts) + cutter.end(NOW)
-    assert text_of(log) == "".join(parts).encode()
-    assert all(len(line) <= PIECE + len(NOW) + 20 for line in log.splitlines())
+    lines = [line for part in parts for line in cutter.cut(part.encode())] + cutter.end()
+    assert text_of(lines) == "".join(parts).encode()
+    assert all(len(line) <= PIECE + len("stdout F ") for line in lines)
 
 
-def test_stamps_have_nanoseconds() -> None:
-    assert timestamp(0.5) == b"1970-01-01T00:00:00.500000000Z"
-    assert timestamp(1_769_860_800.25) == b"2026-01-31T12:00:00.250000000Z"
+def test_stamps_have_nine_digits() -> None:
+    assert Stamper().stamp([b"a", b"%d"], NOON + 0.0625) == (
+        b"2026-01-31T12:00:00.062500000Z a\n2026-01-31T12:00:00.062501000Z %d\n"
+    )
 
 
 def test_a_rotated_log_keeps_only_so_many_files(tmp_path: Path) -> None:
@@ -70,4 +73,40 @@ def test_a_capture_keeps_the_beginning() -> None:
 
 def test_one_carriage_return_before_a_newline_is_dropped() -> None:
     cutter = LineCutter("stdout")
-    assert cutter.cut(b"a\rb\r\r", NOW) + cutter.cut(b"\n", NOW) == NOW + b" stdout F a\rb\r\n"
+    assert cutter.cut(b"a\rb\r\r") + cutter.cut(b"\n") == [b"stdout F a\rb\r"]
+
+
+def times_in(*paths: Path) -> list[datetime]:
+    """As Python's clients see them, without nanoseconds."""
+    lines = [line for path in paths for line in path.read_text().splitlines()]
+    return [datetime.fromisoformat(line.split()[0]) for line in lines]
+
+
+def test_stamps_rise_over_both_streams_partial_lines_and_rotations(tmp_path: Path) -> None:
+    file = LogFile(str(tmp_path / "0.log"), lambda: NOON - 3e-6, max_bytes=2 * PIECE + 400, files=2)
+    out, err = file.stream("stdout"), file.stream("stderr")
+    out.write(b"one\ntwo\nunfinished")
+    err.write(b"x" * (2 * PIECE + 1) + b"\nunfinished")
+    out.write(b"\n" * 9 + b"unfinished")
+    out.end()
+    err.end()
+    times = times_in(tmp_path / "0.log.1", tmp_path / "0.log")
+    assert len(times) == 16
+    assert {later - earlier for earlier, later in pairwise(times)} == {timedelta(microseconds=1)}
+
+
+@pytest.mark.parametrize(("step", "shown"), [(5, 5), (0, 1e-6), (-60, 1e-6), (-61, -61)])
+def test_stamps_follow_the_clock_except_for_a_small_step_back(
+    tmp_path: Path, step: float, shown: float
+) -> None:
+    now = NOON
+    file = LogFile(str(tmp_path / "0.log"), lambda: now, max_bytes=1000, files=1)
+    out, err = file.stream("stdout"), file.stream("stderr")
+    out.write(b"before\n")
+    now += step
+    err.write(b"after\n")
+    out.end()
+    err.end()
+    before, after = times_in(tmp_path / "0.log")
+    assert before.timestamp() == NOON
+    assert (after - before).total_seconds() == shown
