@@ -85,9 +85,14 @@ class Reader:
     """A user's terminal: the variables that one command sets are there for the next."""
 
     def __init__(
-        self, directory: Path, environment: Mapping[str, str], prefix: Sequence[str] = ()
+        self,
+        directory: Path,
+        environment: Mapping[str, str],
+        prefix: Sequence[str] = (),
+        seconds: float = PATIENCE_SECONDS + 60,
     ) -> None:
-        """`prefix` is a command that runs the shell, for example as another user."""
+        """`prefix` runs the shell, for example as another user. One command may take `seconds`."""
+        self._seconds = seconds
         self._prefix = prefix
         self._directory = directory
         self._environment = environment
@@ -115,7 +120,7 @@ class Reader:
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            timeout=PATIENCE_SECONDS + 60,
+            timeout=self._seconds,
             check=False,
         )
         if done.returncode != command.exit_status:
