@@ -36,6 +36,15 @@ WORKSTATION = f"""
 chart runs as user 1000, whom a machine need not know."""
 STALL = f"__import__('os').system('test ! -e {HOME}/flows/stall || exec sleep 4375')"
 """An expression with the value 0 that hangs if the project has a file `stall`."""
+DASK_CHECKS = """
+    import distributed, kr8s
+    client.wait_for_workers(2)
+    found = client.run(lambda dask_worker: (
+        distributed.utils.get_ip(), dask_worker.memory_manager.memory_limit
+    ))
+    pods = kr8s.get("pods", label_selector="dask.org/cluster-name=again,dask.org/component=worker")
+    assert set(found.values()) == {(pod.status.podIP, 500 * 2**20) for pod in pods}, found
+"""
 
 pytestmark = [
     pytest.mark.foreign("pipelines"),
@@ -114,12 +123,13 @@ def test_dagster_pipes_delivers_its_value_and_reports_a_killed_step(lan):
     project.run_and_kill_workers("! python assets.py", "...STEP_FAILURE...")
 
 
-def test_dask_repeats_the_tasks_of_a_killed_worker(lan):
+def test_dask_workers_know_their_pods_and_repeat_the_tasks_of_a_killed_one(lan):
     project = Project(lan[1], "Dask")
     project.follow_guide()
 
     project.edit("total.py", '"hello"', '"again"')
     project.stall_at("total.py", "2 * n")
+    project.edit("total.py", "    parts = ", f"{DASK_CHECKS}    parts = ")
     project.run_and_kill_workers("python total.py", "The answer is 42")
 
 
