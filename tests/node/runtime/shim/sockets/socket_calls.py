@@ -305,6 +305,41 @@ def dual_stack(kind: int, source: str) -> object:
     return [exchange("::", 0, source, "::1", how)[1:] for how in ("sendto", "connect")]
 
 
+def at_shown_name(host: str, port: int) -> object:
+    listener = server(TCP, host, port)
+    new(TCP, "only", ipv6=True).connect(listener.getsockname())
+    return bool(listener.accept())
+
+
+def replaced_by_dual_stack(port: int) -> object:
+    server(TCP, "::1", port).close()
+    return stream("::", port, None, "::1")[1:]
+
+
+def beside_ipv4(host: str, source: str, source_port: int, port: int) -> object:
+    servers = [server(TCP, each, port) for each in (LOCALHOST, host)]
+    new(TCP, source, source_port, ipv6=True).connect(("::1", port))
+    return servers.index(select(servers, [], [], SECONDS)[0][0])
+
+
+def ipv6_server_that_sends(port: int, other_port: int) -> object:
+    """Neither a dual-stack peer nor an unknown one makes it lose its address."""
+    own = server(UDP, "::1", port)
+    with server(UDP, "::1") as peer, server(UDP, "::", other_port):
+        for called in (peer.getsockname()[1], other_port, 9):
+            outcome(partial(own.sendto, b"!", ("::1", called)))
+    return own.getsockname()[0], reached({"own": own}, UDP, "::1", port)
+
+
+def connected_reply(port: int) -> object:
+    listener = server(UDP, "::1", port)
+    client = new(UDP, ipv6=True)
+    client.sendto(b"?", ("::1", port))
+    listener.connect(listener.recvfrom(1)[1])
+    listener.send(b"!")
+    return client.recvfrom(1)
+
+
 def ipv6_table() -> Iterator["partial[object]"]:
     hosts = "::1", "only::1", "only::"
     for bound, ports in itertools.product(hosts, (LOW, itertools.repeat(0))):
@@ -317,7 +352,13 @@ def ipv6_table() -> Iterator["partial[object]"]:
         yield from (partial(ipv6_port_is_held, kind, host, next(HIGH)) for host in hosts)
         yield partial(both_families, kind, ("::1", LOCALHOST), 6001)
         yield partial(both_families, kind, (ANY, "only::"), 6002)
-    yield partial(ipv6_workers, next(HIGH))
+    for each in (ipv6_workers, replaced_by_dual_stack, connected_reply):
+        yield partial(each, next(HIGH))
+    yield from (partial(at_shown_name, host, next(HIGH)) for host in ("::", *hosts))
+    yield partial(beside_ipv4, "only::", "only", 0, 6003)
+    yield partial(beside_ipv4, "::1", "::", 6004, 6005)
+    yield partial(ipv6_server_that_sends, next(HIGH), next(HIGH))
+    yield partial(own_address, None, "2001:db8::1")
     yield partial(stream, "only::", next(HIGH), None, "::")
     yield partial(stream, "only::", next(HIGH), None, LOCALHOST)
     yield partial(stream, "only::", next(HIGH), None, f"::ffff:{LOCALHOST}")

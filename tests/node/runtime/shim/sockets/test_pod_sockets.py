@@ -28,7 +28,8 @@ try:
         for name, address in ((b"lo:1", "10.1.70.2"), (b"lo:2", "192.0.2.1")):
             request = struct.pack("16sHH4s16x", name, socket.AF_INET, 0, socket.inet_aton(address))
             fcntl.ioctl(control, 0x8916, request)  # SIOCSIFADDR
-        ipv6.bind(("::1", 0))
+        other = socket.inet_pton(socket.AF_INET6, "2001:db8::1")
+        fcntl.ioctl(ipv6, 0x8916, struct.pack("16sII", other, 128, 1))
 except OSError:
     sys.exit(77)
 command = [sys.executable, program, pod, "192.0.2.1"]
@@ -64,6 +65,7 @@ DIFFERENT = {
     "stream 127.0.0.1 0 None POD": "('POD', True)",
     "stream POD 0 None 127.0.0.1": "('127.0.0.1', True)",
     "stream :: 0 None ::1": "('::ffff:127.0.0.1', True)",
+    "beside_ipv4 ::1 :: 6004 6005": "0",
     "both_families 1 ('0.0.0.0', 'only::') 6002": "['0.0.0.0', '0.0.0.0']",
     "both_families 2 ('0.0.0.0', 'only::') 6002": "['0.0.0.0', '0.0.0.0']",
 }
@@ -71,6 +73,7 @@ DIFFERENT = {
 OWN_ADDRESS = {
     "own_address None 192.0.2.1": "('POD', True, b'..', 16, '0.0.0.0')",
     "own_address None ::ffff:192.0.2.1": "('::ffff:POD', True, b'..', 28, '::')",
+    "own_address None 2001:db8::1": "('::1', True, b'..', 28, '::')",
 }
 
 
