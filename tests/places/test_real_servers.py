@@ -17,7 +17,8 @@ from tests.waiting import eventually
 
 UNPACKED = Path("/usr/local/lib/podling-test-servers")
 MANIFESTS = Path(__file__).with_name("real_servers")
-PATIENCE_SECONDS = 400
+PATIENCE_SECONDS = 300
+QUIET = "--output=jsonpath={''}"
 
 pytestmark = [
     pytest.mark.slow,
@@ -130,13 +131,11 @@ def cluster():
     servers = Servers()
     with visit(place, servers=servers) as prefix:
         cluster = Cluster(prefix, place)
-        cluster.run(
-            "podling", "up", "--replicas=1", "--nodes=1", "--timings=upstream", "--timeout=300s"
-        )
-        cluster.until("serviceaccount/default", "get", "serviceaccount/default", "-o", "name")
-        cluster.kubectl("create", "-f", MANIFESTS)
-        ready = ("wait", "pods", "--all", "--for=condition=Ready", "--timeout=5s")
-        cluster.until("", *ready, "-o", "jsonpath={''}")
+        small = ("--replicas=1", "--nodes=1")
+        cluster.run("podling", "up", *small, "--timings=upstream", "--timeout=300s")
+        cluster.until("", "get", "serviceaccount/default", QUIET)
+        cluster.until("", "apply", "--server-side", "-f", MANIFESTS, QUIET)
+        cluster.until("", "wait", "pods", "--all", "--for=condition=Ready", "--timeout=5s", QUIET)
         yield cluster
         assert servers.take_calls() == []
 
