@@ -2,19 +2,16 @@
 
 import asyncio
 import contextlib
-import os
 import shlex
 from pathlib import Path
 
 import click
 
-from podling.admin.projects import mapping_checks
-from podling.cli.image_context import registries, reported, say_where
+from podling.cli.image_context import reported, say_where
 from podling.cli.options import directory
 from podling.cli.value_types import Duration, UserPath
-from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
-from podling.node.images.image_store import ImageStore
+from podling.launcher.mapping import new_mapping
 from podling.node.images.mapped_images import MappedImage
 from podling.node.runtime import project_files
 
@@ -28,7 +25,7 @@ class _MapCommand(click.Command):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         at, words = 0, 0
         while at < len(args) and args[at] != "--":
-            if words > 1 and args[at].partition("=")[0] in _OPTIONS:
+            if words > 1 and args[at].partition("=")[0] in (*_OPTIONS, "--writable"):
                 args = [*args[:at], "--", *args[at:]]
                 break
             words += not args[at].startswith("-")
@@ -45,6 +42,12 @@ class _MapCommand(click.Command):
     type=_DIRECTORY,
     metavar="DIR",
     help="Working directory of the containers, which they see live and cannot change.",
+)
+@click.option(
+    "--writable",
+    is_flag=True,
+    help="Let each container write in the project, and keep those files to itself. It still sees "
+    "your edits, but gets no inotify events for them (default: read-only).",
 )
 @click.option(
     "--venv",
@@ -74,7 +77,7 @@ class _MapCommand(click.Command):
     help="Run PROGRAM (default: COMMAND) where a manifest, probe or exec names PATH. Repeatable.",
 )
 @click.pass_obj
-def map_image(
+def map_image(  # noqa: PLR0913 - one for each option
     layout: Layout,
     name: str,
     command: tuple[str, ...],
@@ -83,6 +86,7 @@ def map_image(
     project: Path | None = None,
     venv: Path | None = None,
     env: tuple[str, ...] = (),
+    writable: bool = False,
 ) -> None:
     """Make image NAME run COMMAND, a program of this machine.
 
@@ -95,39 +99,27 @@ def map_image(
     """
     if not (command or project or venv):
         raise click.UsageError("Missing argument 'COMMAND...'.")
-    if command:
-        command = (_located(command[0], project), *command[1:])
-    if project and not venv:
-        venv = mapping_checks.default_venv(project)
     programs = {
-        path: (_located(program, project),) if equals else command
+        path: [program] if equals else None
         for path, equals, program in (each.partition("=") for each in paths)
     }
     try:
-        mapped = MappedImage(
-            command,
-            user,
-            programs,
-            project=str(project.resolve()) if project else "",
-            venv=str(venv.resolve()) if venv else "",
-            env=_variables(env),
-        )
-        mapping_checks.check_directories(mapped, layout)
+        with reported():
+            mapped = new_mapping.resolve(
+                command,
+                project=project,
+                venv=venv,
+                env=_variables(env),
+                user=user,
+                paths=programs,
+                writable=writable,
+            )
+            warnings = new_mapping.store(layout, name, mapped)
     except ValueError as error:
         raise click.UsageError(str(error)) from None
-    with reported():
-        ImageTable(layout).add(name, mapped)
-        shadowed = ImageStore(layout.image_store).find(name)
     click.echo(f"{name} runs: {describe(mapped)}")
-    for warning in mapping_checks.warnings(name, mapped, layout):
+    for warning in warnings:
         click.echo(f"warning: {warning}", err=True)
-    if not registries(layout).policy.is_local(name):
-        click.echo("warning: the image policy has no rule with `local: true` for it", err=True)
-    if shadowed:
-        remedy = f"podling image remove {name}"
-        click.echo(
-            f"warning: a stored image of that name takes precedence; see: {remedy}", err=True
-        )
     say_where(layout)
 
 
@@ -163,18 +155,9 @@ def _variables(assignments: tuple[str, ...]) -> dict[str, str]:
     return dict(each.split("=", 1) for each in assignments)
 
 
-def _located(program: str, project: Path | None) -> str:
-    """Make a path such as `bin/manager` absolute, since a container has another working
-    directory.
-    """
-    places = (os.path.join(project or "", program), program, os.path.expanduser(program))
-    found = filter(os.path.isfile, places)
-    return next(map(os.path.abspath, found), program) if "/" in program else program
-
-
 def describe(mapped: MappedImage) -> str:
     settings = {
-        "project": mapped.project,
+        "writable project" if mapped.writable else "project": mapped.project,
         "venv": mapped.venv,
         "env": ", ".join(mapped.env),
         "user": mapped.user,
