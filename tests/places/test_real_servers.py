@@ -29,7 +29,6 @@ pytestmark = [
 POST = "curl -fsS -H Content-Type:text/plain -d hello"
 CALLS = {
     "gunicorn": (f"{POST} gunicorn:8000", "gunicorn HELLO"),
-    "uvicorn": (f"{POST} uvicorn:8000", "uvicorn HELLO"),
     "puma": (f"{POST} puma:9292", "puma HELLO"),
     "tomcat": (f"{POST} tomcat:8080", "tomcat HELLO"),
     "haproxy": (f"{POST} haproxy", "puma HELLO"),

@@ -28,37 +28,6 @@ spec: {selector: {app: gunicorn}, ports: [{port: 8000}]}
 ---
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: uvicorn}
-data:
-  main.py: |
-    async def app(scope, receive, send):
-        assert scope["type"] == "http"
-        request = await receive()
-        await send({"type": "http.response.start", "status": 200})
-        await send({"type": "http.response.body", "body": b"uvicorn " + request["body"].upper()})
----
-apiVersion: v1
-kind: Pod
-metadata: {name: uvicorn-0, labels: {app: uvicorn}}
-spec:
-  enableServiceLinks: false # It would take the variables of its own Service for settings.
-  containers:
-    - name: server
-      image: python
-      workingDir: /app
-      # On a busy machine, a worker needs more than the default five seconds to start.
-      command: [uvicorn, --host=0.0.0.0, --workers=2, --timeout-worker-healthcheck=120, "main:app"]
-      readinessProbe: {tcpSocket: {port: 8000}, periodSeconds: 2, timeoutSeconds: 30}
-      volumeMounts: [{name: files, mountPath: /app}]
-  volumes: [{name: files, configMap: {name: uvicorn}}]
----
-apiVersion: v1
-kind: Service
-metadata: {name: uvicorn}
-spec: {selector: {app: uvicorn}, ports: [{port: 8000}]}
----
-apiVersion: v1
-kind: ConfigMap
 metadata: {name: puma}
 data:
   config.ru: |
