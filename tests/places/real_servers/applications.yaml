@@ -67,6 +67,9 @@ data:
       require("http").createServer((request, response) => {
         request.on("data", (body) => response.end(`${answer(body)} ${cluster.worker.id}\n`));
       }).listen(3000);
+      // A worker fails if a listener shows another port than it asked for.
+      require("net").createServer().listen(80);
+      require("net").createServer().listen(9229, "::1");
       const udp = require("dgram").createSocket("udp4");
       udp.on("message", (body, peer) => udp.send(answer(body), peer.port, peer.address));
       udp.bind(3000);

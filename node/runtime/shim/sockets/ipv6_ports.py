@@ -24,7 +24,7 @@ class Ipv6Ports:
 
     def __init__(self) -> None:
         self._bindings: dict[tuple[int, int], Binding] = {}
-        """By type and port. A socket appears under its real port too, which `getsockname` shows."""
+        """By type and port. A socket appears under its real port too, which its peers see."""
 
     def bind(self, own: Duplicate, wanted: Address) -> None:
         """Bind a socket in place of `wanted`. Raises OSError."""

@@ -17,7 +17,7 @@ from podling.aiokit.low_ports import actual_port
 from podling.node.listen_records import ListenRecords
 from podling.node.network.kernel import listening_sockets
 from podling.node.runtime.shim import inspection, process_table
-from podling.node.runtime.shim.sockets import pod_addresses
+from podling.node.runtime.shim.sockets import pod_addresses, receiver
 from podling.node.runtime.shim.sockets.bound_ports import LOCALHOST_TTL, BoundPorts
 from podling.node.runtime.shim.sockets.duplicates import Duplicate
 from podling.node.runtime.shim.sockets.ipv6_ports import Ipv6Ports
@@ -31,7 +31,8 @@ from podling.node.runtime.shim.sockets.pod_addresses import (
     Address,
 )
 
-OUTWARD_MAX: Final = 1024
+REMEMBERED_MAX: Final = 1024
+"""The number of latest sockets of each kind for which `getsockname` is changed."""
 
 
 class Route(NamedTuple):
@@ -63,8 +64,10 @@ class PodSockets:
         self._host_network = host_network
         self._bound = BoundPorts()
         self._ipv6 = Ipv6Ports()
-        self._outward: deque[int] = deque(maxlen=OUTWARD_MAX)
+        self._outward: deque[int] = deque(maxlen=REMEMBERED_MAX)
         """The inodes of the latest UDP sockets that were connected from the machine's address."""
+        self._renamed: dict[int, Address] = {}
+        """By inode, what `getsockname` shows for TCP sockets that have another port than wanted."""
         self._ipv4_ports: set[int] = set()
         self._connected: dict[int, tuple[int, IPv4Address]] = {}
         """By their ports, the peer's port and own address of UDP sockets connected to localhost."""
@@ -73,14 +76,18 @@ class PodSockets:
         """Whether the program chose the socket's address or port."""
         return self._bound.scope(own) is not None
 
-    def shown_address(self, own: Duplicate) -> Address | None:
+    def shown_address(self, thread: int, descriptor: int) -> Address | None:
         """Return what `getsockname` shows in place of the real address, if anything.
 
         Programs learn their address by connecting a UDP socket to another host. With IPv6 they get
         ::1, or else getaddrinfo(3) would prefer any route of IPv6 to a pod's loopback address.
         """
-        local = own.local
-        if own.inode not in self._outward or local.ip in ITSELF:
+        inode = inspection.socket_inode(thread, descriptor)
+        if inode not in self._outward:
+            return self._renamed.get(inode)
+        with Duplicate.of(thread, descriptor) as own:
+            local = own.local
+        if local.ip in ITSELF:
             return None
         return local.with_ipv4(self.pod) if local.ipv4 else Address(LOCALHOST_IPV6, local.port)
 
@@ -109,6 +116,8 @@ class PodSockets:
         elif wanted.ip in LOCALHOST and wanted.port:
             # It has the pod's address, so probes could not tell that it asked for localhost.
             self._records.add_on_localhost(str(self.pod), own.local.port, own.inode)
+        if not own.is_udp and wanted.port not in (0, own.local.port):
+            self._rename(own.inode, Address(found.ip, wanted.port) if found.ipv4 else wanted)
         return True
 
     def listen(self, own: Duplicate, backlog: int) -> None:
@@ -186,6 +195,13 @@ class PodSockets:
         if call != "connect":
             return self._to_send(wanted)
         return self._to_connect(wanted, "UDP" if wanted.ip in ANY else "TCP")
+
+    def _rename(self, inode: int, shown: Address) -> None:
+        """Hide a substitute port, which Node's `cluster` would take for a failure of `bind`."""
+        self._renamed[inode] = shown
+        if len(self._renamed) > REMEMBERED_MAX:
+            del self._renamed[next(iter(self._renamed))]
+        receiver.pass_on_getsockname(inode)
 
     def _to_bind(self, wanted: Address, protocol: str, *, only_ipv6: bool) -> Address | None:
         if self._host_network and wanted.ip in LOCALHOST:

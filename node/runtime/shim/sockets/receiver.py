@@ -9,6 +9,7 @@ process lets those of other sockets proceed, so that their data never waits for 
 """
 
 import asyncio
+import mmap
 import os
 import select
 import socket
@@ -21,6 +22,13 @@ from podling.node.runtime.shim.sockets import messages, seccomp
 
 STREAM: Final = 16
 """The number of datagrams in a row after which the detour is not worth its time."""
+_RENAMED: Final = mmap.mmap(-1, 1 << 16)
+"""Flags by inode, in memory that both processes share. A wrong flag costs only time."""
+
+
+def pass_on_getsockname(inode: int) -> None:
+    """Have the shim answer that call for a TCP socket."""
+    _RENAMED[inode % len(_RENAMED)] = 1
 
 
 class Receiver:
@@ -87,6 +95,10 @@ def _may_proceed(call: seccomp.Call) -> bool:
     if call.has_datagram and messages.flags(call) & int(socket.MSG_FASTOPEN):
         return False
     try:
+        if call.name == "getsockname":
+            inode = inspection.socket_inode(call.pid, call.descriptor)
+            if _RENAMED[inode % len(_RENAMED)]:
+                return False
         protocol = inspection.socket_protocol(call.pid, call.descriptor)
     except OSError:
         return False

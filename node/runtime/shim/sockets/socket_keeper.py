@@ -136,11 +136,8 @@ class SocketKeeper:
         seccomp.answer(call, result)
 
     def _show_address(self, call: Call) -> int | None:
-        if (own := _duplicate(call)) is None:
+        if (shown := self._sockets.shown_address(call.pid, call.descriptor)) is None:
             return None
-        with own:
-            if (shown := self._sockets.shown_address(own)) is None:
-                return None
         _, pointer, size_at, *_ = call.arguments
         (size,) = struct.unpack("I", inspection.read_memory(call.pid, size_at, 4))
         sockaddr = pod_addresses.to_sockaddr(shown)

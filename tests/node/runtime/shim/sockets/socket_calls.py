@@ -178,6 +178,14 @@ def bound_to(kind: int, host: str | None) -> object:
     return server(kind, host).getsockname()[0]
 
 
+def shown_port(host: str, port: int) -> object:
+    """Node's `cluster` takes another port than it asked for as an error."""
+    made = new(TCP, host, port)
+    bound = made.getsockname()
+    made.listen()
+    return bound[1], made.dup().getsockname() == bound, "only" in host and bound[0]
+
+
 def like_grpc_on_localhost(port: int) -> object:
     """It aborts unless both of its sockets have the port that it asked for."""
     servers = {host: new(TCP, ipv6=True) for host in ("::1", f"::ffff:{LOCALHOST}")}
@@ -389,6 +397,8 @@ def table(pod: str, outside: str) -> Iterator["partial[object]"]:
     yield from (partial(each, next(LOW)) for each in (address_used_twice, fast_open, refused))
     yield from (partial(bound_to, TCP, host) for host in (None, ANY, "::", LOCALHOST))
     yield partial(bound_to, UDP, ANY)
+    for host in (ANY, LOCALHOST, pod, "::", "::1", "only::", "only::1"):
+        yield partial(shown_port, host, next(LOW))
     yield partial(like_grpc_on_localhost, 6000)
     yield from (partial(closed, kind, next(HIGH)) for kind in (TCP, UDP))
     for kind, flags in itertools.product((TCP, UDP), (0, os.O_CLOEXEC, os.O_NONBLOCK)):
