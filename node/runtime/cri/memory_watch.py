@@ -9,12 +9,14 @@ import contextlib
 import os
 import re
 import signal
+import time
 from pathlib import Path
 from typing import Final
 
 from podling.aiokit.tasks import TaskSet
 from podling.node import container_notes
 from podling.node.cripb import api_pb2 as cri
+from podling.node.runtime.cri import shown_limits
 from podling.node.runtime.cri.pod_cgroups import PodCgroups
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import ContainerRecord
@@ -60,9 +62,14 @@ class MemoryWatch:
     async def _watch(self, record: ContainerRecord) -> None:
         loop = asyncio.get_running_loop()
         adult_at = loop.time() + YOUTH
+        shown = 0
         while (process := self._table.process(record.id)) and not process.finished_at:
             pids = [process.pid, *process_table.descendants(process.pid)]
-            if 0 < _limit(record) < sum(map(_upper_bound, pids)):
+            sizes = list(map(_upper_bound, pids))
+            if abs(max(sizes) - shown) >= _MIB:
+                shown = max(sizes)
+                shown_limits.show_usage(self._table.files.changes(record), shown)
+            if 0 < _limit(record) < sum(sizes):
                 began = loop.time()
                 used = await loop.run_in_executor(None, anonymous_memory, pids)
                 if 0 < _limit(record) < used and self._table.find_container(record.id):
@@ -111,7 +118,7 @@ def anonymous_memory(pids: list[int]) -> int:
 def _share(pid: int) -> int:
     # Between vfork and exec, a child reports all of its parent's memory as its own.
     stat = process_table.stat(pid)
-    if stat is None or _pages(pid)[0] == _pages(stat.parent)[0]:
+    if stat is None or _may_be_in_vfork(stat):
         return 0
     try:
         text = inspection.read_proc(pid, "smaps_rollup", lambda path: Path(path).read_text())
@@ -119,6 +126,19 @@ def _share(pid: int) -> int:
         return 0
     sizes = {name: int(size) for name, size in re.findall(r"(\w+): +(\d+) kB", text)}
     return max(0, sizes.get("Pss_Anon", 0) - sizes.get("LazyFree", 0)) * 1024
+
+
+def _may_be_in_vfork(child: process_table.Stat) -> bool:
+    """Whether a child has its parent's size, and is new or has a parent that waits as in vfork."""
+    if _pages(child.pid)[0] != _pages(child.parent)[0]:
+        return False
+    if time.clock_gettime(time.CLOCK_BOOTTIME) - child.start_ticks / os.sysconf("SC_CLK_TCK") < 1:
+        return True
+    try:
+        threads = map(process_table.stat, map(int, os.listdir(f"/proc/{child.parent}/task")))
+    except OSError:
+        return False
+    return any(each and each.state == "D" for each in threads)
 
 
 def _upper_bound(pid: int) -> int:

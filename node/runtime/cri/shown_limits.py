@@ -6,6 +6,7 @@ both. In cgroup v2 the top has no such files, and a plain directory in its place
 .NET, which checks the file system's type. There the shim's cgroup becomes the top.
 """
 
+import contextlib
 import os
 from collections.abc import Mapping
 from dataclasses import replace
@@ -17,6 +18,8 @@ from podling.node.runtime.shim.protocol import Bind, ProcessSpec
 
 _DIRECTORY = "limits"
 TOP = Path("/sys/fs/cgroup")
+_USAGE = {"memory.max": "memory.current", "memory.limit_in_bytes": "memory.usage_in_bytes"}
+"""Programs compare these files, so the limit must not stand beside the usage of the whole node."""
 
 
 def show(
@@ -33,8 +36,9 @@ def show(
     folder = Path(spec.root.changes, _DIRECTORY)
     folder.mkdir(exist_ok=True)
     folder.chmod(0o755)
+    targets += [each.with_name(_USAGE[each.name]) for each in targets if each.name in _USAGE]
     for target in targets:
-        (folder / target.name).write_text(texts[target.name])
+        (folder / target.name).write_text(texts.get(target.name, "0\n"))
         (folder / target.name).chmod(0o644)
     first = targets[0]
     mounts = {}
@@ -60,6 +64,14 @@ def update(changes: Path, limits: Limits) -> None:
     for name, text in _texts(limits).items():
         if (file := changes / _DIRECTORY / name).exists():
             file.write_text(text)
+
+
+def show_usage(changes: Path, used: int) -> None:
+    """Change the memory usage that a container sees, without leaving the file empty meanwhile."""
+    for name in _USAGE.values():
+        with contextlib.suppress(OSError), open(changes / _DIRECTORY / name, "r+") as file:
+            file.write(f"{used}\n")
+            file.truncate()
 
 
 def _texts(limits: Limits) -> dict[str, str]:

@@ -222,3 +222,13 @@ async def test_without_cgroups_excess_memory_is_noted_and_kills_only_on_request(
     assert noted() == {over}
     await bare.cri.StopContainer(cri.StopContainerRequest(container_id=within))
     assert (await bare.status(within)).reason == "Error"
+
+
+@pytest.mark.slow
+async def test_without_cgroups_a_program_finds_its_own_usage_beside_its_limit(bare: Node) -> None:
+    abilities.require(abilities.PRIVATE_MOUNTS)
+    file = topmost_limit_file().replace(".limit_", ".usage_").replace(".max", ".current")
+    limit = limited(memory_limit_in_bytes=128 * MIB)
+    container = await bare.run("sh", "-c", HOLD_32_MIB, linux=limit)
+    wait = f'until [ "$(($(cat {file}) / {32 * MIB}))" = 1 ]; do sleep 0.05; done'
+    assert (await execute(bare, container, "timeout", "60", "sh", "-c", wait)).exit_code == 0

@@ -18,6 +18,12 @@ CASES = {
     "private": (HOLD, 1, 1),
     "inherited": (HOLD + "if os.fork(): os.wait()\nown = mmap.mmap(-1, 1 << 24)", 2, 1),
     "of a child": ("if os.fork(): os.wait()\n" + HOLD, 2, 1),
+    "of equal workers": (
+        f"out, into = os.pipe(); child = os.fork()\n{HOLD}"
+        "os.read(out, 1) if child else (os.write(into, b'!'), signal.pause())",
+        2,
+        2,
+    ),
     "shared": (f"pages = mmap.mmap(-1, {SIZE})" + FILL, 1, 0),
     "of a file": (
         f"file = open('file', 'w+'); file.truncate({SIZE}); pages = mmap.mmap(file.fileno(), 0)"
@@ -51,6 +57,7 @@ def test_only_anonymous_memory_counts_and_only_once(tmp_path, code, processes, t
         try:
             assert main.stdout.readline()
             eventually(lambda: len(pids()) == processes, 60, pids)
+            eventually(lambda: anonymous_memory(pids()) // SIZE >= times, 60, pids)
             assert anonymous_memory(pids()) // SIZE == times
         finally:
             os.killpg(main.pid, signal.SIGKILL)

@@ -14,6 +14,8 @@ V1 = {
     "cpu,cpuacct/own/cpu.cfs_quota_us": "50000\n",
     "memory/memory.limit_in_bytes": "64\n",
     "cpu,cpuacct/cpu.cfs_quota_us": "50000\n",
+    "memory/own/memory.usage_in_bytes": "7\n",
+    "memory/memory.usage_in_bytes": "7\n",
 }
 V2 = ["own/memory.max", "own/cpu.max"]
 
@@ -40,6 +42,8 @@ def test_the_limits_are_mounted_where_programs_look(tmp_path, named, existing, e
     assert shown_limits.show(plain, capabilities, Limits(), top) == plain
     limits = Limits(memory=64, cpu_quota=25_000, cpu_period=50_000)
     shown = shown_limits.show(plain, capabilities, limits, top)
+    for used in (1000, 7):
+        shown_limits.show_usage(tmp_path / "changes", used)
     sources = {str(Path(b.target).relative_to(top)): Path(b.source) for b in shown.binds}
     seen = {at: each.name if each.is_dir() else each.read_text() for at, each in sources.items()}
     assert seen == expected
