@@ -41,6 +41,8 @@ class MappedImage(tuple[str, ...]):
         image.paths = {path: tuple(words) for path, words in (paths or {}).items()}
         image.project, image.venv, image.env = project, venv, dict(env or {})
         image.writable = writable
+        if not isinstance(writable, bool):
+            raise ValueError(f"writable must be True or False, not {writable!r}")
         if writable and not project:
             raise ValueError("only a mapping with a project can be writable")
         numeric = re.fullmatch("[0-9]{1,10}(:[0-9]{1,10})?", user)

@@ -141,6 +141,8 @@ class ObjectHelpers(ClusterAccess):
         """
         from podling.launcher.mapping import new_mapping  # Simulated pods need no runtime code.
 
+        if not all(isinstance(each or {}, Mapping) for each in (env, paths)):
+            raise ValueError("env and paths must be dicts")
         image = new_mapping.resolve(
             _words(command),
             project=project,

@@ -225,6 +225,9 @@ def test_one_call_maps_an_image_with_all_options(podling_namespace, tmp_path, ca
     for wrong in ({}, {"project": tmp_path / "gone"}, {"command": "sh", "user": "ada"}):
         with pytest.raises(ValueError, match=r"needs a command|not a directory|must be UID"):
             podling_namespace.map_image(name, **wrong)
+    for wrong in ({"writable": "no"}, {"env": ["A=1"]}, {"paths": ["/a"]}):
+        with pytest.raises(ValueError, match=r"True or False|dicts"):
+            podling_namespace.map_image(name, project=tmp_path, **wrong)
     podling_namespace.apply(
         manifests.pod("app", image=name, command=["/app"], restartPolicy="Never")
     )
