@@ -231,4 +231,4 @@ async def test_without_cgroups_a_program_finds_its_own_usage_beside_its_limit(ba
     limit = limited(memory_limit_in_bytes=128 * MIB)
     container = await bare.run("sh", "-c", HOLD_32_MIB, linux=limit)
     wait = f'until [ "$(($(cat {file}) / {32 * MIB}))" = 1 ]; do sleep 0.05; done'
-    assert (await execute(bare, container, "timeout", "60", "sh", "-c", wait)).exit_code == 0
+    assert (await execute(bare, container, f"timeout 60 sh -c '{wait}'")).exit_code == 0
