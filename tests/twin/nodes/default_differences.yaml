@@ -94,10 +94,10 @@ Without cgroups, rlimits stand in for limits:
   limits-in-cgroup-files: [p c log]
   memory-volume-counts-as-memory: [p phase, p Initialized, p Ready, p ContainersReady, p c state,
     p c log]
-  oom-killed: [p phase, p Initialized, p Ready, p ContainersReady, p c state]
-  oom-of-a-child: [p c state, p c log]
-  pod-level-memory-limit: [p phase, p Initialized, p Ready, p ContainersReady, p c state]
-  resize-in-place: [limit]
+  oom-killed: [p Warnings, p phase, p Initialized, p Ready, p ContainersReady, p c state]
+  oom-of-a-child: [p Warnings, p c state, p c log]
+  pod-level-memory-limit: [p Warnings, p phase, p Initialized, p Ready, p ContainersReady,
+    p c state]
   rlimits: [p c log]
 
 Without root, the kubelet mounts no tmpfs (and applies no fsGroup):
