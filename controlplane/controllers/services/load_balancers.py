@@ -15,6 +15,8 @@ from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
+SHARING_ANNOTATIONS = ("metallb.io/allow-shared-ip", "metallb.universe.tf/allow-shared-ip")
+
 
 class AllocationError(Exception):
     """No load balancer address can be allocated for the Service. The message says why."""
@@ -39,6 +41,26 @@ def plan_address(service: Object, pool: IPv4Network, taken: Collection[str]) -> 
     if free is None:
         raise AllocationError(f"all addresses of the pool {pool} are in use")
     return str(free)
+
+
+def may_share(one: Object, other: Object) -> bool:
+    """Whether two Services have asked to share an address, and can do so."""
+    terms = _terms_of_sharing(one)
+    return bool(terms) and terms == _terms_of_sharing(other) and not _ports(one) & _ports(other)
+
+
+def _terms_of_sharing(service: Object) -> tuple[object, ...]:
+    """With the policy Local, one node must have the pods of all Services of an address."""
+    spec = service["spec"]
+    key = next(filter(None, map(meta.annotations(service).get, SHARING_ANNOTATIONS)), "")
+    pods = spec.get("externalTrafficPolicy") == "Local" and (
+        spec.get("selector") or meta.name(service)
+    )
+    return (meta.namespace(service), key, pods) if key else ()
+
+
+def _ports(service: Object) -> set[tuple[str, int]]:
+    return {(each["protocol"], each["port"]) for each in service["spec"].get("ports") or ()}
 
 
 def _is_ours(service: Object) -> bool:
@@ -78,10 +100,8 @@ class LoadBalancerController(KeyController):
         if service is None or not _is_ours(service):
             self._given.pop(key, None)
             return DONE
-        taken = {address for other, address in self._given.items() if other != key}
-        taken.update(address for other in self._services.objects() for address in _ingress(other))
         try:
-            address = plan_address(service, self._pool, taken)
+            address = plan_address(service, self._pool, self._taken(service))
         except AllocationError as error:
             self._waiting[key] = str(error)
             if reported != str(error):
@@ -91,6 +111,15 @@ class LoadBalancerController(KeyController):
             self._given[key] = address
             await self._assign(service, address)
         return DONE
+
+    def _taken(self, service: Object) -> set[str]:
+        """Return the addresses of the other Services, except those that it may share."""
+        services = list(self._services.objects())
+        exempt = {meta.key(service)}
+        if service["spec"].get("loadBalancerIP"):
+            exempt.update(meta.key(other) for other in services if may_share(service, other))
+        held = [(meta.key(other), address) for other in services for address in _ingress(other)]
+        return {address for key, address in (*held, *self._given.items()) if key not in exempt}
 
     async def _assign(self, service: Object, address: str) -> None:
         patch = {

@@ -87,6 +87,7 @@ ROWS = [
         hints=EAST | {"forNodes": [{"name": "node-1"}]}
     ),
     given(type="LoadBalancer").then(balancer="10.3.0.1"),
+    given(type="LoadBalancer", externalTrafficPolicy="Local").then(balancer="10.3.0.1"),
     given(type="LoadBalancer", loadBalancerIP="10.3.0.5").then(balancer="10.3.0.5"),
     given(type="LoadBalancer", loadBalancerClass="example.com/other").then(balancer=None),
     port().then(

@@ -4,7 +4,11 @@ from ipaddress import IPv4Network
 
 import pytest
 
-from podling.controlplane.controllers.services.load_balancers import AllocationError, plan_address
+from podling.controlplane.controllers.services.load_balancers import (
+    AllocationError,
+    may_share,
+    plan_address,
+)
 from podling.kube.objects.meta import Object
 from tests.controlplane.bench import on_bench
 from tests.twin import objects as a
@@ -52,3 +56,40 @@ def test_a_service_waits_until_an_address_is_free(bench):
         assert (bench.writes, bench.told) == ([f"PATCH services/{waiting}/status"], assigned)
     ingress = [{"ip": "10.3.0.1", "ipMode": "VIP"}]
     assert bench.sent("*")[0]["status"] == {"loadBalancer": {"ingress": ingress}}
+
+
+def sharing(name, protocol, key="dns", annotation="metallb.io/allow-shared-ip", **spec):
+    spec = {"loadBalancerIP": "10.3.0.1", "ports": [{"port": 53, "protocol": protocol}]} | spec
+    service = a.service(name, type="LoadBalancer", **spec)
+    service["metadata"]["annotations"] = {annotation: key}
+    return service
+
+
+LOCAL = {"externalTrafficPolicy": "Local"}
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "is_shared"),
+    [
+        ({}, {"annotation": "metallb.universe.tf/allow-shared-ip", "selector": {"a": "b"}}, True),
+        (LOCAL, LOCAL, True),
+        (LOCAL, LOCAL | {"selector": {"a": "b"}}, False),
+        (LOCAL | {"selector": {}}, LOCAL | {"selector": {}}, False),
+        (LOCAL, {}, False),
+        ({}, {"key": "other"}, False),
+        ({"key": ""}, {"key": ""}, False),
+        ({}, {"ports": [{"port": 53}]}, False),
+        ({}, {"loadBalancerIP": ""}, False),
+    ],
+)
+@on_bench("service", load_balancer_pool="10.3.0.1/32")
+def test_services_share_an_address_on_request(bench, first, second, is_shared):
+    bench.create(sharing("tcp", "TCP", **first))
+    bench.create(sharing("udp", "UDP", **second))
+    assert ("Normal IPAllocated: Assigned IP 10.3.0.1" in bench.told) == is_shared
+
+
+def test_services_of_different_namespaces_share_no_address():
+    other = sharing("udp", "UDP")
+    other["metadata"]["namespace"] = "other"
+    assert not may_share(sharing("tcp", "TCP"), other)
