@@ -60,6 +60,7 @@ places/test_visit.py
 places/test_lived_in.py
 places/test_language_suites.py
 places/test_real_servers.py
+machines/test_home_server.py
 machines/test_projects.py::a_writable_project_keeps_a_pod_s_files_private_and_shows_every_edit[1234]
 machines/test_projects.py::a_task_over_its_memory_limit_is_killed_with_a_warning
 e2e/test_pytest_plugin.py::the_summary_names_the_images_for_which_another_program_ran[1]

@@ -24,6 +24,7 @@ from podling.cluster.state import clock_file, cluster_file
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
 from podling.kube.objects.errors import ApiError
 from podling.launcher import (
+    expiring_certificates,
     health,
     machine_limits,
     port_status,
@@ -70,11 +71,11 @@ def status(layout: Layout, output: str, check: bool) -> None:
         lines += [*_machines(machines), ""]
         lines += [f"the cluster version is {version}"] if version else []
         well = _resilience(cluster, machines)
-    content["moved_ports"] = []
+    content |= {"moved_ports": [], "expiring_certificates": []}
     if any(replica.serves for replica in seen.replicas):
-        moved = port_status.moved(layout, cluster)
-        content["moved_ports"] = list(map(dataclasses.asdict, moved))
-        lines += port_status.describe(moved)
+        fields, notices = _notices(layout, cluster, system_wall_clock() + offset)
+        content |= fields
+        lines += notices
         problems += stuck_objects.problems(layout, cluster, system_wall_clock() + offset)
         lines += stuck_objects.notes(layout, cluster) if output == "text" else []
     problems += _faults_in_api(layout, seen)
@@ -151,6 +152,17 @@ def _entrances(cluster: Cluster) -> tuple[dict[str, object], list[str]]:
         at = ", ".join(forwarded.values())
         lines += [f"NodePorts at {at}; reach {cluster.network} with: podling unshare COMMAND", ""]
     return content, lines
+
+
+def _notices(layout: Layout, cluster: Cluster, now: float) -> tuple[dict[str, object], list[str]]:
+    """Return the JSON fields and the lines about moved ports and expiring certificates."""
+    moved = port_status.moved(layout, cluster)
+    expiring = expiring_certificates.find(layout, cluster, now)
+    content: dict[str, object] = {
+        "moved_ports": list(map(dataclasses.asdict, moved)),
+        "expiring_certificates": [each._asdict() for each in expiring],
+    }
+    return content, [*port_status.describe(moved), *map(str, expiring)]
 
 
 def _clock_offset(layout: Layout, cluster: Cluster) -> float:

@@ -1,6 +1,7 @@
-"""Checks the certificates and CA bundles that users give to the HTTP proxy."""
+"""Checks the certificates and CA bundles that users give to the HTTP proxy, and chooses one."""
 
 import functools
+import itertools
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
@@ -8,7 +9,8 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, rsa
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from podling.aiokit import pem
-from podling.proxy.http_core.table import Certificate
+from podling.proxy.http_core.routing import by_host
+from podling.proxy.http_core.table import Certificate, Site
 
 _CURVES = ("secp256r1", "secp384r1", "secp521r1")
 """The curves with which TLS 1.3 can sign."""
@@ -21,6 +23,34 @@ def read(chain: bytes, key: bytes) -> Certificate:
     if problem:
         raise ValueError(problem)
     return certificate
+
+
+def choose(site: Site, name: str, now: float) -> Certificate | None:
+    """Return the most specific certificate for a name, or if that has expired, a valid one."""
+    matching = by_host(site.certificates, name, site.one_label_wildcards)
+    first = next(matching, None)
+    if first is None or now <= _leaf(first).not_valid_after_utc.timestamp():
+        return first
+    spare = by_host(site.spare_certificates, name, site.one_label_wildcards)
+    others = itertools.chain(*spare, matching)
+    return next((each for each in others if _is_valid(_leaf(each), name, now)), first)
+
+
+@functools.lru_cache(maxsize=4096)
+def _leaf(certificate: Certificate) -> x509.Certificate:
+    return x509.load_pem_x509_certificate(certificate.chain)
+
+
+def _is_valid(leaf: x509.Certificate, name: str, now: float) -> bool:
+    try:
+        names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    except (ValueError, x509.ExtensionNotFound, x509.DuplicateExtension):
+        return False
+    covered = {each.lower(): True for each in names.get_values_for_type(x509.DNSName)}
+    is_current = (
+        leaf.not_valid_before_utc.timestamp() <= now <= leaf.not_valid_after_utc.timestamp()
+    )
+    return is_current and any(by_host(covered, name, one_label=True))
 
 
 def is_incomplete(certificate: Certificate, chain: bytes) -> bool:

@@ -8,6 +8,7 @@ from podling.aiokit.http2 import Http2Session, Http2Stream
 from podling.proxy.http_core.client_connection import NEVER, ClientConnection
 from podling.proxy.http_core.http2_client import LIMITS
 from podling.proxy.http_core.messages import UNKNOWN, Handler, Header, Headers, Request
+from podling.proxy.http_core.upload_windows import UploadWindow, WindowBudget
 
 _NOTED = frozenset(
     {b":method", b":path", b":scheme", b":authority", b":protocol", b"host"}
@@ -40,7 +41,10 @@ def _request(fields: Sequence[Header], *, last: bool) -> tuple[Request, bool]:
 class Http2Server:
     """The `Codec` of HTTP/2."""
 
-    def __init__(self, connection: ClientConnection) -> None:
+    def __init__(self, connection: ClientConnection, windows: WindowBudget | None = None) -> None:
+        """Without `windows`, those of its streams keep their size."""
+        self._windows = windows
+        self.now = connection.now
         self._connection = connection
         self._session = Http2Session(connection.transport, self, LIMITS, server=True)
         self.limits = connection.service.limits
@@ -87,6 +91,8 @@ class Http2Server:
         request, expects_continue = _request(headers, last=last)
         stream = self._session.streams[number] = _Downstream(self, self._session, request)
         stream.number, stream.expects_continue = number, expects_continue
+        if request.length and not request.grpc and self._windows is not None:
+            stream.window = UploadWindow(self._windows, self.now())
         stream.handler = connection.service.handle(request, connection.peer, stream)
         stream.handler.start()
 
@@ -107,6 +113,7 @@ class _Downstream(Http2Stream):
     """A `Downstream` on HTTP/2."""
 
     handler: Handler | None = None
+    window: UploadWindow | None = None
     expects_continue = False
     _stall: asyncio.TimerHandle | None = None
 
@@ -142,6 +149,8 @@ class _Downstream(Http2Stream):
 
     def on_data(self, data: bytes) -> None:
         if self.handler is not None:
+            if self.window is not None and self.window.receive(len(data), self._server.now()):
+                self.session.widen(self, self.window.size)
             self.handler.request_data(data)
 
     def on_end(self, trailers: Sequence[Header]) -> None:
@@ -176,5 +185,7 @@ class _Downstream(Http2Stream):
         if self.handler is not None:
             self.handler = None
             self._server.finished()
+            if self.window is not None:
+                self.window.close()
             if self.held:  # The rest of the request is discarded.
                 self.hold(False)

@@ -21,6 +21,10 @@ PIPELINED = 32
 STREAMS = 100
 """The concurrent requests on one HTTP/2 connection."""
 STREAM_WINDOW = 128 << 10
+STREAM_WINDOW_MAX = 8 << 20
+"""The size to which the window of a fast upload grows."""
+WINDOWS_BYTES = 64 << 20
+"""What all windows together may grow by."""
 HOPS = 8
 """The times that a request may pass this proxy before it counts as looping."""
 

@@ -57,6 +57,9 @@ class Peer:
     """The port that the client has connected to."""
     tls: bool = False
     server_name: str = ""
+    outer_host: bytes = b""
+    outer_port: int = 0
+    """The host and port that the client has called, if a trusted proxy has told them."""
 
 
 class Stream(Protocol):

@@ -47,7 +47,7 @@ def before_authentication(rule: Rule, request: Request, peer: Peer, site: Site) 
             return Reply(403, "this address may not use this route")
     redirect = rule.redirect
     if not peer.tls and (rule.requires_tls or (rule.prefers_tls and _has_tls(request, site))):
-        redirect = Redirect(308, "https", port=site.https_port)
+        redirect = Redirect(308, "https", port=0 if peer.outer_port else site.https_port)
     elif rule.cors is not None and cors.is_preflight(request):
         return Reply(204)
     if redirect is not None:

@@ -54,8 +54,8 @@ def _at_edge(request: Request, peer: Peer, port: int, number: int) -> Headers:
     client = peer.address.encode()
     headers += (
         (b"x-forwarded-for", client),
-        (b"x-forwarded-host", request.authority),
-        (b"x-forwarded-port", b"%d" % (port or peer.port)),
+        (b"x-forwarded-host", peer.outer_host or request.authority),
+        (b"x-forwarded-port", b"%d" % (peer.outer_port or port or peer.port)),
         (b"x-forwarded-proto", b"https" if peer.tls else b"http"),
         (b"x-real-ip", client),
         _HOP,
@@ -85,11 +85,11 @@ def location(redirect: Redirect, match: Match, request: Request, peer: Peer, por
     """Return the URL that a redirect leads to. `port` is the site's, or 0. Raises Refused."""
     if redirect.url:
         return redirect.url.encode()
-    host, called_port = split_authority(request.authority)
+    host, called_port = split_authority(peer.outer_host or request.authority)
     if called_port == peer.port:  # Without root, the site's port 80 is really 10080.
         port = called_port
     scheme = redirect.scheme or ("https" if peer.tls else "http")
-    port = redirect.port or (0 if redirect.scheme else port or called_port)
+    port = redirect.port or (0 if redirect.scheme else peer.outer_port or port or called_port)
     suffix = "" if port in (0, _DEFAULT_PORTS.get(scheme)) else f":{port}"
     origin = f"{scheme}://{redirect.host or host}{suffix}"
     return origin.encode() + _target(request.target, match, redirect.path)

@@ -8,15 +8,16 @@ import ssl
 import weakref
 
 from podling.aiokit.tasks import TaskSet, contain
-from podling.proxy.http_core import tls_contexts
+from podling.proxy.http_core import certificates, tls_contexts, trusted_proxies
 from podling.proxy.http_core.client_connection import ClientConnection, Codec, Service
 from podling.proxy.http_core.exchange import Exchange
 from podling.proxy.http_core.forwarding import Forwarding
 from podling.proxy.http_core.http1_server import Http1Server
 from podling.proxy.http_core.http2_server import Http2Server
 from podling.proxy.http_core.messages import Downstream, Handler, Peer, Request
-from podling.proxy.http_core.routing import Router, by_host
+from podling.proxy.http_core.routing import Router
 from podling.proxy.http_core.table import Site
+from podling.proxy.http_core.upload_windows import WindowBudget
 
 log = logging.getLogger(__name__)
 
@@ -34,9 +35,11 @@ EVICTION_SEARCH = 64
 class Servers:
     """All client connections of a node's HTTP proxy. They outlive the port that accepted them."""
 
-    def __init__(self, forwarding: Forwarding) -> None:
+    def __init__(self, forwarding: Forwarding, trusted: trusted_proxies.Networks = ()) -> None:
+        self.trusted = trusted
         self.forwarding = forwarding
         self.connections: dict[ClientConnection, None] = {}
+        self.windows = WindowBudget()
         self._tasks = TaskSet("http-servers", contain)
         self._sweeping: asyncio.Task[None] | None = None
 
@@ -153,6 +156,8 @@ class Port:
         self._drain()
 
     def handle(self, request: Request, peer: Peer, downstream: Downstream) -> Handler:
+        if self._servers.trusted:
+            peer = trusted_proxies.client(request, peer, self._servers.trusted)
         return Exchange(self._servers.forwarding, self._router, request, peer, downstream)
 
     def peer(self, transport: asyncio.Transport) -> Peer:
@@ -162,7 +167,7 @@ class Port:
         return Peer(address, self._number, session is not None, name)
 
     def codec(self, connection: ClientConnection, *, http2: bool) -> Codec:
-        return Http2Server(connection) if http2 else Http1Server(connection)
+        return Http2Server(connection, self._servers.windows) if http2 else Http1Server(connection)
 
     def closed(self, connection: ClientConnection) -> None:
         self._servers.connections.pop(connection, None)
@@ -192,7 +197,7 @@ class Port:
         self, session: ssl.SSLSocket | ssl.SSLObject, name: str | None, _: object
     ) -> int | None:
         site, name = self.site, (name or "").lower()
-        certificate = next(by_host(site.certificates, name, site.one_label_wildcards), None)
+        certificate = certificates.choose(site, name, self._servers.forwarding.clock())
         if certificate is None:
             return ssl.ALERT_DESCRIPTION_UNRECOGNIZED_NAME
         try:

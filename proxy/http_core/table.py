@@ -338,6 +338,8 @@ class Site:
     tls: bool = False
     certificates: Mapping[str, Certificate] = field(default_factory=dict)
     """The certificate for each host name pattern. Without a match, the handshake fails."""
+    spare_certificates: Mapping[str, Sequence[Certificate]] = field(default_factory=dict)
+    """For each pattern, those that may take the place of an expired one."""
     client_verification: ClientVerification | None = None
     one_label_wildcards: bool = False
     """Whether `*` stands for exactly one label, as in an Ingress, and not for one or more."""

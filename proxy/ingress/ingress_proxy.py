@@ -107,6 +107,7 @@ class IngressProxy:
             listeners=listeners,
             tls=True,
             certificates=merged.certificates,
+            spare_certificates=merged.spare_certificates,
             one_label_wildcards=True,
         )
         for address, (http, https) in places.items():

@@ -35,6 +35,7 @@ class Merged:
 
     hosts: dict[str, Sequence[Rule]] = field(default_factory=dict)
     certificates: dict[str, Certificate] = field(default_factory=dict)
+    spare_certificates: dict[str, list[Certificate]] = field(default_factory=dict)
     secrets: set[str] = field(default_factory=set)
     """The keys of the Secrets that it depends on, whether they exist or not."""
     problems: list[tuple[str, Problem]] = field(default_factory=list)
@@ -134,8 +135,19 @@ class _Merger:
             hosts = (self._host_for(ingress, name) for name in ingress.hosts if name)
             self._add_default(ingress, filter(None, hosts))
         for name, key in ingress.tls:
-            if self._host_for(ingress, name) and (certificate := self._certificate(ingress, key)):
+            self._add_certificate(ingress, name, key)
+
+    def _add_certificate(self, ingress: Ingress, name: str, key: str) -> None:
+        """If the wildcard is another namespace's, the Secret is a spare one for its own hosts."""
+        hosts = [name]
+        if not (is_permitted := bool(self._host_for(ingress, name))):
+            below = (each for each in ingress.hosts if f"*.{each.partition('.')[2]}" == name)
+            hosts = [each for each in below if self._host_for(ingress, each)]
+        if hosts and (certificate := self._certificate(ingress, key)):
+            if is_permitted:
                 self._result.certificates.setdefault(name, certificate)
+            for host in hosts:
+                self._result.spare_certificates.setdefault(host, []).append(certificate)
 
     def _add_default(self, ingress: Ingress, hosts: Iterable[_Host]) -> None:
         for host in hosts:

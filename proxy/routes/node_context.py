@@ -1,7 +1,8 @@
 """The informers, clients and Event recorder that the parts of a node's HTTP proxy work with."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from ipaddress import IPv4Network, IPv6Network
 from random import Random
 
 from podling.aiokit.links import ANY_ORIGIN, INTACT, Links, Origin
@@ -33,6 +34,7 @@ class NodeContext:
     origin: Origin = field(default=ANY_ORIGIN, kw_only=True)
     relayed: Links = field(default=INTACT, kw_only=True)
     """The injected faults that a proxy applies between a client and an endpoint."""
+    trusted_proxies: Sequence[IPv4Network | IPv6Network] = field(default=(), kw_only=True)
 
     def referents(self, changed: Callable[[], None]) -> Referents:
         return Referents(self.watches, self.rng, changed)

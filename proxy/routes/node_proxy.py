@@ -69,7 +69,7 @@ class NodeProxy:
         self.metrics = RequestMetrics("podling_http", ["route"], lambda one: (one.route,))
         self.forwarding.observers.append(self.metrics.observe)
         counting.count(self.forwarding, context.traffic)
-        self._servers = Servers(self.forwarding)
+        self._servers = Servers(self.forwarding, context.trusted_proxies)
         context.on_lost_contact.append(self._servers.drain)
         self._published: dict[str, Mapping[Frontend, Published]] = {}
         self._ports: dict[Frontend, tuple[Port, Frontend]] = {}

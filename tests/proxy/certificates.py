@@ -11,11 +11,11 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from podling.proxy.http_core.table import Certificate
 
 
-def self_signed(*hosts, key=None):
+def self_signed(*hosts, key=None, since=1.6e9, until=4.1e9):
     key = key or ec.generate_private_key(ec.SECP256R1())
     name = x509.Name.from_rfc4514_string(f"CN={hosts[0]}")
-    since, until = datetime.datetime(2020, 1, 1), datetime.datetime(2100, 1, 1)  # noqa: DTZ001
-    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, since, until)
+    times = [datetime.datetime.fromtimestamp(each, datetime.UTC) for each in (since, until)]
+    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, *times)
     builder = builder.add_extension(x509.SubjectAlternativeName(map(x509.DNSName, hosts)), False)
     pem, form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8
     private = key.private_bytes(pem, form, serialization.NoEncryption())

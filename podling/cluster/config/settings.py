@@ -353,6 +353,17 @@ class Settings(StrictSettings):
         "Let clients without credentials read the API's health and version.",
         restarts=Restart.REPLICAS,
     )
+    trusted_proxy: str = setting(
+        "",
+        Section.SECURITY,
+        "Address range of HTTP proxies in front of Ingresses and Gateways, whose X-Forwarded "
+        "headers are believed (default: none).",
+        metavar="CIDR",
+        repeatable=True,
+        check=allowed_clients.parse,
+        restarts=Restart.NODES,
+        works_in_memory=False,
+    )
     allow_from: str = setting(
         "",
         Section.SECURITY,

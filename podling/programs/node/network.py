@@ -16,7 +16,7 @@ from podling.aiokit.components import Component
 from podling.aiokit.on_demand import OnDemand
 from podling.aiokit.taken_ports import TakenPorts
 from podling.aiokit.tasks import OnDeath
-from podling.cluster.config import optional_parts
+from podling.cluster.config import allowed_clients, optional_parts
 from podling.cluster.identity.roster_watch import RosterWatch
 from podling.cluster.layout import Layout
 from podling.cluster.machines.machine_messages import PATHS_SOCKET
@@ -192,6 +192,7 @@ class NodeNetwork:
             on_lost_contact=self.contact.on_lost,
             origin=faults.origin(cluster, node.address),
             relayed=faults.relayed,
+            trusted_proxies=allowed_clients.parse(cluster.trusted_proxy),
             failover=self.failover,
         )
         yield from self._proxies(context, metrics)

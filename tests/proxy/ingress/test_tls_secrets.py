@@ -6,7 +6,8 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-from podling.proxy.http_core.table import Certificate
+from podling.proxy.http_core import certificates
+from podling.proxy.http_core.table import Certificate, Site
 from tests.aiokit.certificate_cases import cases
 from tests.proxy.certificates import secret, self_signed, trusting
 from tests.proxy.ingress.objects import ingress
@@ -64,3 +65,42 @@ async def test_a_signature_with_sha_1_is_reported(world):
 async def test_tls_without_a_secret_is_reported(world):
     await world.create(ingress("web", "shop/ web", tls=[{"hosts": ["shop"]}]))
     assert "needs a secretName for shop" in await world.event("web", "InvalidSecret")
+
+
+LAPSE = 4e9
+"""The proxy's clock is moved past this time, while clients still accept what ends then."""
+
+
+@pytest.mark.parametrize(
+    ("older", "newer", "namespace"),
+    [
+        ("*.a.test", "*.a.test", "kube-public"),
+        ("b.a.test", "b.a.test", "default"),
+        ("b.a.test", "*.a.test", "default"),
+    ],
+)
+async def test_a_valid_certificate_takes_the_place_of_one_that_expires(
+    world, older, newer, namespace
+):
+    lapsing = self_signed(older, until=LAPSE)
+    valid = self_signed(newer)
+    await world.backends("web", namespace=namespace)
+    first = ingress("first", "c.a.test/ none", tls=[{"hosts": [older], "secretName": "old"}])
+    tls = [{"hosts": [newer], "secretName": "new"}]
+    second = ingress("second", "b.a.test/ web", "c.a.test/ web", namespace=namespace, tls=tls)
+    await world.create(secret("old", lapsing), secret("new", valid, namespace), first, second)
+    world.now = LAPSE + 1
+    await world.expect("b.a.test/", "web", ssl=trusting(valid))
+    world.now = LAPSE
+    await world.expect("b.a.test/", "web", ssl=trusting(lapsing))
+    world.now = LAPSE + 1
+    await world.expect("b.a.test/", "web", ssl=trusting(valid))
+    if namespace != "default":  # Its certificate does not serve the hosts of another namespace.
+        assert await world.outcome("c.a.test/", ssl=trusting(lapsing)) == 503
+
+
+def test_an_expired_certificate_stays_if_no_other_is_valid_for_the_name():
+    lapsed = self_signed("shop", until=LAPSE - 2)
+    useless = [OTHER, self_signed("shop", until=LAPSE - 1), self_signed("shop", since=LAPSE + 1)]
+    site = Site(listeners=(), certificates={"shop": lapsed}, spare_certificates={"shop": useless})
+    assert certificates.choose(site, "shop", LAPSE) == lapsed

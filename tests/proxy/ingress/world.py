@@ -46,6 +46,7 @@ class World(contextlib.AsyncExitStack):
         self.api, self.client, self.sockets = api, Client(api, user_agent="test"), FreePorts()
         self.informers = InformerFactory(self.client, Random(0))
         self.recorder = EventRecorder(self.client, "test", lambda: 0.0)
+        self.now = 0.0
         self.controller, self.ports = None, {}
 
     async def __aenter__(self):
@@ -53,7 +54,7 @@ class World(contextlib.AsyncExitStack):
         node = NodeContext(
             ProxyNode("a", HOST), self.informers, self.client, self.recorder, Random(0)
         )
-        proxy = NodeProxy(node, self.sockets, AllowAll(), lambda: 0.0)
+        proxy = NodeProxy(node, self.sockets, AllowAll(), lambda: self.now)
         for component in (
             self.informers,
             self.recorder,
