@@ -104,3 +104,12 @@ def test_an_expired_certificate_stays_if_no_other_is_valid_for_the_name():
     useless = [OTHER, self_signed("shop", until=LAPSE - 1), self_signed("shop", since=LAPSE + 1)]
     site = Site(listeners=(), certificates={"shop": lapsed}, spare_certificates={"shop": useless})
     assert certificates.choose(site, "shop", LAPSE) == lapsed
+    assert certificates.choose(site, "unknown", LAPSE) is None
+
+
+def test_a_spare_wildcard_covers_one_label_from_its_first_second_to_its_last():
+    lapsed = self_signed("shop", until=LAPSE - 1)
+    spare = self_signed("*.Test", since=LAPSE, until=LAPSE)
+    site = Site(listeners=(), certificates={"": lapsed}, spare_certificates={"": [spare]})
+    assert certificates.choose(site, "a.test", LAPSE) == spare
+    assert certificates.choose(site, "b.a.test", LAPSE) == lapsed
