@@ -24,7 +24,7 @@ from podling.cluster.machines import membership
 from podling.cluster.private_files import write_private
 from podling.cluster.state import cluster_file
 from podling.controlplane.store.machine import commands
-from podling.launcher import outdated, supervision
+from podling.launcher import keeper, outdated, supervision
 from podling.launcher.forking.process_lock import AlreadyRunning
 from podling.launcher.local_cluster import LocalCluster
 from podling.node.runtime.shim import protocol
@@ -152,13 +152,16 @@ def _run(*command: str) -> None:
 
 @click.command()
 @directory
+@click.option("--reload", is_flag=True, hidden=True, help="Replace the service's main process.")
 @click.pass_obj
-def supervise(layout: Layout) -> None:
+def supervise(layout: Layout, reload: bool) -> None:
     """Run in the foreground and restart any process that exits, until `podling down`."""
     cluster_file.load(layout.cluster_file)
     layout.create()
+    if reload or keeper.is_wanted(layout):
+        keeper.run(layout, supervision.command(layout, "supervise"), detach=reload)
     try:
-        supervision.supervise(layout)
+        supervision.supervise(layout, say)
     except AlreadyRunning as error:
         raise click.ClickException(str(error)) from None
 
@@ -208,6 +211,7 @@ def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None
     if step.obstacles and not force:
         raise click.ClickException(f"{'; '.join(step.obstacles)}; see: podling upgrade --plan")
     say(f"restarting {me.name}: {'; '.join(step.effects) or 'the other replicas keep serving'}")
+    supervision.renew(layout, say)
     with announcing_enforcement(layout):
         if step.restarts_pods:
             launcher.restart(TIMEOUT, pods=True, new_code=True)
@@ -221,6 +225,8 @@ def _upgrade_only_machine(launcher: LocalCluster, *, plan: bool) -> None:
     if old.newer:
         raise click.ClickException(f"the cluster runs {old.newer}, a later version than this one")
     if not old:
+        if not plan:
+            supervision.renew(launcher.layout, say)
         click.echo(f"no process needs a restart to run {__version__}")
     elif plan:
         pods = "pods restart" if old.restarts_pods else "pods keep running"

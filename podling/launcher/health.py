@@ -38,6 +38,7 @@ class Host:
     """The installed systemd unit, if it starts the cluster of a different directory."""
     damaged_service: str = ""
     """The file of the installed service that is empty, if there is one."""
+    lacks_supervisor: bool = False
     faults: tuple[Fault, ...] = ()
     """The injected faults, except a drill's, and the killed and paused processes named above."""
     refusals: Mapping[str, str] = field(default_factory=dict)
@@ -68,6 +69,7 @@ def observe(layout: Layout, cluster: Cluster) -> Host:
         lost_address=membership.lost_address(cluster),
         misplaced_service=str(supervision.misplaced_service(layout) or ""),
         damaged_service=str(supervision.damaged_service(layout) or ""),
+        lacks_supervisor=supervision.is_missing(layout),
         refusals={
             node.name: process_logs.refused_registration(layout, node.name)
             for node in cluster.nodes
@@ -99,6 +101,8 @@ def host_problems(host: Host, directory: str) -> Iterator[str]:
         yield f"{name} crashed and is being restarted; the cause is in {directory}/logs/{name}.log"
     for member in dict.fromkeys(map(member_of, host.paused)):
         yield f"{member} is paused; let it continue with: podling chaos resume {member}"
+    if host.lacks_supervisor:
+        yield "the supervisor is not running, so killed processes stay down; run: podling up"
     if host.misplaced_service:
         yield (
             f"{host.misplaced_service} starts the cluster of another directory, so this one does "

@@ -6,7 +6,6 @@ conditions.
 
 import contextlib
 import dataclasses
-import os
 import random
 import socket
 import subprocess
@@ -101,9 +100,10 @@ class LocalCluster:
         if self.layout.cluster_file.exists():
             self.layout.check_owner()
             self._check_changes(spec, changes)
+            supervision.renew(self.layout, self._say)
             if self._stop_outdated(deadline):
                 deadline = Deadline(timeout, self._say)  # Pods may have taken long to stop.
-            self._defer_to_supervisor(deadline)
+            supervision.defer(self.layout, deadline)
         else:  # A refusal must not leave a directory behind.
             spec = strict_isolation.for_new(spec)
             cluster_spec.check_network(spec)
@@ -238,7 +238,7 @@ class LocalCluster:
                 supervision.stop_service(self.layout)
         # Root may stop any cluster: that leaves no files behind.
         with self.one_at_a_time(Deadline(DOWN_SECONDS, self._say), any_owner=True):
-            self.stop([supervision.NAME])
+            supervision.stop(self.layout)
             if graceful:
                 self._stop_pods_and_agents(grace_period)
             self._stop_in_order(self.running())
@@ -339,19 +339,6 @@ class LocalCluster:
 
         with deadline.wait_for(take, lambda: f"another `up` or `down` of {self.layout.root}"):
             yield
-
-    def _defer_to_supervisor(self, deadline: Deadline) -> None:
-        """If a supervisor is installed, let it start the fork server, so all processes are in its
-        service.
-        """
-        if self.pid(supervision.NAME) is None and supervision.start_service(self.layout):
-            deadline.wait_for(lambda: self.pid(supervision.NAME), lambda: "the service to start")
-        deadline.wait_for(
-            lambda: (
-                self.pid(supervision.NAME) in (None, os.getppid()) or self.pid(fork_client.NAME)
-            ),
-            lambda: "`podling supervise` to start the cluster; see its output, or the journal",
-        )
 
     def _load_or_design(
         self, spec: ClusterSpec, changes: Mapping[str, Any]

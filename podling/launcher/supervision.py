@@ -11,6 +11,7 @@ import shlex
 import signal
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 from podling.aiokit import durable_files, user_paths
@@ -18,8 +19,11 @@ from podling.aiokit.backoff import Backoff
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
 from podling.cluster.state import cluster_file
+from podling.cluster.waiting import Deadline
+from podling.launcher import keeper
+from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.drill_traces import DrillTraces
-from podling.launcher.forking import fork_client, process_lock
+from podling.launcher.forking import fork_client, process_lock, running_code
 
 NAME = "supervisor"
 INTERVAL, INTERVAL_MAX = 1.0, 30.0
@@ -47,7 +51,7 @@ ConditionPathExists={cluster_file}
 
 [Service]
 ExecStart={podling} supervise
-ExecStop={podling} down
+{keeping}ExecStop={podling} down
 {environment}
 Restart=on-failure
 RestartSec=2
@@ -61,6 +65,17 @@ TimeoutStopSec=30min
 [Install]
 WantedBy={target}
 """
+KEEPING = """\
+ExecReload={podling} supervise --reload
+PIDFile={pid_file}
+# The pods outlive a killed main process. The service restarts if all its processes are killed.
+ExitType=cgroup
+SuccessExitStatus=SIGKILL
+RestartForceExitStatus=SIGKILL
+"""
+"""The lines that the units of earlier releases lack."""
+PYTHON = re.compile(r'^(Exec\w+=)"(.*?)"(?= (?:"-\w" )*"-m" "podling" )', re.M)
+"""Matches the interpreter in each command of a unit."""
 
 
 def command(layout: Layout, *arguments: str) -> list[str]:
@@ -73,20 +88,102 @@ def spawn(layout: Layout, *arguments: str) -> "subprocess.Popen[bytes]":
     return subprocess.Popen(command(layout, *arguments), start_new_session=True)
 
 
-def supervise(layout: Layout) -> None:
-    """Restart missing processes until SIGTERM. Raises LauncherError and AlreadyRunning."""
-    process_lock.hold(layout.lock(NAME))
+def supervise(layout: Layout, say: Callable[[str], None]) -> None:
+    """Restart missing processes until SIGTERM, or until this process's keeper is replaced.
+
+    Raises LauncherError and AlreadyRunning.
+    """
+    cluster = cluster_file.load(layout.cluster_file)
+    lock = process_lock.take(layout.lock(NAME))
+    running_code.record(layout, NAME, os.getpid())  # First, or `up` would take it for an old one.
+    process_lock.name_holder(lock, process_lock.Holder(os.getpid(), None))
     # An exception, so that `subprocess.call` ends an `up` that is under way.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     backoff = Backoff(2 * INTERVAL, INTERVAL_MAX)
-    while True:
-        names = (fork_client.NAME, *cluster_file.load(layout.cluster_file).process_names)
+    kept_by = os.environ.pop(keeper.VARIABLE, None)
+    reported = ""
+    while kept_by is None or keeper.is_current(layout, kept_by):
+        try:
+            cluster = cluster_file.load(layout.cluster_file)
+            reported = ""
+        except cluster_file.ClusterFileError as error:
+            if not layout.cluster_file.exists():  # `up` would make a new cluster.
+                raise
+            if reported != str(error):
+                reported = str(error)
+                say(f"warning: {error}")
+        names = (fork_client.NAME, *cluster.process_names)
         stopped = [name for name in names if process_lock.holder(layout.lock(name)) is None]
         missing = set(map(cluster_file.member_of, stopped)) - DrillTraces(layout).lost_nodes()
         failed = missing and subprocess.call(command(layout, "up", f"--timeout={UP_SECONDS}"))
         if not failed:
             backoff.reset()
         signal.sigtimedwait((), backoff.next() if failed else INTERVAL)
+
+
+def renew(layout: Layout, say: Callable[[str], None]) -> None:
+    """Bring the service's unit, keeper and supervisor up to date, without stopping a pod."""
+    service = _usable(layout)
+    code = running_code.of(layout, NAME)
+    if service is None or (code and code.is_newer_than(running_code.installed())):
+        return
+    systemctl, path = service
+    is_old = code not in (None, running_code.installed())
+    try:
+        before = os.fsdecode(path.read_bytes())
+        text = renewed_unit(layout, before, is_old=is_old)
+        if text != before:
+            say(f"updating {path}")
+            durable_files.write(path.resolve(), os.fsencode(text), path.stat().st_mode & 0o777)
+        if text != before or is_old:
+            subprocess.check_call([*systemctl, "daemon-reload"])
+        show = [*systemctl, "show", "--property=MainPID,SubState", path.name]
+        state = subprocess.check_output(show, text=True).split()
+        if "SubState=running" in state and (is_old or text != before or "MainPID=0" in state):
+            subprocess.check_call([*systemctl, "reload", path.name])
+            # The service would stop with a supervisor that is still its main process.
+            if subprocess.check_output(show, text=True).split() != state:
+                ClusterProcesses(layout, say).stop([NAME])
+    except (OSError, subprocess.CalledProcessError) as error:
+        say(f"warning: cannot update {path.name}: {error}")
+
+
+def renewed_unit(layout: Layout, text: str, *, is_old: bool) -> str:
+    """Return a unit with what this release needs. Its variables and a user's edits are kept.
+
+    An up-to-date unit keeps its Python, unless that is gone or its supervisor `is_old`.
+    """
+    python = PYTHON.search(text)
+    if python is None:
+        return text
+    if "\nExecReload=" not in text:
+        text = text.replace("\nExecStop=", f"\n{_keeping(layout)}ExecStop=", 1)
+    elif not is_old and os.path.exists(re.sub(r"[\\%$](.)", r"\1", python[2])):
+        return text
+    return PYTHON.sub(lambda found: found[1] + _command_line([sys.executable]), text)
+
+
+def defer(layout: Layout, deadline: Deadline) -> None:
+    """Let a supervisor, if any, start the fork server, so all processes are in its service."""
+    pid = ClusterProcesses(layout).pid
+    if pid(NAME) is None and start_service(layout):
+        deadline.wait_for(lambda: pid(NAME), lambda: "the service to start")
+    deadline.wait_for(
+        lambda: pid(NAME) in (None, os.getppid()) or pid(fork_client.NAME),
+        lambda: "`podling supervise` to start the cluster; see its output, or the journal",
+    )
+
+
+def is_missing(layout: Layout) -> bool:
+    """Whether the cluster runs without the supervisor that its service should have."""
+    pid = ClusterProcesses(layout).pid
+    return bool(_usable(layout) and pid(fork_client.NAME) and not pid(NAME))
+
+
+def stop(layout: Layout) -> None:
+    """Stop the supervisor, so that its keeper does not start it again."""
+    keeper.pid_file(layout).unlink(missing_ok=True)
+    ClusterProcesses(layout).stop([NAME])
 
 
 def start_service(layout: Layout) -> bool:
@@ -107,11 +204,14 @@ def is_exec_stop() -> bool:
 
 
 def _control(layout: Layout, verb: str) -> bool:
-    service = _installed(layout)
-    if service is None or misplaced_service(layout) or damaged_service(layout):
+    if (service := _usable(layout)) is None:
         return False
     systemctl, path = service
     return not subprocess.call([*systemctl, verb, path.name])
+
+
+def _usable(layout: Layout) -> tuple[list[str], Path] | None:
+    return None if misplaced_service(layout) or damaged_service(layout) else _installed(layout)
 
 
 def _installed(layout: Layout) -> tuple[list[str], Path] | None:
@@ -146,11 +246,21 @@ def unit(layout: Layout, *, user: bool) -> str:
     if private:
         environment.append(f"EnvironmentFile={str(layout.service_environment).replace('%', '%%')}")
     return UNIT.format(
-        podling=" ".join(_quoted(word).replace("$", "$$") for word in command(layout)),
+        podling=_command_line(command(layout)),
+        keeping=_keeping(layout),
         cluster_file=str(layout.cluster_file).replace("%", "%%"),
         environment="\n".join(environment),
         target="default.target" if user else "multi-user.target",
     )
+
+
+def _keeping(layout: Layout) -> str:
+    pid_file = str(keeper.pid_file(layout)).replace("%", "%%")
+    return KEEPING.format(podling=_command_line(command(layout)), pid_file=pid_file)
+
+
+def _command_line(words: list[str]) -> str:
+    return " ".join(_quoted(word).replace("$", "$$") for word in words)
 
 
 def save_private_environment(layout: Layout) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.machines.lan import HOME, USER, Lan, Machine
+from tests.machines.lan import HOME, USER, Lan, Machine, until
 from tests.vm.service import diary_pod
 from tests.waiting import eventually
 
@@ -164,3 +164,43 @@ def test_the_service_has_the_cluster_also_after_down_and_a_reboot(
     assert machine.run(f"{systemctl} cat other").returncode
     machine("podling up && podling kubectl get configmap kept")
     assert "no service is installed" in machine("podling uninstall")
+
+
+@pytest.mark.parametrize("lan", [0, USER], ids=["root", "user"], indirect=True)
+def test_pods_outlive_the_supervisor(lan: Lan, machine: SystemdMachine) -> None:
+    systemctl = f"XDG_RUNTIME_DIR=/run/user/{USER} systemctl --user" if lan.user else "systemctl"
+    supervisor = "grep -o '[0-9]\\+' .podling/run/supervisor.lock"
+    main = f"{systemctl} show --value -p MainPID podling"
+    if lan.user:
+        machine.root("loginctl enable-linger tester")
+        until(machine, systemctl)
+    machine("podling up --replicas 1 --nodes 1")
+    unit = machine("podling install").split()[1]
+    volume = {"hostPath": {"path": f"{HOME}/diaries", "type": "DirectoryOrCreate"}}
+    machine.apply(diary_pod("web", volume))
+    until(machine, "cat diaries/web", "started")
+
+    for name in ("KILL", "TERM"):
+        pid = machine(supervisor).strip()
+        machine(f"kill -{name} {pid}")
+        until(machine, f"{supervisor} | grep -vx {pid}")
+
+    machine("echo 'typo: 1' >>.podling/cluster.yaml")
+    assert "typo" in machine.refuses("podling status")
+    machine("sed -i /^typo/d .podling/cluster.yaml")
+
+    machine(f"kill -KILL $({main}) $({supervisor})")
+    until(machine, "podling status", "the supervisor is not running")
+    machine("podling up")
+
+    # Earlier releases wrote neither these lines nor the supervisor's version.
+    machine(f"sed -i /^ExecReload/,/^RestartForce/d {unit} && {systemctl} daemon-reload")
+    pid = machine(f"rm .podling/run/supervisor.version && {supervisor}")
+    assert f"updating {unit}" in machine("podling up")
+    assert machine(supervisor) != pid
+    assert machine(f"ps -o ppid= $({supervisor})").split() == machine(main).split()
+    assert ".control" not in machine(f"grep ^0: /proc/$({supervisor})/cgroup")
+
+    assert machine("cat diaries/web").split() == ["started"]
+    assert machine(f"{systemctl} stop podling; cat diaries/web").split() == ["started", "stopped"]
+    assert machine.run(f"{systemctl} is-active podling").stdout == "inactive\n"

@@ -94,6 +94,14 @@ def _find(name: str) -> Cgroup | str:
     return Cgroup({CORE: directory})
 
 
+def leave_control_cgroup() -> None:
+    """Move from the cgroup in which systemd runs ExecReload to that of the service's daemons."""
+    own = Path(_own_cgroups().get(UNIFIED, ""))
+    if own.name == ".control":
+        own.with_name(LEAF).mkdir(exist_ok=True)
+        (own.with_name(LEAF) / "cgroup.procs").write_text("0")
+
+
 def node_limits() -> Limits:
     """Return the limits of all pods together: the weight of all cores, and half of the PIDs."""
     tasks = min(int(Path("/proc/sys/kernel", n).read_text()) for n in ("pid_max", "threads-max"))

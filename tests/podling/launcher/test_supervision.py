@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -51,3 +52,22 @@ def test_a_copied_directory_does_not_control_the_service_of_the_original(tmp_pat
     assert supervision.start_service(original)
     assert not supervision.start_service(copy)
     assert supervision.misplaced_service(copy) == unit
+
+
+def test_a_renewed_unit_keeps_its_variables_and_a_users_edits(tmp_path, monkeypatch):
+    layout = Layout(tmp_path)
+    monkeypatch.setenv("NO_PROXY", "example.test")
+    unit = supervision.unit(layout, user=False).replace("RestartSec=2", "RestartSec=9")
+    monkeypatch.delenv("NO_PROXY")
+    earlier = unit[: unit.index("ExecReload=")] + unit[unit.index("ExecStop=") :]
+    assert supervision.renewed_unit(layout, earlier, is_old=False) == unit
+
+
+def test_a_unit_keeps_another_python_unless_that_is_outdated_or_gone(tmp_path):
+    layout = Layout(tmp_path)
+    unit = supervision.unit(layout, user=False)
+    other = unit.replace(f'"{sys.executable}"', f'"{tmp_path}/100%%"')
+    assert supervision.renewed_unit(layout, other, is_old=False) == unit
+    (tmp_path / "100%").touch()
+    assert supervision.renewed_unit(layout, other, is_old=False) == other
+    assert supervision.renewed_unit(layout, other, is_old=True) == unit
