@@ -247,3 +247,22 @@ def test_a_machine_whose_address_has_changed_is_told_what_to_do(lan: Lan) -> Non
     assert "--restore FILE" in problem
     machine("podling backup saved && podling down --purge --keep-volumes")
     machine(f"podling up --advertise 192.168.77.9 --name {machine.name} --restore saved")
+
+
+def test_an_old_export_neither_expels_a_machine_nor_admits_a_removed_one(lan: Lan) -> None:
+    (first,) = lan.cluster()
+    kubectl = "podling kubectl -n kube-system"
+    export = f"{kubectl} get configmaps -o yaml | grep -vE '^    (resourceVersion|uid):'"
+    stored = f"{kubectl} get configmap {roster.CONFIG_MAP} -o jsonpath={{.data}}"
+    first(f"{export} >alone.yaml")
+    lan[2](join_line(first("podling token create --nodes-only")))
+    first(f"{export} >both.yaml")
+
+    for mishap in ("apply -f alone.yaml", "delete configmaps --all"):
+        first(f"{kubectl} {mishap}")
+        until(first, stored, "vm2")
+        lan[2].wait_until_well()
+
+    first(f"podling machine remove vm2 && {kubectl} apply -f both.yaml")
+    until(first, f"{stored} | grep -v vm2", "vm1")
+    assert [each.name for each in roster.load(first.layout).machines] == ["vm1"]

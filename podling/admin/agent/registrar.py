@@ -201,7 +201,8 @@ class Registrar:
         await self._delete_objects(machine)
 
     async def current(self) -> Roster:
-        return Roster.of(await self._client.get(kinds.CONFIG_MAP, CONFIG_MAP, NAMESPACE))
+        stored = await self._client.get(kinds.CONFIG_MAP, CONFIG_MAP, NAMESPACE)
+        return self._monitor.merged(Roster.of(stored))
 
     async def _check(self, request: JoinRequest, caller: str) -> Roster:
         machine = request.machine
@@ -245,7 +246,7 @@ class Registrar:
     async def _edit(self, edit: Callable[[Roster], Roster]) -> Roster:
         while True:
             stored = await self._client.get(kinds.CONFIG_MAP, CONFIG_MAP, NAMESPACE)
-            edited = edit(Roster.of(stored))
+            edited = edit(self._monitor.merged(Roster.of(stored)))
             with contextlib.suppress(Conflict):
                 await self._write(stored, edited)
                 return edited
@@ -258,17 +259,25 @@ class Registrar:
     async def _reconcile(self) -> None:
         """Periodically publish the roster, promote learners and record the backup schedule.
 
-        There is only work while a replica is not serving, and after `backup --every`.
+        There is only work while a replica is not serving, after `backup --every`, and after an old
+        copy of the roster was applied.
         """
         while True:
             with contextlib.suppress(ApiError, TransportError):
                 await (self._note_backups() if self._monitor.serving else self._publish())
+                await self._repair()
             if self._store and set(self._monitor.roster.replicas) - self._monitor.serving:
                 await self._store.promote_learners()
             await asyncio.sleep(INTERVAL)
 
     def _settings(self) -> str:
         return config_files.decode(self._layout.cluster_file.read_bytes())
+
+    async def _repair(self) -> None:
+        if self._monitor.needs_repair:
+            with contextlib.suppress(ValueError):  # A damaged roster is published again.
+                await self._edit(lambda roster: roster)
+                log.warning("repaired the ConfigMap %s, which an old copy had replaced", CONFIG_MAP)
 
     async def _note_backups(self) -> None:
         """Record in the roster whether this machine has a backup schedule, in case the machine is
@@ -297,10 +306,9 @@ class Registrar:
             theirs = Roster.of(stored)
             if theirs.cluster_id == ours.cluster_id:
                 return
-            uids = (each.uid for each in theirs.machines if ours.find(each.uid) is None)
-            ours = replace(
-                ours.revoking(*theirs.revoked, *uids), backup_makers=theirs.backup_makers
-            )
+            named = (*theirs.revoked, *(each.uid for each in theirs.machines))
+            uids = (uid for uid in named if ours.find(uid) is None)
+            ours = replace(ours.revoking(*uids), backup_makers=theirs.backup_makers)
             for former in theirs.machines:
                 if former.name not in {each.name for each in ours.machines}:
                     await self._delete_objects(former)

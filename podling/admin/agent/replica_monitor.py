@@ -34,16 +34,25 @@ class ReplicaMonitor:
     name = "replica-monitor"
 
     def __init__(
-        self, layout: Layout, uid: str, session: aiohttp.ClientSession, fatal: OnDeath
+        self,
+        layout: Layout,
+        uid: str,
+        session: aiohttp.ClientSession,
+        fatal: OnDeath,
+        *,
+        has_stores: bool = True,
     ) -> None:
-        """`uid` is the UID of this machine."""
+        """`uid` is the UID of this machine. `has_stores` is false with an external etcd."""
         self._uid = uid
+        self._has_stores = has_stores
         self._layout = layout
         self._session = session
         self._tasks = TaskSet(self.name, fatal)
         self._probed: set[Machine] = set()
         self._resource_version = 0
         self.roster = roster.load(layout)
+        self.needs_repair = False
+        """Whether the stored roster lacks a join or a removal that this machine has seen."""
         self.serving: set[Machine] = set()
         self.subscribers: list[Callable[[], None]] = []
         """Called after each probe."""
@@ -54,10 +63,15 @@ class ReplicaMonitor:
     async def stop(self) -> None:
         await self._tasks.close()
 
-    def update(self, current: Roster, resource_version: str) -> None:
+    def merged(self, stored: Roster) -> Roster:
+        return self.roster.merged(stored, has_stores=self._has_stores)
+
+    def update(self, stored: Roster, resource_version: str) -> None:
         """Adopt a roster that was read or written, unless a newer one is already known."""
         if int(resource_version) > self._resource_version:
             self._resource_version = int(resource_version)
+            current = self.merged(stored)
+            self.needs_repair = current != stored
             if current != self.roster:
                 self.roster = current
                 roster.save(current, self._layout)

@@ -136,6 +136,24 @@ class Roster:
         revoked = tuple(sorted({*self.revoked, *uids}))
         return dataclasses.replace(self, machines=others, revoked=revoked)
 
+    def merged(self, stored: "Roster", *, has_stores: bool) -> "Roster":
+        """Return `stored` with the joins and removals that it lacks, as an old export does.
+
+        With `has_stores`, a replica has joined only once it has a member ID.
+        """
+        if stored.cluster_id != self.cluster_id:
+            return self
+        machines = {each.uid: each for each in stored.machines}
+        for known in self.machines:
+            has_joined = known.member_id or not (has_stores and known.has_replica)
+            found = machines.get(known.uid)
+            if has_joined and (found is None or (known.member_id and not found.member_id)):
+                machines[known.uid] = known
+        dismissed = set(self.revoked) - set(self.backup_makers)
+        makers = tuple(each for each in stored.backup_makers if each not in dismissed)
+        both = Roster(self.cluster_id, tuple(machines.values()), backup_makers=makers)
+        return both.revoking(*self.revoked, *stored.revoked)
+
     def with_backups(self, uid: str, *, scheduled: bool) -> "Roster":
         """Return the roster after a machine's backup schedule began or ended, without removed
         makers.

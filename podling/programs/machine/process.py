@@ -39,7 +39,10 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
     stop, clock, address = Shutdown(), system_wall_clock, membership.entry(cluster).address
     async with contextlib.AsyncExitStack() as stack:
         session = await stack.enter_async_context(agent_client.session(layout, AGENT))
-        monitor = ReplicaMonitor(layout, membership.entry(cluster).uid, session, stop.fail)
+        uid = membership.entry(cluster).uid
+        monitor = ReplicaMonitor(
+            layout, uid, session, stop.fail, has_stores=not cluster.etcd_servers
+        )
         store = client = registrar = None
         for replica in cluster.stores:
             target = f"unix:{layout.socket(replica.etcd_socket)}"
