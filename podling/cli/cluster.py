@@ -180,7 +180,7 @@ def _prepare_existing(context: click.Context, layout: Layout, given: dict[str, A
     if old and cluster.machine is not None:
         from podling.cli import maintenance
 
-        say(f"this machine runs Podling {old.version}, and a later version is installed")
+        say(f"this machine runs {old.code}, and needs a restart")
         try:
             context.invoke(maintenance.upgrade)
         except click.ClickException as refusal:

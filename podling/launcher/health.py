@@ -89,8 +89,8 @@ def host_problems(host: Host, directory: str) -> Iterator[str]:
     yield from map(in_force, host.faults)
     if host.outdated:
         yield (
-            f"old code is running: the processes have Podling {host.outdated.version}, and a "
-            f"later version is installed. Restart them with: podling {host.upgrade_command}"
+            f"old code is running: the processes have {host.outdated.code}, which is no longer "
+            f"what is installed. Restart them with: podling {host.upgrade_command}"
         )
     if host.disk_free < DISK_FREE_MIN:
         yield (

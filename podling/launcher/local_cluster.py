@@ -184,8 +184,7 @@ class LocalCluster:
             if old:
                 pods = "its pods restart too" if old.restarts_pods else "its pods keep running"
                 self._say(
-                    f"the cluster runs Podling {old.version}: restarting it with "
-                    f"{podling.__version__}; {pods}"
+                    f"the cluster runs {old.code}: restarting it with {podling.__version__}; {pods}"
                 )
                 if old.restarts_pods:
                     self._stop_pods_and_agents(None)
@@ -365,7 +364,7 @@ class LocalCluster:
         if changed != cluster:
             if old := outdated.find(self.layout, cluster):  # It could not read the new file.
                 raise ClusterError(
-                    f"this machine still runs Podling {old.version}: change its settings after "
+                    f"this machine still runs {old.code}: change its settings after "
                     "`podling upgrade`"
                 )
             self.stop(readers)

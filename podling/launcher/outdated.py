@@ -1,4 +1,4 @@
-"""Finds the processes that still run an earlier version than the installed one."""
+"""Finds the processes that still run an earlier version, or from a replaced installation."""
 
 import contextlib
 from dataclasses import dataclass
@@ -32,6 +32,12 @@ class Outdated:
     restarted.
     """
 
+    @property
+    def code(self) -> str:
+        """What the outdated processes run, as messages name it."""
+        is_same = self.version == running_code.installed().version and not self.restarts_pods
+        return f"Podling {self.version}{' from a replaced Python environment' if is_same else ''}"
+
     def __bool__(self) -> bool:
         return bool(self.restart)
 
@@ -49,7 +55,9 @@ def find(layout: Layout, cluster: Cluster) -> Outdated:
     fork_server = [fork_client.NAME] if fork_client.ForkClient(layout).answers() else []
     for name in (*first_shims, *cluster.process_names, *fork_server):
         code = running_code.of(layout, name)
-        if code is None or code == installed:
+        # A shim imports nothing after its start, and an in-memory cluster would lose its objects.
+        stays = name.endswith(SHIM_SUFFIX) or cluster.in_memory
+        if code is None or (code == installed and (stays or not code.is_replaced)):
             continue
         if code.is_newer_than(installed):
             return Outdated(newer=code.version)
@@ -68,7 +76,7 @@ def explain(layout: Layout, error: ApiError) -> str:
         is_unknown = error.code in (HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED)
         if is_unknown and (old := find(layout, cluster)):
             return (
-                f"{error}; the cluster still runs Podling {old.version}, which may lack this "
+                f"{error}; the cluster still runs {old.code}, which may lack this "
                 f"command: restart it with: podling {'upgrade' if cluster.machine else 'up'}"
             )
     return str(error)

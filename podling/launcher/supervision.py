@@ -128,7 +128,7 @@ def renew(layout: Layout, say: Callable[[str], None]) -> None:
     if service is None or (code and code.is_newer_than(running_code.installed())):
         return
     systemctl, path = service
-    is_old = code not in (None, running_code.installed())
+    is_old = code is not None and (code != running_code.installed() or code.is_replaced)
     try:
         before = os.fsdecode(path.read_bytes())
         text = renewed_unit(layout, before, is_old=is_old)

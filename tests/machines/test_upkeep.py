@@ -1,6 +1,9 @@
 """Certificates, volumes and backups, where machines share nothing."""
 
 import shutil
+import sys
+import sysconfig
+from pathlib import Path
 
 import pytest
 
@@ -10,8 +13,9 @@ from podling.cluster.machines import roster
 from podling.cluster.state import cluster_file
 from tests.e2e.pki import Pki
 from tests.machines import busybox_image
-from tests.machines.lan import Lan, join_line, until
+from tests.machines.lan import HOME, Lan, join_line, until
 from tests.machines.removal import wait_until_locked_out
+from tests.vm.service import diary_pod
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -266,3 +270,24 @@ def test_an_old_export_neither_expels_a_machine_nor_admits_a_removed_one(lan: La
     first(f"podling machine remove vm2 && {kubectl} apply -f both.yaml")
     until(first, f"{stored} | grep -v vm2", "vm1")
     assert [each.name for each in roster.load(first.layout).machines] == ["vm1"]
+
+
+def test_up_repairs_a_cluster_whose_virtual_environment_was_replaced(lan: Lan) -> None:
+    machine = lan[1]
+    packages = Path(sysconfig.get_path("purelib"))
+    inside = f"old/{packages.relative_to(sys.prefix)}"
+    machine(f"python -m venv --without-pip old && rmdir {inside} && ln -s {packages} {inside}")
+    machine("old/bin/python -m podling up --replicas 1 --nodes 1")
+    volume = {"hostPath": {"path": f"{HOME}/diaries", "type": "DirectoryOrCreate"}}
+    machine.apply(diary_pod("before", volume))
+    until(machine, "cat diaries/before", "started")
+    machine.wait_until_well()
+
+    assert "replaced Python environment" in machine("rm -r old && podling status")
+    assert "its pods keep running" in machine("podling up")
+
+    machine.wait_until_well()
+    machine.apply(diary_pod("after", volume))
+    until(machine, "cat diaries/after", "started")
+    until(machine, "podling kubectl exec before -- true")
+    assert machine("cat diaries/before").split() == ["started"]

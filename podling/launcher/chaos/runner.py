@@ -57,7 +57,7 @@ def run(launcher: LocalCluster, seconds: float, seed: int, say: Callable[[str], 
     if launcher.load().machine is not None:
         raise ChaosError("a run needs a cluster whose replicas and nodes are all on one machine")
     if old := outdated.find(launcher.layout, launcher.load()):
-        raise ChaosError(f"the cluster runs Podling {old.version}; restart it with: podling up")
+        raise ChaosError(f"the cluster runs {old.code}; restart it with: podling up")
     if (lock := try_lock(launcher.layout.busy("chaos-run"))) is None:
         raise ChaosError("another `podling chaos run` is using this cluster")
     with lock:

@@ -104,7 +104,7 @@ class Targets:
             raise ChaosError("the cluster is down; start it with: podling up")
         if old := outdated.find(self._layout, cluster):
             raise ChaosError(
-                f"the nodes still run Podling {old.version}, so nothing was done; restart them "
+                f"the nodes still run {old.code}, so nothing was done; restart them "
                 f"with: podling {'upgrade' if cluster.machine else 'up'}"
             )
         return cluster
@@ -202,7 +202,7 @@ class Targets:
     def _check_pods_can_be_found(self, cluster: Cluster) -> None:
         if (old := outdated.find(self._layout, cluster)).restarts_pods:
             raise ChaosError(
-                f"the nodes still run Podling {old.version}, whose pods this version cannot find, "
+                f"the nodes still run {old.code}, whose pods this version cannot find, "
                 "so nothing was done; restart them with: podling up"
             )
 

@@ -1,13 +1,19 @@
 """Records which Podling version each running process has loaded, as an upgrade only replaces files.
 
 `run/NAME.version` holds `PID VERSION SHIM_PROTOCOL`. It is separate from the lock file because
-earlier releases cannot read a lock file with additional keys.
+earlier releases cannot read a lock file with additional keys. `run/NAME.python` names files of the
+process's Python and packages, which show whether those were replaced.
 """
 
 import contextlib
+import functools
+import json
 import os
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import yaml
 
 import podling
 from podling.cluster.layout import Layout
@@ -24,6 +30,8 @@ class Code:
 
     version: str
     shim_protocol: int
+    is_replaced: bool = field(default=False, compare=False)
+    """Whether its Python or packages have been replaced, so that further imports may fail."""
 
     def is_newer_than(self, other: "Code") -> bool:
         return _numbers(self.version) > _numbers(other.version)
@@ -53,6 +61,7 @@ def record(layout: Layout, name: str, pid: int) -> None:
         descriptor = os.open(layout.version(name), os.O_WRONLY | os.O_CREAT, 0o600)
         with open(descriptor, "w") as file:
             file.write(text)
+        _python_file(layout, name).write_text(json.dumps({pid: _installation()}))
 
 
 def of(layout: Layout, name: str) -> Code | None:
@@ -63,8 +72,32 @@ def of(layout: Layout, name: str) -> Code | None:
     with contextlib.suppress(OSError, ValueError):
         pid, version, shim_protocol = layout.version(name).read_text().split()
         if int(pid) == holder.pid:
-            return Code(version, int(shim_protocol))
+            return Code(version, int(shim_protocol), _is_replaced(layout, name, pid))
     return UNRECORDED
+
+
+def _python_file(layout: Layout, name: str) -> Path:
+    return layout.version(name).with_suffix(".python")
+
+
+@functools.cache  # A fork has the modules of its parent, whatever is on disk by then.
+def _installation() -> dict[str, int | None]:
+    """Return files that must remain, each with its modification time if that must remain too.
+
+    A distribution's security update rewrites the standard library in place, which does no harm.
+    """
+    files = dict.fromkeys(filter(os.path.exists, (os.__file__, podling.__file__)))
+    return {**files, yaml.__file__: os.stat(yaml.__file__).st_mtime_ns}
+
+
+def _is_replaced(layout: Layout, name: str, pid: str) -> bool:
+    with contextlib.suppress(OSError, ValueError, KeyError):
+        files = json.loads(_python_file(layout, name).read_text())[pid]
+        try:
+            return any(at not in (None, os.stat(path).st_mtime_ns) for path, at in files.items())
+        except FileNotFoundError:
+            return True
+    return False
 
 
 def _numbers(version: str) -> list[int]:
