@@ -101,8 +101,6 @@ def design(
         cluster = replace(cluster, nodes=tuple(replace(node, name=name) for node, name in named))
     fixed = {row.name: getattr(spec, row.name) for row in settings.STORED if not row.restarts}
     cluster = replace(cluster, **fixed, hollow_nodes=simulated)
-    if spec.cluster_domain != settings.ALL["cluster_domain"].default:
-        cluster = replace(cluster, tls_san=f"{cluster.api_service_name},{spec.tls_san}".rstrip(","))
     cluster = replace(cluster, dns_address=str(IPv4Network(cluster.service_network)[10]))
     with contextlib.ExitStack() as undo:
         undo.enter_context(listener)

@@ -368,6 +368,9 @@ class LocalCluster:
                     "`podling upgrade`"
                 )
             self.stop(readers)
+            if changed.tls_san != cluster.tls_san:  # One with surplus names would count as valid.
+                for replica in cluster.replicas:
+                    self.layout.certificate(replica.name).unlink(missing_ok=True)
             cluster_file.save(changed, self.layout.cluster_file)
         return changed
 

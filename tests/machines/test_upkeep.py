@@ -291,3 +291,12 @@ def test_up_repairs_a_cluster_whose_virtual_environment_was_replaced(lan: Lan) -
     until(machine, "cat diaries/after", "started")
     until(machine, "podling kubectl exec before -- true")
     assert machine("cat diaries/before").split() == ["started"]
+
+
+def test_the_names_of_the_api_can_be_changed(lan: Lan) -> None:
+    (machine,) = lan.cluster(options="--tls-san old.test --cluster-domain home.test")
+    ask = "podling kubectl get nodes --tls-server-name"
+    machine(f"{ask} old.test && podling up --tls-san new.test && podling up")
+    until(machine, f"{ask} new.test && {ask} kubernetes.default.svc.home.test")
+    assert "not old.test" in machine.run(f"{ask} old.test").stdout
+    machine.wait_until_well()

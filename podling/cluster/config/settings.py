@@ -370,6 +370,7 @@ class Settings(StrictSettings):
         metavar="NAME",
         repeatable=True,
         check=host_names.of_api,
+        restarts=Restart.REPLICAS,
     )
     audit_log: bool = setting(
         True,

@@ -180,6 +180,8 @@ def _subjects(cluster: Cluster) -> Iterator[tuple[str, Subject]]:
     yield KUBELET_CLIENT, Subject("kube-apiserver-kubelet-client", [MASTERS])
     service = str(ipaddress.ip_network(cluster.service_network)[1])
     more_addresses, more_names = host_names.of_api(cluster.tls_san)
+    if cluster.api_service_name not in (*API_HOST_NAMES, *more_names):
+        more_names.append(cluster.api_service_name)
     for replica in cluster.replicas:
         addresses = [
             *_addresses(cluster, replica.address),
