@@ -24,6 +24,7 @@ LISTED_MAX = 20
 """The most problems of one sort that are named."""
 WEBHOOKS = kinds.MUTATING_WEBHOOK_CONFIGURATION, kinds.VALIDATING_WEBHOOK_CONFIGURATION
 GATEWAY_API = "/apis/gateway.networking.k8s.io/v1"
+SCHEDULER_ROLE = "system:kube-scheduler"
 KUBECTL = "podling kubectl"
 
 Lister = Callable[[Kind], list[Object]]
@@ -42,6 +43,7 @@ def problems(layout: Layout, cluster: Cluster, now: float) -> list[str]:
             "webhooks": lambda: blocking_webhooks.find(get),
             "webhooks' Services": lambda: webhooks(listed),
             "aggregated APIs": lambda: api_services(listed, now),
+            "default roles": lambda: default_roles(listed, cluster),
             "namespaces": lambda: namespaces(listed, now),
             "Ingresses": lambda: ingresses(listed),
             "Gateways": lambda: gateways(get),
@@ -79,6 +81,17 @@ def webhooks(listed: Lister) -> Iterator[str]:
                         f"because its Service {service} does not exist. Install that again, or "
                         f"run: {KUBECTL} delete {kind.kind.lower()} {meta.name(configuration)}"
                     )
+
+
+def default_roles(listed: Lister, cluster: Cluster) -> Iterator[str]:
+    """Notice a bulk deletion. As in Kubernetes, only a starting API server undoes it."""
+    for kind in () if cluster.in_memory else (kinds.CLUSTER_ROLE, kinds.CLUSTER_ROLE_BINDING):
+        if SCHEDULER_ROLE not in map(meta.name, listed(kind)):
+            yield (
+                f"the default {kind.kind} {SCHEDULER_ROLE} is missing. A replica restores all "
+                f"defaults when it starts: run `podling chaos kill {cluster.replicas[0].name}` "
+                "and `podling up`"
+            )
 
 
 def api_services(listed: Lister, now: float) -> Iterator[str]:

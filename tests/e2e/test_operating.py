@@ -145,3 +145,13 @@ def test_up_restarts_old_code_and_keeps_the_pods(podling: Shell):
     assert "nothing was done" in podling("chaos", "kill", "pod/p", fails=True)
     assert "its pods restart too" in podling("up")
     eventually(lambda: podling(*container) != before, 60, lambda: "a new container")
+
+
+@pytest.mark.slow
+def test_status_tells_how_to_get_deleted_default_roles_back(podling: Shell):
+    podling("up", *SMALL)
+    podling("kubectl", "delete", "clusterroles,clusterrolebindings", "--all", "--wait=false")
+    eventually(lambda: podling("status").count("chaos kill replica-1") == 2, 60, lambda: "both")
+    podling("chaos", "kill", "replica-1")
+    podling("up")
+    wait_until_well(podling)
