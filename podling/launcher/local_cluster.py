@@ -6,7 +6,6 @@ conditions.
 
 import contextlib
 import dataclasses
-import os
 import random
 import socket
 import subprocess
@@ -101,9 +100,10 @@ class LocalCluster:
         if self.layout.cluster_file.exists():
             self.layout.check_owner()
             self._check_changes(spec, changes)
+            supervision.renew(self.layout, self._say)
             if self._stop_outdated(deadline):
                 deadline = Deadline(timeout, self._say)  # Pods may have taken long to stop.
-            self._defer_to_supervisor(deadline)
+            supervision.defer(self.layout, deadline)
         else:  # A refusal must not leave a directory behind.
             spec = strict_isolation.for_new(spec)
             cluster_spec.check_network(spec)
@@ -184,8 +184,7 @@ class LocalCluster:
             if old:
                 pods = "its pods restart too" if old.restarts_pods else "its pods keep running"
                 self._say(
-                    f"the cluster runs Podling {old.version}: restarting it with "
-                    f"{podling.__version__}; {pods}"
+                    f"the cluster runs {old.code}: restarting it with {podling.__version__}; {pods}"
                 )
                 if old.restarts_pods:
                     self._stop_pods_and_agents(None)
@@ -238,7 +237,7 @@ class LocalCluster:
                 supervision.stop_service(self.layout)
         # Root may stop any cluster: that leaves no files behind.
         with self.one_at_a_time(Deadline(DOWN_SECONDS, self._say), any_owner=True):
-            self.stop([supervision.NAME])
+            supervision.stop(self.layout)
             if graceful:
                 self._stop_pods_and_agents(grace_period)
             self._stop_in_order(self.running())
@@ -340,19 +339,6 @@ class LocalCluster:
         with deadline.wait_for(take, lambda: f"another `up` or `down` of {self.layout.root}"):
             yield
 
-    def _defer_to_supervisor(self, deadline: Deadline) -> None:
-        """If a supervisor is installed, let it start the fork server, so all processes are in its
-        service.
-        """
-        if self.pid(supervision.NAME) is None and supervision.start_service(self.layout):
-            deadline.wait_for(lambda: self.pid(supervision.NAME), lambda: "the service to start")
-        deadline.wait_for(
-            lambda: (
-                self.pid(supervision.NAME) in (None, os.getppid()) or self.pid(fork_client.NAME)
-            ),
-            lambda: "`podling supervise` to start the cluster; see its output, or the journal",
-        )
-
     def _load_or_design(
         self, spec: ClusterSpec, changes: Mapping[str, Any]
     ) -> tuple[Cluster, socket.socket | None]:
@@ -378,10 +364,13 @@ class LocalCluster:
         if changed != cluster:
             if old := outdated.find(self.layout, cluster):  # It could not read the new file.
                 raise ClusterError(
-                    f"this machine still runs Podling {old.version}: change its settings after "
+                    f"this machine still runs {old.code}: change its settings after "
                     "`podling upgrade`"
                 )
             self.stop(readers)
+            if changed.tls_san != cluster.tls_san:  # One with surplus names would count as valid.
+                for replica in cluster.replicas:
+                    self.layout.certificate(replica.name).unlink(missing_ok=True)
             cluster_file.save(changed, self.layout.cluster_file)
         return changed
 

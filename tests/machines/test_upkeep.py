@@ -1,6 +1,9 @@
 """Certificates, volumes and backups, where machines share nothing."""
 
 import shutil
+import sys
+import sysconfig
+from pathlib import Path
 
 import pytest
 
@@ -10,8 +13,9 @@ from podling.cluster.machines import roster
 from podling.cluster.state import cluster_file
 from tests.e2e.pki import Pki
 from tests.machines import busybox_image
-from tests.machines.lan import Lan, join_line, until
+from tests.machines.lan import HOME, Lan, join_line, until
 from tests.machines.removal import wait_until_locked_out
+from tests.vm.service import diary_pod
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -247,3 +251,52 @@ def test_a_machine_whose_address_has_changed_is_told_what_to_do(lan: Lan) -> Non
     assert "--restore FILE" in problem
     machine("podling backup saved && podling down --purge --keep-volumes")
     machine(f"podling up --advertise 192.168.77.9 --name {machine.name} --restore saved")
+
+
+def test_an_old_export_neither_expels_a_machine_nor_admits_a_removed_one(lan: Lan) -> None:
+    (first,) = lan.cluster()
+    kubectl = "podling kubectl -n kube-system"
+    export = f"{kubectl} get configmaps -o yaml | grep -vE '^    (resourceVersion|uid):'"
+    stored = f"{kubectl} get configmap {roster.CONFIG_MAP} -o jsonpath={{.data}}"
+    first(f"{export} >alone.yaml")
+    lan[2](join_line(first("podling token create --nodes-only")))
+    first(f"{export} >both.yaml")
+
+    for mishap in ("apply -f alone.yaml", "delete configmaps --all"):
+        first(f"{kubectl} {mishap}")
+        until(first, stored, "vm2")
+        lan[2].wait_until_well()
+
+    first(f"podling machine remove vm2 && {kubectl} apply -f both.yaml")
+    until(first, f"{stored} | grep -v vm2", "vm1")
+    assert [each.name for each in roster.load(first.layout).machines] == ["vm1"]
+
+
+def test_up_repairs_a_cluster_whose_virtual_environment_was_replaced(lan: Lan) -> None:
+    machine = lan[1]
+    packages = Path(sysconfig.get_path("purelib"))
+    inside = f"old/{packages.relative_to(sys.prefix)}"
+    machine(f"python -m venv --without-pip old && rmdir {inside} && ln -s {packages} {inside}")
+    machine("old/bin/python -m podling up --replicas 1 --nodes 1")
+    volume = {"hostPath": {"path": f"{HOME}/diaries", "type": "DirectoryOrCreate"}}
+    machine.apply(diary_pod("before", volume))
+    until(machine, "cat diaries/before", "started")
+    machine.wait_until_well()
+
+    assert "replaced Python environment" in machine("rm -r old && podling status")
+    assert "its pods keep running" in machine("podling up")
+
+    machine.wait_until_well()
+    machine.apply(diary_pod("after", volume))
+    until(machine, "cat diaries/after", "started")
+    until(machine, "podling kubectl exec before -- true")
+    assert machine("cat diaries/before").split() == ["started"]
+
+
+def test_the_names_of_the_api_can_be_changed(lan: Lan) -> None:
+    (machine,) = lan.cluster(options="--tls-san old.test --cluster-domain home.test")
+    ask = "podling kubectl get nodes --tls-server-name"
+    machine(f"{ask} old.test && podling up --tls-san new.test && podling up")
+    until(machine, f"{ask} new.test && {ask} kubernetes.default.svc.home.test")
+    assert "not old.test" in machine.run(f"{ask} old.test").stdout
+    machine.wait_until_well()
