@@ -66,10 +66,13 @@ class Acceptor:
     def start(self) -> None:
         self._accepting.spawn(self._accept(), name="accept")
 
-    async def close(self) -> None:
-        """Stop accepting, and drop the connections that have not sent a request yet."""
+    async def pause(self) -> None:
+        """Stop accepting until `start`, and drop the connections that have sent no request."""
         await self._accepting.close()
         await self._connecting.close()
+
+    async def close(self) -> None:
+        await self.pause()
         self._listener.close()
 
     async def _accept(self) -> None:

@@ -12,7 +12,7 @@ import ssl
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Protocol
+from typing import Any, Protocol, cast
 from urllib.parse import parse_qsl
 
 from aiohttp import web
@@ -111,6 +111,9 @@ def server_context(files: TlsFiles) -> ssl.SSLContext:
 class StatusProtocol(CountingProtocol):
     """One HTTP connection. Malformed HTTP gets a Status response and logs no traceback."""
 
+    is_relaying = False
+    """Whether it carries a tunnel or a log, which needs no store and cannot be resumed."""
+
     def handle_error(
         self,
         request: web.BaseRequest,
@@ -147,6 +150,7 @@ class HttpServer:
         self._budget = BodyBudget(config.body_bytes_max)
         self._runner: web.ServerRunner | None = None
         self._acceptors: list[Acceptor] = []
+        self._shared_address: object = None
         self._anonymous = AnonymousPeers(config.anonymous)
         self._tunnels = TaskSet("tunnels", contain)
         self._coalescer = WriteCoalescer()
@@ -176,6 +180,7 @@ class HttpServer:
             shared = socket.socket(fileno=config.listener_fd)
             shared.setblocking(False)
             shared.listen(BACKLOG)
+            self._shared_address = shared.getsockname()
             listeners.append(shared)
         if config.address:
             own = listen(config.address, config.port, BACKLOG)
@@ -205,17 +210,33 @@ class HttpServer:
             await self._runner.cleanup()
             self._runner = None
 
+    async def share(self, wanted: bool) -> None:
+        """Return to the shared listener, or leave it and disconnect the clients that it brought."""
+        if self._shared_address is None:
+            return
+        await self._acceptors[0].pause()
+        if wanted:
+            self._acceptors[0].start()
+            return
+        for connection in self._connections():
+            transport = None if connection.is_relaying else connection.transport
+            if transport and transport.get_extra_info("sockname") == self._shared_address:
+                transport.abort()
+
+    def _connections(self) -> list[StatusProtocol]:
+        server = self._runner.server if self._runner else None
+        return cast(list[StatusProtocol], server.connections) if server else []
+
     def disconnect(self, condition: Callable[[User], bool]) -> None:
         """Abort all connections, streams included, whose certificate's user meets `condition`."""
-        server = self._runner.server if self._runner else None
-        for connection in server.connections if server else ():
+        for connection in self._connections():
             transport = connection.transport
             if transport and condition(identify(transport.get_extra_info("peercert"))):
                 transport.abort()
 
     async def _serve(self, request: web.BaseRequest) -> web.StreamResponse:
         self._anonymous.requested(request)
-        protocol: CountingProtocol = request.protocol  # type: ignore[assignment]
+        protocol: StatusProtocol = request.protocol  # type: ignore[assignment]
         protocol.requested(request)
         with BodyShare(self._budget) as share:
             body = RequestBody(request, share, self._config.timeouts.body)
@@ -227,6 +248,7 @@ class HttpServer:
             except errors.ApiError as error:
                 response = error_response(error)
         if response.tunnel is not None:
+            protocol.is_relaying = True
             connection = await http_upgrade.accept(request, response.headers)
             await self._tunnels.spawn(response.tunnel(connection), name=request.path)
             return http_upgrade.Finished()
@@ -236,7 +258,10 @@ class HttpServer:
             served = await web_socket_body.serve(request, response)
             if served is not None:
                 return served
-        return await _stream(request, response, self._coalescer)
+        protocol.is_relaying = request.path.endswith("/log")
+        answer = await _stream(request, response, self._coalescer)
+        protocol.is_relaying = False
+        return answer
 
     async def _identify(self, request: web.BaseRequest) -> tuple[User, errors.ApiError | None]:
         """Return the authenticated user, and the error to respond with if the credentials are

@@ -46,6 +46,7 @@ from podling.programs.replica import (
 )
 from podling.programs.replica.external_etcd import ExternalEtcd
 from podling.programs.replica.managers import Election, Managers, ManagersConfig
+from podling.programs.replica.shared_addresses import SharedAddresses, is_ready
 
 
 def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
@@ -84,6 +85,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         ids.system_rng(),
         stop.fail,
     )
+    peers = [partial(is_ready, layout, each.api_url) for each in cluster.stores if each != entry]
     parts: list[Component] = [
         faults,
         LoopLag(metrics),
@@ -92,6 +94,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         *controls.install(layout, cluster, name, server.core),
         server,
         programs,
+        SharedAddresses(store, peers, [server.http.share, programs.share]),
         *managers.components(),
         ScheduledCollector(metrics),
     ]

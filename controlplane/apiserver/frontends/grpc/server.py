@@ -1,5 +1,6 @@
 """The gRPC frontend: `podling.cluster.v1`, with the standard health and reflection services."""
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,6 +22,7 @@ from podling.controlplane.apiserver.frontends.grpc.objects import (
     address_of_peer,
     user_of_peer,
 )
+from podling.controlplane.apiserver.frontends.grpc.open_calls import OpenCalls
 from podling.controlplane.apiserver.frontends.http_server import TlsFiles
 from podling.controlplane.apiserver.request.bodies import MAX_BODY
 from podling.controlplane.apiserver.users import ANONYMOUS_USER, AUTHENTICATED, User
@@ -29,6 +31,8 @@ from podling.kube.objects import errors
 
 STOP_GRACE = 1.0
 """Seconds that calls in progress get to finish when the server stops."""
+STATUS_GRACE = 0.5
+"""Further seconds for sending a status to the calls that did not finish."""
 STREAMS_MAX = 1000
 """The most concurrent calls on one connection."""
 METADATA_MAX = 16 << 10
@@ -94,7 +98,8 @@ class GrpcServer:
         self._report = report
         self.messages = MessageBudget(config.message_bytes_max, config.message_seconds)
         self._health = HealthService(core.readiness, _services())
-        self._server: grpc.aio.Server | None = None
+        self._servers: dict[str, tuple[grpc.aio.Server, OpenCalls]] = {}
+        """Each address has its own server, because the library cannot close a single port."""
         self.port = 0
         """The port it listens on, once started."""
 
@@ -102,8 +107,21 @@ class GrpcServer:
         """Start listening. Raises OSError if the address cannot be bound or a file cannot be
         read.
         """
+        self.port = await self._open(self._config.address)
+        await self.share(True)
+
+    async def share(self, wanted: bool) -> None:
+        """Listen on the shared address, or leave it and end its calls. Raises OSError."""
+        address = self._config.shared_address
+        if not wanted and address in self._servers:
+            await self._close(address)
+        elif wanted and address and address not in self._servers:
+            await self._open(address)
+
+    async def _open(self, address: str) -> int:
+        calls = OpenCalls()
         server = grpc.aio.server(
-            interceptors=[self.messages],
+            interceptors=[calls, self.messages],
             options=[
                 ("grpc.max_receive_message_length", MAX_BODY + (64 << 10)),
                 ("grpc.max_send_message_length", -1),
@@ -128,11 +146,15 @@ class GrpcServer:
         health_pb2_grpc.add_HealthServicer_to_server(self._health, server)
         names = (*_services(), health_pb2.DESCRIPTOR.services_by_name["Health"].full_name)
         reflection.enable_server_reflection((*names, reflection.SERVICE_NAME), server)
-        self.port = _bind(server, self._config.address, self._config.tls)
-        if self._config.shared_address:
-            _bind(server, self._config.shared_address, self._config.tls)
+        port = _bind(server, address, self._config.tls)
         await server.start()
-        self._server = server
+        self._servers[address] = server, calls
+        return port
+
+    async def _close(self, address: str) -> None:
+        server, calls = self._servers.pop(address)
+        calls.end_after(STOP_GRACE)
+        await server.stop(STOP_GRACE + STATUS_GRACE)
 
     def _user_of(self, context: Any) -> User:
         user = user_of_peer(context)
@@ -143,10 +165,8 @@ class GrpcServer:
 
     async def stop(self) -> None:
         """Report NOT_SERVING, then give calls in progress `STOP_GRACE` seconds to finish."""
-        if self._server is not None:
-            self._health.shut_down()
-            await self._server.stop(STOP_GRACE)
-            self._server = None
+        self._health.shut_down()
+        await asyncio.gather(*map(self._close, self._servers))
 
 
 class ClusterService(cluster_pb2_grpc.ClusterServicer):
