@@ -59,7 +59,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [helm, operator, kubectl, critest, prometheus, gateway, csi, cyclonus, porcupine, schemathesis, clients, patroni, pipelines]
+        suite: [helm, operator, kubectl, critest, prometheus, gateway, csi, cyclonus, failover, porcupine, schemathesis, clients, patroni, pipelines]
     steps:
       - uses: actions/checkout@v5
         with:
