@@ -4,7 +4,7 @@ The directory is an OCI image layout, which other tools can read, with unpacked 
 
     oci-layout  index.json  blobs/sha256/…     as in the OCI image specification
     layers/  seals/                            see `layer_folders`
-    holders/                                   keep images that are in use but have no name
+    holders/                                   see `holders`
     ingest/  found/                            see `unfinished_pulls`
 
 Names are in `index.json`. Several processes may write at once: blobs and layers are written under a
@@ -19,7 +19,7 @@ import fcntl
 import hashlib
 import io
 import json
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -28,10 +28,10 @@ from typing import Any, BinaryIO, Final, cast
 from podling.aiokit import durable_files, os_errors
 from podling.aiokit.file_trees import remove_tree
 from podling.node import disk_usage
-from podling.node.images import descriptors, layers, references
+from podling.node.images import descriptors, holders, layers, references
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_policy import OPEN, ImagePolicy
-from podling.node.images.layer_folders import FOLDER_NAME, LayerFolders
+from podling.node.images.layer_folders import FOLDER_NAME, LayerFolders, set_aside
 from podling.node.images.origins import Origin
 from podling.node.images.references import Reference
 from podling.node.images.stored_image import Image
@@ -156,10 +156,8 @@ class ImageStore:
             with self.fetching():
                 yield
         except Exception:
-            with contextlib.suppress(OSError), (self.folder / ".lock").open("w") as lock:
-                fcntl.flock(lock, fcntl.LOCK_EX)
-                if not self.has_damaged_index():
-                    self._collect(self._entries())
+            with contextlib.suppress(OSError):
+                self._collect(self._garbage)
             raise
 
     def remove(self, image: Image) -> None:
@@ -176,10 +174,20 @@ class ImageStore:
 
     def hold(self, image: Image, record: Path) -> None:
         """Keep an image's layers, whatever happens to its names, while the file `record` exists."""
-        holder = self.folder / "holders" / f"{record.stem}-{image.id[-FOLDER_NAME:]}"
-        holder.parent.mkdir(mode=0o755, exist_ok=True)
-        with durable_files.replacing(holder) as file:  # No container outlasts a power cut.
-            file.write(json.dumps({**_fields(image.manifest), "record": str(record)}).encode())
+        holders.add(self.folder, record, image.id[-FOLDER_NAME:], _fields(image.manifest))
+
+    def hold_layers(self, folders: Set[Path], record: Path) -> None:
+        """Like `hold`, for the layers of an image that has already lost its name."""
+        fields = {"version": holders.LAYERS_FORMAT, "layers": [each.name for each in folders]}
+        holders.add(self.folder, record, "layers", fields)
+
+    @contextlib.contextmanager
+    def reading(self) -> Iterator[None]:
+        """Keep the files of the images that are found in this context until it is left."""
+        with contextlib.ExitStack() as stack:
+            with contextlib.suppress(OSError):  # There may be no store yet.
+                fcntl.flock(stack.enter_context((self.folder / ".fetching").open()), fcntl.LOCK_SH)
+            yield
 
     @contextlib.contextmanager
     def fetching(self) -> Iterator[None]:
@@ -354,10 +362,25 @@ class ImageStore:
             durable_files.write(
                 self._index_path, f"{json.dumps(document, indent=2)}\n".encode(), 0o644
             )
-            if collect:
-                self._collect(entries)
+        if collect:
+            self._collect(self._garbage)
 
     # Garbage.
+
+    def sweep(self, now: float, only: Set[Path] | None = None) -> set[Path]:
+        """Remove what no name, container or recent pull needs, or `only` that part of it.
+
+        Returns all the garbage that it found.
+        """
+
+        def find() -> set[Path]:
+            resumable = {*holders.of_pulls(self.folder / INGEST, now)}
+            return {path for path in self._garbage(cautious=True) if path.name not in resumable}
+
+        found = find()
+        if chosen := found if only is None else found & only:
+            self._collect(lambda: find() & chosen)
+        return found
 
     @contextlib.contextmanager
     def _alone(self) -> Iterator[bool]:
@@ -374,41 +397,50 @@ class ImageStore:
     def _remove_unfinished(self) -> None:
         with self._alone() as is_alone:
             for path in self.folder.glob("blobs/sha256/.*") if is_alone else ():
-                path.unlink()
+                path.unlink(missing_ok=True)
             for path in self.folder.glob("layers/.*") if is_alone else ():
                 remove_tree(path)
 
-    def _collect(self, entries: Sequence[Mapping[str, Any]]) -> None:
-        """Remove the blobs and layers that neither `entries` nor a container need."""
-        blobs, folders, holders = set[str](), set[Path](), [*self._live_holders()]
-        for entry in [*entries, *holders]:
+    def _collect(self, find: Callable[[], Set[Path]]) -> None:
+        with self._alone() as is_alone:
+            garbage = find() if is_alone else set[Path]()  # The next sweep finds what is left.
+            self._layers.unseal(garbage)
+            doomed = [*map(set_aside, garbage)]
+        # Without the lock, since this can take minutes, and the nodes would wait for it.
+        for path in doomed:
+            if path.is_dir():
+                remove_tree(path)
+            else:
+                path.unlink(missing_ok=True)
+
+    def _garbage(self, *, cautious: bool = False) -> set[Path]:
+        """Return the files and layers that neither a name nor a container needs.
+
+        With `cautious`, there are none while it is unknown what one of the names needs.
+        """
+        if self.has_damaged_index():
+            return set()
+        needed = set[str]()
+        held = {}
+        for holder in holders.of_containers(self.folder):
+            if holder.get("version") == holders.LAYERS_FORMAT:
+                needed.update(holder["layers"])
+            else:
+                held[holder.get("digest")] = holder
+        for entry in [*self._entries(), *held.values()]:
             try:
                 image = self._image(descriptors.descriptor(entry), {})
-                blobs |= {blob.digest for blob, _, _ in self._parts(image.manifest)}
+                blobs = [blob.digest for blob, _, _ in self._parts(image.manifest)]
             except (OSError, InvalidImage):
-                if entry in holders:
-                    return  # Any of the layers may be in use.
+                if cautious or "record" in entry:
+                    return set()  # Any of the layers may be in use.
                 continue
-            blobs |= {image.manifest.digest, image.id, *_indexes(entry)}
-            folders |= {*image.layers}
-        with self._alone() as is_alone:
-            if not is_alone:
-                return  # The next removal finds what is left.
-            for path in (self.folder / "blobs" / "sha256").glob("[!.]*"):
-                if f"sha256:{path.name}" not in blobs:
-                    path.unlink()
-            for path in (self.folder / INGEST).glob("*"):
-                path.unlink()
-            self._layers.collect(folders)
-
-    def _live_holders(self) -> Iterator[Mapping[str, Any]]:
-        for path in (self.folder / "holders").glob("[!.]*"):
-            with contextlib.suppress(ValueError):  # A power cut has emptied it.
-                holder = json.loads(path.read_bytes())
-                if Path(holder["record"]).exists():
-                    yield holder
-                    continue
-            path.unlink(missing_ok=True)
+            blobs += [image.manifest.digest, image.id, *_indexes(entry)]
+            needed.update(digest.removeprefix("sha256:") for digest in blobs)
+            needed.update(folder.name for folder in image.layers)
+        stored = [*self.folder.glob("blobs/sha256/*"), *self.folder.glob("layers/*")]
+        partial_blobs = (self.folder / INGEST).glob("*")
+        return {path for path in stored if path.name not in needed}.union(partial_blobs)
 
 
 def stored_name(reference: Reference) -> str:

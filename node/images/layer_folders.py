@@ -18,7 +18,7 @@ from collections.abc import Callable, Sequence, Set
 from pathlib import Path
 from typing import Final
 
-from podling.aiokit import durable_files, file_trees
+from podling.aiokit import durable_files, file_trees, ids
 from podling.node import layer_deletions
 from podling.node.images import descriptors
 
@@ -91,20 +91,35 @@ class LayerFolders:
             if path not in kept:
                 self._remove(path)
 
-    def _remove(self, folder: Path) -> None:
-        if self.is_sealed(folder):
+    def unseal(self, folders: Set[Path]) -> None:
+        """Remove the seals of layers that are about to be removed."""
+        sealed = [*filter(self.is_sealed, folders)]
+        for folder in sealed:
             (self._seals / folder.name).unlink(missing_ok=True)
+        if sealed:
             durable_files.sync_folder(self._seals)
-        # Under another name, so that no half of a layer is ever taken for the whole.
-        doomed = Path(tempfile.mkdtemp(prefix=".old-", dir=self._layers))
-        try:
-            folder.rename(doomed)
-        except OSError as error:
-            if error.errno == errno.EXDEV:  # The store came with the image of a container.
-                file_trees.remove_tree(folder)
-            elif error.errno != errno.ENOENT:
-                raise
-        file_trees.remove_tree(doomed)
+
+    def _remove(self, folder: Path) -> None:
+        self.unseal({folder})
+        file_trees.remove_tree(set_aside(folder))
+
+
+def set_aside(path: Path) -> Path:
+    """Rename what is to be removed, so that no half of it is ever taken for the whole."""
+    if path.name.startswith("."):
+        return path
+    doomed = path.with_name(f".old-{ids.random_word(FOLDER_NAME)}")
+    try:
+        path.rename(doomed)
+    except OSError as error:
+        # The disk may be full, or the store may have come with the image of a container.
+        if error.errno not in (errno.ENOENT, errno.ENOSPC, errno.EDQUOT, errno.EXDEV):
+            raise
+        if path.is_dir():
+            file_trees.remove_tree(path)
+        else:
+            path.unlink(missing_ok=True)
+    return doomed
 
 
 def _seal(folder: Path) -> bytes:

@@ -82,7 +82,13 @@ class Puller:
             origin = origin if for_pod else Origin(origin.signer)
             digests = [index.digest for index in way[:-1]]
             name = partial(self._store.name, reference, way[-1], indexes=digests, origin=origin)
-            image = await loop.run_in_executor(self._executor, partial(name, verify=not for_pod))
+
+            def finish() -> Image:
+                with self._store.fetching():  # The thread goes on if the pull is canceled.
+                    return name(verify=not for_pod)
+
+            image = await loop.run_in_executor(self._executor, finish)
+        unfinished_pulls.blob_list(self._store, reference).unlink(missing_ok=True)
         unfinished_pulls.found_mark(self._store, reference).unlink(missing_ok=True)
         unfinished_pulls.denied_mark(self._store, reference).unlink(missing_ok=True)
         return image
@@ -122,6 +128,7 @@ class Puller:
                 signer = await verification.signer(registry, pinned, keys) if keys else ""
                 content = descriptors.manifest(self._store.blob(way[-1].digest).read_bytes())
                 blobs = {content.config, *content.layers}
+                unfinished_pulls.keep_blobs(self._store, reference, [*way, *blobs])
                 # A pod may pull at every start, which must not read gigabytes each time.
                 if not (for_pod and self._store.is_unpacked(way[-1])):
                     await self._discard_damaged(blobs)

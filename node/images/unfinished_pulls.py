@@ -11,8 +11,8 @@ import asyncio
 import fcntl
 import hashlib
 import os
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Iterable
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO, Final
 
@@ -76,6 +76,18 @@ def found_mark(store: ImageStore, reference: Reference) -> Path:
 
 def denied_mark(store: ImageStore, reference: Reference) -> Path:
     return store.folder / "denied" / found_mark(store, reference).name
+
+
+def blob_list(store: ImageStore, reference: Reference) -> Path:
+    return store.folder / INGEST / f"{found_mark(store, reference).name}.blobs"
+
+
+def keep_blobs(store: ImageStore, reference: Reference, blobs: Iterable[Descriptor]) -> None:
+    """List the blobs of a pull, so that they wait for its next attempt; see `holders`."""
+    path = blob_list(store, reference)
+    with suppress(OSError):  # An image that is already here needs no free space.
+        path.parent.mkdir(mode=0o700, exist_ok=True)
+        path.write_text("\n".join(blob.digest for blob in blobs))
 
 
 def _lock(file: BinaryIO, path: Path) -> bool:

@@ -123,7 +123,7 @@ def _load(layout: Layout, source: str, name: str) -> list[Image]:
 def save(layout: Layout, names: tuple[str, ...], output: Path) -> None:
     """Write images to an archive that every container engine can load."""
     store = ImageStore(layout.image_store)
-    with reported():
+    with reported(), store.reading():
         found = [_find(store, name) for name in names]
         with os_errors.naming("write", output), output.open("wb") as file:
             archives.save(store, found, file)
@@ -149,10 +149,10 @@ def scan(layout: Layout, name: str, options: tuple[str, ...]) -> None:
     store = ImageStore(layout.image_store)
     with reported(), contextlib.ExitStack() as stack:
         user_namespace.enter(layout)
-        found = _find(store, name)
         root = Path(tempfile.mkdtemp(prefix="podling-scan-"))
         stack.callback(remove_tree, root)
-        layers.flatten(found.layers, root)
+        with store.reading():
+            layers.flatten(_find(store, name).layers, root)
         arguments = [word.format(root) for word in SCANNERS[scanner]]
         done = subprocess.run([scanner, *arguments, *options], check=False)
     raise SystemExit(done.returncode)

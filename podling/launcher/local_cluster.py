@@ -138,13 +138,13 @@ class LocalCluster:
 
     def _prepare_files(self, spec: ClusterSpec) -> None:
         """Settle who owns the files of pods, and have the stored images unpacked accordingly."""
+        members = set(self.running()) - {supervision.NAME, fork_client.NAME}
         if not spec.in_memory:
-            members = set(self.running()) - {supervision.NAME, fork_client.NAME}
             id_mode.settle(self.layout, spec.user_ids, running=bool(members))
         if self.layout.image_store.exists():  # Otherwise its code is not even imported.
             from podling.launcher import stored_images
 
-            stored_images.recover(self.layout, self._say)
+            stored_images.recover(self.layout, self._say, sweep=not members)
 
     def _leave_warm_server(self) -> None:
         if (address := warm_client.address()) and not warm_client.is_taken(address):

@@ -1,8 +1,10 @@
 """Checks the machine's image store, for `podling up` and `podling status`."""
 
+import contextlib
 from collections.abc import Callable, Iterator
 from functools import partial
 
+from podling.aiokit.clock import system_wall_clock
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.user_ids import user_namespace
@@ -10,22 +12,29 @@ from podling.cluster.waiting import reported
 from podling.node.images.image_store import ImageStore
 
 
-def recover(layout: Layout, say: Callable[[str], None]) -> None:
-    """Mend what a power cut has left, as far as the store's own files allow."""
+def recover(layout: Layout, say: Callable[[str], None], *, sweep: bool = False) -> None:
+    """Mend what a power cut has left, as far as the store's own files allow.
+
+    With `sweep`, first remove replaced images, since the nodes may not start on a full disk.
+    """
     if user_namespace.is_outside(layout):
         with reported(lambda: "the images to be checked", say):
-            for message in user_namespace.call(layout, partial(_recover_inside, layout)):
+            for message in user_namespace.call(layout, partial(_recover_inside, layout, sweep)):
                 say(message)
         return
+    store = ImageStore(layout.image_store)
+    if sweep:
+        with contextlib.suppress(OSError):  # The nodes try again, and log the error.
+            store.sweep(system_wall_clock())
     try:
-        ImageStore(layout.image_store).recover(say)
+        store.recover(say)
     except OSError as error:
         say(f"warning: cannot check the images in {layout.image_store}: {error}")
 
 
-def _recover_inside(layout: Layout) -> list[str]:
+def _recover_inside(layout: Layout, sweep: bool) -> list[str]:
     messages: list[str] = []
-    recover(layout, messages.append)
+    recover(layout, messages.append, sweep=sweep)
     return messages
 
 

@@ -111,17 +111,18 @@ class ContainerCalls:
         files = self._table.files
         if container_process.other_user(record) and not sandbox.isolated:
             open_folders.provide(files.folder(sandbox.id), files.changes(record).name)
-        self._images.apply(record, sandbox, files.changes(record) / "image")
-        try:
-            await self.plugins.notify(nri.CreateContainer, record)
-            self._check(config, sandbox.id)  # Again: other calls may have overtaken this one.
-            self._table.files.save_container(record)
-        except (CriError, OSError):
-            self._remover.submit(remove_tree, self._table.files.changes(record))
-            await self.plugins.notify(nri.RemoveContainer, record)
-            raise
-        record_path = self._table.files.record_path(sandbox.id, record.id)
-        self._images.hold(record, record_path)
+        with self._images.reading():
+            self._images.apply(record, sandbox, files.changes(record) / "image")
+            try:
+                await self.plugins.notify(nri.CreateContainer, record)
+                self._check(config, sandbox.id)  # Again: other calls may have overtaken this one.
+                self._table.files.save_container(record)
+            except (CriError, OSError):
+                self._remover.submit(remove_tree, self._table.files.changes(record))
+                await self.plugins.notify(nri.RemoveContainer, record)
+                raise
+            record_path = self._table.files.record_path(sandbox.id, record.id)
+            self._images.hold(record, record_path)
         self._table.add_container(record)
         await self.plugins.notify(nri.PostCreateContainer, record)
         return cri.CreateContainerResponse(container_id=record.id)

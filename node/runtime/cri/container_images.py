@@ -93,6 +93,7 @@ class ContainerImages:
         """
         self._programs = programs
         self._store = store
+        self.reading = store.reading
         self._puller = puller
         self._policy = puller.settings.policy
         self._own_roots = own_roots
@@ -301,10 +302,15 @@ class ContainerImages:
         """Protect the files of a container's images from removal while the file `path` exists."""
         names = [
             record.image.id if record.image else "",
-            *(mount.image.image for mount in record.config.mounts),
+            *(mount.image.image_ref for mount in record.config.mounts),
         ]
+        used = [record.image.layers if record.image else (), *record.image_volumes.values()]
+        nameless = {Path(layer) for layers in used for layer in layers}
         for image in filter(None, map(self.find, filter(None, names))):
             self._store.hold(image, path)
+            nameless -= {*image.layers}
+        if nameless:
+            self._store.hold_layers(nameless, path)
 
     def _check_substitute(self, config: cri.ContainerConfig, level: str) -> None:
         """Raise CriError unless programs of the node may run in this container."""

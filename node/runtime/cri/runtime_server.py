@@ -14,11 +14,12 @@ import grpc.aio
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
 from podling.aiokit.tasks import TaskSet, contain
+from podling.node.cripb import api_pb2 as cri
 from podling.node.images.image_store import ImageStore
 from podling.node.images.pulling import Puller
 from podling.node.images.registry_settings import RegistrySettings
 from podling.node.network.pod_network import PodNetwork
-from podling.node.runtime.cri import rpc
+from podling.node.runtime.cri import image_sweeper, rpc
 from podling.node.runtime.cri.container_calls import ContainerCalls
 from podling.node.runtime.cri.container_images import ContainerImages, StandInRules
 from podling.node.runtime.cri.container_process import DEFAULT_ENVIRONMENT
@@ -76,6 +77,8 @@ class RuntimeConfig:
     """Whether a pull falls back on the stored image, and a port-forward on the pod's address."""
     oom_kill: bool = False
     """Whether to kill a container that exceeds a memory limit which no cgroup enforces."""
+    sweep_interval: float = 30.0
+    """Seconds between two searches for the files of replaced images."""
 
 
 class RuntimeServer:
@@ -94,6 +97,7 @@ class RuntimeServer:
         self._config = config
         self._network = network
         self._ids = ids
+        self._clock = wall_clock
         self._events = EventStream()
         self._table = PodTable(
             RecordFiles(config.state_dir, config.pod_logs), self._events, wall_clock
@@ -184,6 +188,7 @@ class RuntimeServer:
         )  # fmt: skip
         self._plugins = containers.plugins
         sandboxes.clean_up()
+        self._start_sweeper(images, store)
         calls = [
             *NodeCalls(self._shim, self._network).unary(),
             *sandboxes.unary(),
@@ -203,6 +208,15 @@ class RuntimeServer:
             )
         )
         return server
+
+    def _start_sweeper(self, images: ContainerImages, store: ImageStore) -> None:
+        # Earlier releases held nothing if an image was replaced while its container was created.
+        for record in self._table.containers():
+            if self._table.state(record) != cri.CONTAINER_EXITED:
+                with contextlib.suppress(OSError):  # A full disk needs the sweeper most.
+                    images.hold(record, self._table.files.record_path(record.sandbox_id, record.id))
+        interval = self._config.sweep_interval
+        self._tasks.keep(lambda: image_sweeper.run(store, self._clock, interval), name="sweeper")
 
     def _has_mount_namespaces(self) -> bool:
         return self._shim.capabilities.get("mount_namespace", "none") != "none"

@@ -172,3 +172,35 @@ async def test_a_command_never_runs_on_the_node_once_the_manifest_was_found(
     assert await found(node, name) is None
     with pytest.raises(grpc.aio.AioRpcError, match="not pulled completely"):
         await node.run("sh", "-c", "echo here", image=cri.ImageSpec(image=name))
+
+
+@pytest.mark.parametrize("has_holder", [True, False])
+async def test_a_replaced_image_goes_after_its_last_container(
+    node: Node, registry: TestRegistry, has_holder: bool
+) -> None:
+    async def build(number: bytes) -> cri.ImageSpec:
+        name = registry.push("shop:1", image([layer({"build": number})]))
+        await pull(node, name)
+        return cri.ImageSpec(image=name)
+
+    def count() -> int:
+        return len([*node.folder.glob("images/layers/*")])
+
+    volume = cri.Mount(container_path="/data", image=cri.ImageSpec(), readonly=True)
+    volume.image.image = registry.push("data:1", image([layer({"build": b"data"})]))
+    await pull(node, volume.image.image)
+    container = await node.create(
+        await node.sandbox(), "app", image=await build(b"1"), mounts=[volume]
+    )
+    await build(b"2")
+    await build(b"3")
+    await pull(node, registry.push("data:1", image([layer({"build": b"3"})])))
+    await node.stop()
+    for holder in () if has_holder else node.folder.glob("images/holders/*"):
+        holder.unlink()
+    await node.start(sweep_interval=0.01)
+    await until(lambda: count() <= 3, "the unused build is gone")
+    kept = {path.read_text() for path in node.folder.glob("images/layers/*/build")}
+    assert kept == {"data", "1", "3"}
+    await node.cri.RemoveContainer(cri.RemoveContainerRequest(container_id=container))
+    await until(lambda: count() == 1, "only the newest build is left")
