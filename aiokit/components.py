@@ -66,7 +66,15 @@ def run_process(main: Coroutine[Any, Any, int]) -> int:
     """Run `main` on a new uvloop event loop and return the process's exit code."""
     allow_many_files()
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+        runner.get_loop().set_exception_handler(_log_loop_error)
         return runner.run(main)
+
+
+def _log_loop_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    # If a connection is given up just as its TLS handshake ends, uvloop still writes to it.
+    is_closed = str(context.get("exception")).endswith("the handler is closed")
+    if not (is_closed and context.get("message") == "Fatal error on SSL protocol"):
+        loop.default_exception_handler(context)
 
 
 def allow_many_files() -> None:
