@@ -106,7 +106,11 @@ machines/test_faults.py::all_machines_reboot_at_once
 machines/test_pod_network.py::pods_reach_pods_and_services_on_other_machines[vxlan]
 machines/test_lasting_traffic.py::a_node_serves_in_an_upgrade_and_without_the_api[0]
 machines/test_upkeep.py::a_backup_is_restored_on_new_machines
+machines/test_upkeep.py::an_old_export
+machines/test_upkeep.py::up_repairs_a_cluster
+machines/test_upkeep.py::the_names_of_the_api
 machines/test_systemd.py::the_service_has_the_cluster_also_after_down_and_a_reboot[root]
+machines/test_systemd.py::pods_outlive_the_supervisor[root]
 
 # Growing out
 e2e/test_move_to_etcd.py::a_cluster_moves_to_etcd_and_back
@@ -154,6 +158,7 @@ e2e/test_csi.py::a_volume_follows_its_pod_past_a_driver_that_hangs
 # The store under faults, its membership and its TLS
 faults/test_kills.py
 faults/test_mixed_releases.py
+e2e/test_failover.py::the_manuals_client
 faults/test_damage.py
 faults/test_full_disk.py
 faults/test_partitions.py::cuts_of_one_direction
