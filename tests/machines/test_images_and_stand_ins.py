@@ -61,7 +61,8 @@ def test_with_one_id_only_images_that_switch_users_get_a_stand_in(lan: Lan) -> N
     assert "has no range" in machine.refuses(f"{UP} --require-isolation container")
     assert not machine.layout.root.exists()
     said = machine(f"{UP} {MIRROR} --require-isolation sandboxed")
-    assert "cannot switch users (/etc/subuid has no range" in said
+    assert "cannot switch users" in said
+    assert "/etc/subuid has no range" in machine.run("podling doctor").stdout
     made_images.write_layout(machine.home / "shop", {"shop:1": image("chown 101 /tmp")})
     machine("tar -cC shop . | podling image load -")
     for name in ("python:2.7", "nginx:0.1", "shop:1"):
