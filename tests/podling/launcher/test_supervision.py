@@ -17,7 +17,9 @@ def test_systemd_accepts_the_unit_whatever_the_folder_is_called(tmp_path: Path, 
     unit = tmp_path / "podling.service"
     unit.write_text(supervision.unit(Layout(Path('/srv/100%z "odd')), user=user))
     done = subprocess.run(["systemd-analyze", "verify", unit], capture_output=True, check=False)
-    assert b"podling.service" not in done.stdout + done.stderr
+    lines = (done.stdout + done.stderr).decode().splitlines()
+    # That remark is about this machine, and not about the unit.
+    assert not [each for each in lines if "podling.service" in each and "cgroups v1" not in each]
 
 
 def test_the_unit_keeps_proxy_and_ca_settings_but_no_password(tmp_path, monkeypatch):
