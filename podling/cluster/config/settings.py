@@ -2,7 +2,7 @@
 
 From a row follow its flag of `podling up`, its key in `--config` and in `cluster.yaml`, its field
 of `ClusterSpec` and of the pytest marker, and what `up` and a restore do with it. To add a setting,
-add a row to `Settings` and read `cluster.NAME` where it takes effect.
+append a row to the direct base of `Settings`, and read `cluster.NAME` where it takes effect.
 """
 
 from collections.abc import Callable
@@ -21,8 +21,8 @@ from podling.cluster.config import (
 )
 from podling.cluster.config import ingress_ports as local_ports
 from podling.cluster.config import scheduler_config as scheduler_files
+from podling.cluster.config.proxy_settings import ProxySettings
 from podling.cluster.config.setting_rows import Restart, Section, rows, setting
-from podling.cluster.config.strict_settings import StrictSettings
 from podling.cluster.config.timings import PROFILES
 from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.authentication import token_file
@@ -152,7 +152,7 @@ class CreationSettings:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Settings(StrictSettings):
+class Settings(ProxySettings):
     """Settings that `cluster.yaml` stores under their names; `Cluster` inherits these fields."""
 
     in_memory: bool = setting(
@@ -353,17 +353,6 @@ class Settings(StrictSettings):
         "Let clients without credentials read the API's health and version.",
         restarts=Restart.REPLICAS,
     )
-    trusted_proxy: str = setting(
-        "",
-        Section.SECURITY,
-        "Address range of HTTP proxies in front of Ingresses and Gateways, whose X-Forwarded "
-        "headers are believed (default: none).",
-        metavar="CIDR",
-        repeatable=True,
-        check=allowed_clients.parse,
-        restarts=Restart.NODES,
-        works_in_memory=False,
-    )
     allow_from: str = setting(
         "",
         Section.SECURITY,
@@ -464,7 +453,7 @@ class Settings(StrictSettings):
         return versions.parse(self.kubernetes_version, gates)
 
 
-INHERITED = rows(StrictSettings)
+INHERITED = rows(ProxySettings)
 # The inherited rows come last, so that the arguments of `ClusterSpec` keep their positions.
 STORED = (*rows(Settings)[len(INHERITED) :], *INHERITED)
 ALL = {row.name: row for row in (*rows(CreationSettings), *STORED)}
