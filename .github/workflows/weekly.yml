@@ -24,7 +24,7 @@ jobs:
           - command: scripts/check_dependencies lowest
           - command: scripts/thousand_kills
           - command: scripts/test-vm
-            packages: debootstrap debian-archive-keyring qemu-system-x86
+            packages: mmdebstrap debian-archive-keyring qemu-system-x86
     steps:
       - uses: actions/checkout@v5
         with:

@@ -12,11 +12,14 @@ from podling.cluster.waiting import Deadline
 PATIENCE = 900
 """Seconds to wait for anything. Emulation is ten to fifty times slower than the machine."""
 KERNEL_OPTIONS = (
-    "root=/dev/vda rw console=ttyS0 loglevel=4 mitigations=off cryptomgr.notests fsck.mode=skip"
+    "root=/dev/vda rw console=ttyS0 loglevel=4 mitigations=off cryptomgr.notests fsck.mode=skip "
+    "norandmaps"  # At a new address, qemu would translate a library's code again.
 )
 SLOW_UNITS = (
     "systemd-udev-trigger.service", "serial-getty@ttyS0.service", "getty.target", "timers.target",
     "ldconfig.service", "e2scrub_reap.service", "systemd-journal-catalog-update.service",
+    "apparmor.service", "nfs-blkmap.service", "systemd-hwdb-update.service",
+    "modprobe@drm.service", "systemd-binfmt.service",
 )  # fmt: skip
 """Units that take most of the boot time, and that nothing here needs."""
 
@@ -64,9 +67,14 @@ class Machine:
         assert status == 0, f"{command}\n{output}"
         return output
 
-    def until(self, command: str, user="root"):
-        """Wait until a command succeeds."""
-        Deadline(PATIENCE).wait_for(lambda: not self.attempt(command, user)[0], lambda: command, 5)
+    def until(self, command: str, user="root") -> str:
+        """Wait until a command succeeds, and return its output."""
+
+        def success():
+            status, output = self.attempt(command, user)
+            return None if status else [output]
+
+        return Deadline(PATIENCE).wait_for(success, lambda: command, 5)[0]
 
     def apply(self, *objects, user="root"):
         text = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})

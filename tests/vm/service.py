@@ -1,6 +1,7 @@
 """A cluster on the emulated machine that `podling install` has made a service."""
 
 import contextlib
+import json
 
 from tests import manifests
 from tests.vm.machine import PATIENCE, Machine
@@ -34,8 +35,49 @@ class Service:
     def until(self, command):
         self.machine.until(command, self.user)
 
-    def state(self):
-        return self.run(f"{self.systemctl} show --value --property=ActiveState podling")
+    def up(self):
+        self.run(f"podling up --timeout {PATIENCE}")
+
+    def show(self, name):
+        return self.run(f"{self.systemctl} show --value --property={name} podling")
+
+    def pid(self, process):
+        return json.loads(self.run(f"cat .podling/run/{process}.lock"))["pid"]
+
+    def kill_and_wait_for(self, process):
+        pid = self.pid(process)
+        self.run(f"kill -KILL {pid}")
+        self.until(f"grep pid .podling/run/{process}.lock | grep -vw {pid}")
+
+    def start_pod(self):
+        """Start the pod `web`, which has limits and keeps its diary in ~/diaries."""
+        home = self.run("mkdir -p diaries && : >diaries/web && echo $HOME")
+        limits = {"limits": {"memory": "64Mi", "cpu": "500m"}}
+        pod = diary_pod("web", {"hostPath": {"path": f"{home}/diaries"}}, resources=limits)
+        self.machine.apply(pod, user=self.user)
+        self.wait_until_well()
+
+    def limited_process(self):
+        """Return the PID of `web`, after checking that its cgroup has the pod's limits."""
+        pid = self.run("pgrep --oldest -f '^[a-z/]*sh -c trap'")
+        group = f"/sys/fs/cgroup$(cut -d: -f3 /proc/{pid}/cgroup)"
+        limits = self.run(f"cd {group} && cat memory.max cpu.max")
+        assert limits.splitlines() == [str(64 * 2**20), "50000 100000"]
+        return pid
+
+    def wait_until_well(self):
+        self.until("tail -1 diaries/web | grep started")
+        self.until("podling status --check")
+        assert self.show("ActiveState") == "active"
+        groups = self.control_groups()
+        assert groups
+        assert all("/podling.service" in group for group in groups)
+
+    def assert_has_stopped(self):
+        assert self.run("cat diaries/web") == "stopped"
+        assert self.show("ActiveState") == "inactive"
+        assert not self.control_groups()
+        assert not self.run("grep -F .podling /proc/mounts || true")
 
     def control_groups(self):
         """Return the cgroups of the cluster's processes and of its pods."""
@@ -53,4 +95,4 @@ def installed(machine: Machine, user: str):
         service.run("podling install")
         yield service
     finally:
-        service.run("podling down --purge")
+        service.run("podling down --purge && podling uninstall")
