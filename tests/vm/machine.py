@@ -50,7 +50,7 @@ class Machine:
         self._power.close()
 
     def reboot(self):
-        self.run("systemd-run --on-active=1 systemctl reboot")
+        self.run("systemd-run --on-active=1 --timer-property=AccuracySec=1 systemctl reboot")
         self._qemu.wait(PATIENCE)
         self.cut_power()
         self.boot()
