@@ -137,6 +137,7 @@ def termination_message_from_log(trial):
 
 def ephemeral_container(trial):
     trial.start("touch /mine; echo up; exec sleep 999")
+    trial.until(ready)
     debug = trial.container(
         {
             "name": "e",
