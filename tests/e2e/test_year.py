@@ -1,7 +1,7 @@
-"""A year of builds, Jobs, restarts, failed pulls and backups leaves nothing that keeps growing.
+"""After a year of builds, Jobs, restarts, failed pulls, renewals and backups, nothing still grows.
 
-`PODLING_YEAR_DAYS` shortens the year. Only the work is compressed, not the clock, so the replica
-still has all Events at the end. Its files and memory get a ceiling instead of being compared.
+`PODLING_YEAR_DAYS` shortens the year. The cluster's clock keeps up with it, so that Events and
+history expire. Logs and the store's files grow and are cut in turns, so they get a ceiling.
 """
 
 import contextlib
@@ -13,15 +13,19 @@ from pathlib import Path
 import pytest
 
 from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
 from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
-from podling.kube.kinds import JOB, POD
+from podling.kube.kinds import INGRESS, JOB, POD, SECRET
 from podling.launcher import image_loading
 from tests import abilities
 from tests.e2e.shell import SMALL, Shell, pid
+from tests.e2e.web_pods import get
 from tests.manifests import pod
 from tests.node.images.made_images import image, layer, programs, write_layout
 from tests.node.images.registry import TestRegistry, serving
+from tests.proxy.certificates import secret, self_signed, trusting
+from tests.proxy.ingress.objects import ingress
 from tests.waiting import until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, abilities.needs(abilities.CONTAINERS)]
@@ -31,7 +35,8 @@ JOBS_A_DAY = 6
 MIB = 1 << 20
 GROWTH = {"files": 5, "bytes": MIB, "descriptors": 10, "mounts": 0, "memory": 8 * MIB}
 """What each directory or process may gain in the second half of the year."""
-CEILINGS = {"files": 50, "bytes": 256 * MIB, "memory": 512 * MIB}
+CEILINGS = {"files": 50, "bytes": 256 * MIB}
+HOST = "shop.localhost"
 FAIL_ONCE = ["sh", "-c", "test -e /work/tried || { echo > /work/tried; exit 1; }"]
 
 
@@ -70,7 +75,27 @@ class Year:
         await self.fail_to_pull(day)
         if day % 7 == 1:
             await self.podling.beside("backup", "--every=168h", "--keep=1")
+            await self.renew_certificate()
+            await self.podling.beside("clock", "advance", "7d")
         await self.wait_for_pods(1 + 2 * JOBS_A_DAY)
+
+    async def open_shop(self) -> None:
+        await self.client.create(SECRET, secret("tls", self_signed(HOST)))
+        tls = [{"hosts": [HOST], "secretName": "tls"}]
+        await self.client.create(INGRESS, ingress("shop", f"{HOST}/ none", tls=tls))
+
+    async def renew_certificate(self) -> None:
+        certificate = self_signed(HOST)
+        await self.client.update(SECRET, secret("tls", certificate))
+        _, port = cluster_file.load(self.podling.root / "cluster.yaml").local_ingress_ports
+
+        def is_served() -> bool:
+            try:
+                return bool(get("127.0.0.1", port, HOST, trusting(certificate)))
+            except OSError:
+                return False
+
+        await until(is_served, "the new certificate is served", seconds=120, pause=0.2)
 
     async def fail_to_pull(self, day: int) -> None:
         name = self.registry.push("broken:latest", image([layer({"lost": b"%d" % day})]))
@@ -114,8 +139,8 @@ def usage(podling: Shell) -> Counter[tuple[str, str]]:
 
 
 def bound(part: str, measure: str, at_half: int) -> int:
-    follows_the_clock = part in ("logs", "backups") or "replica" in part or "store" in part
-    if follows_the_clock and measure in CEILINGS:
+    is_cut_in_turns = part in ("logs", "backups") or "replica" in part or "store" in part
+    if is_cut_in_turns and measure in CEILINGS:
         return CEILINGS[measure]
     return at_half + GROWTH[measure]
 
@@ -132,6 +157,7 @@ async def test_nothing_grows_in_the_second_half_of_a_year(podling: Shell) -> Non
         lasting = "trap exit TERM; sleep inf & wait"
         podling("kubectl", "run", "old", f"--image={year.build(0)[1]}", "--", "sh", "-c", lasting)
         podling("kubectl", "wait", "pod/old", "--for=condition=Ready", "--timeout=90s")
+        await year.open_shop()
         seen = []
         for day in range(1, DAYS + 1):
             await year.live(day)
