@@ -58,6 +58,11 @@ class Connection:
         self._waited = 0.0
         """Seconds spent on endpoints behind a cut link."""
 
+    @property
+    def endpoint(self) -> Address:
+        """The endpoint that it is dialing or connected to."""
+        return self._endpoints[0]
+
     def start(self) -> None:
         self._endpoints = self._shared.destinations.order(self._source, self._shared.loop.time())
         self._dial()

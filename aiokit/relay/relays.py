@@ -98,14 +98,16 @@ class Relays:
         destinations: Destinations,
         outbound: Outbound,
         detour: Callable[[Relay, socket.socket, str], None] | None = None,
+        connections: set[Connection] | None = None,
     ) -> Serving:
         """Relay the traffic of a non-blocking TCP or UDP listener. The result owns the listener.
 
-        `detour` gets each TCP connection first, after the function that relays it.
+        `detour` gets each TCP connection first, after the function that relays it. The
+        listener's open connections are kept in `connections`.
         """
         if listener.type == socket.SOCK_DGRAM:
             return UdpRelay(listener, destinations, outbound)
-        own: set[Connection] = set()
+        own = set() if connections is None else connections
         address, warned = listener.getsockname(), False
 
         def ended(connection: Connection) -> None:

@@ -76,6 +76,8 @@ class Balancer:
     guard: Guard = field(default_factory=AllowAll)
     traffic: TrafficCounts = field(default_factory=TrafficCounts)
     failover: Failover = field(default_factory=Failover, kw_only=True)
+    unhealthy: set[tuple[str, int]] = field(default_factory=set, kw_only=True)
+    """Endpoints that fail their checks, and get no connections while there are others."""
     _next: int = 0
     _avoided: dict[tuple[str, int], float] = field(default_factory=dict)
     """Endpoints that timed out, each with the time until which it is the last choice."""
@@ -94,6 +96,8 @@ class Balancer:
         candidates = route.endpoints
         if fails_over:
             candidates = tuple(self.guard.permitted(client, candidates, self.protocol))
+        if self.unhealthy:
+            candidates = tuple(one for one in candidates if one not in self.unhealthy) or candidates
         if not candidates:
             return ()
         last: tuple[Endpoint, ...] = ()

@@ -22,14 +22,17 @@ from podling.aiokit.low_ports import (
     listening_port,
     moved_port,
 )
+from podling.aiokit.relay.connection import Connection
 from podling.aiokit.relay.destinations import Address, OnDial, Outbound, PortMap, SourceSockets
 from podling.aiokit.relay.relays import Relay, Relays, Serving
 from podling.aiokit.taken_ports import TakenPorts
+from podling.aiokit.tasks import TaskSet
 from podling.proxy.failover import Failover, Witness
 from podling.proxy.guard import AllowAll, Guard
+from podling.proxy.services.api_health import ApiHealth, ApiProbe
 from podling.proxy.services.balancer import Affinities, Balancer
 from podling.proxy.services.interception import Arrival, Interceptor
-from podling.proxy.services.routing_table import DNS_SERVICE, Frontend, Route, Table
+from podling.proxy.services.routing_table import API_SERVICE, DNS_SERVICE, Frontend, Route, Table
 from podling.proxy.traffic import TrafficCounts
 
 PRIVILEGED_PORT = "PrivilegedPort"
@@ -79,6 +82,7 @@ class Callers:
     offload: Callable[[Table], None] = field(default=lambda _: None, kw_only=True)
     """Is given the routes that the interceptor does not take, before their sockets change."""
     taken: TakenPorts = field(default_factory=TakenPorts, kw_only=True)
+    api_probe: ApiProbe | None = field(default=None, kw_only=True)
 
 
 #: Called with the key of a Service, and reason and message of a Warning Event about it.
@@ -91,6 +95,12 @@ class _Listener:
     at: Frontend
     serving: Serving
     listening: socket.socket
+    checking: asyncio.Task[None] | None = None
+
+    def close(self) -> None:
+        self.serving.close()
+        if self.checking is not None:
+            self.checking.cancel()
 
     def reroute(self, route: Route) -> None:
         if route.only_for != self.balancer.route.only_for:
@@ -133,6 +143,7 @@ class Listeners:
         self._open: dict[Frontend, _Listener] = {}
         self._reported: set[tuple[Frontend, str]] = set()
         self._relays = Relays("service-proxy")
+        self._tasks = TaskSet("service-proxy")
 
     async def apply(self, table: Table, kept_open: Collection[Frontend] = ()) -> bool:
         """Open, close and reroute listeners to match the table. If it returns False, apply again
@@ -158,7 +169,7 @@ class Listeners:
             if frontend in wanted and (listener.at == frontend or listener.at not in wanted):
                 listener.reroute(wanted[frontend])
             else:
-                self._open.pop(frontend).serving.close()
+                self._open.pop(frontend).close()
                 await self._sockets.release(listener.at)
         for frontend in wanted:
             if frontend not in self._open:
@@ -168,7 +179,8 @@ class Listeners:
     async def close(self) -> None:
         """Close the listeners, and then all open connections."""
         while self._open:
-            self._open.popitem()[1].serving.close()
+            self._open.popitem()[1].close()
+        await self._tasks.close()
         await self._relays.close()
 
     async def _listen(self, frontend: Frontend, wanted: Table, offset: int = 0) -> None:
@@ -227,8 +239,12 @@ class Listeners:
             else:
                 relay(accepted, client)
 
-        serving = await self._relays.serve(listening, balancer, outbound, detour)
+        connections: set[Connection] = set()
+        serving = await self._relays.serve(listening, balancer, outbound, detour, connections)
         self._open[frontend] = _Listener(balancer, at, serving, listening)
+        if route.service == API_SERVICE and callers.api_probe is not None:
+            health = ApiHealth(balancer, connections, callers.api_probe)
+            self._open[frontend].checking = self._tasks.keep(health.run, name="api-health")
 
     def _source_socket(
         self, frontend: Frontend, balancer: Balancer, kind: int, client: str, endpoint: str

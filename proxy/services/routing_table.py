@@ -26,6 +26,7 @@ PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
 HEADLESS_LABEL = "service.kubernetes.io/headless"
 """The label of an EndpointSlice that is used only for DNS."""
 ZONE_LABEL = "topology.kubernetes.io/zone"
+API_SERVICE = "default/kubernetes"
 DNS_SERVICE = "kube-system/kube-dns"
 DNS_PORT = 53
 AFFINITY_SECONDS = 10800

@@ -1,9 +1,10 @@
-"""Clients of the shared addresses write and watch through each fault of their replica.
+"""Clients of the shared addresses, and a pod, write and watch through each fault.
 
 A client takes a target, the directory of the keys, the replica to begin at, a namespace and a
 prefix. It creates and watches Secrets, and prints `wrote NAME`, `saw NAME` or `failed WHY`.
 """
 
+import re
 import subprocess
 import sys
 import time
@@ -24,6 +25,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(600)]
 
 ROOT = Path(__file__).parents[2]
 PYTHON = sys.executable, ROOT / "tests/e2e/failover/client.py"
+POD = ROOT / "tests/e2e/failover/pod.py"
 PROTO = ROOT / "proto/podling/controlplane/clusterpb/cluster.proto"
 KUBECTL = """
 while sleep 0.5; do
@@ -48,10 +50,10 @@ KEEPALIVE = {"python": 5, "node": 5, "go": 13}
 
 
 class Client:
-    def __init__(self, process, log):
+    def __init__(self, name, log, process=None):
         self.process = process
         self.log = log
-        self.name = log.name
+        self.name = name
         self._noticed = {}
 
     def writes(self, after=0):
@@ -63,24 +65,44 @@ class Client:
 
     def names(self, verb):
         text = self.log.read_text()
-        assert self.process.poll() is None, text[-2000:]
-        return {line.split()[1] for line in text.split("\n")[:-1] if line.startswith(f"{verb} ")}
+        assert self.process is None or self.process.poll() is None, text[-2000:]
+        return set(re.findall(rf"(?m)(?:^| stdout F ){verb} (\S+)\n", text))
 
 
 @contextmanager
 def running(command, log):
     with log.open("w") as out, subprocess.Popen(command, stdout=out, stderr=out) as process:
         try:
-            yield Client(process, log)
+            yield Client(log.name, log, process)
         finally:
             process.kill()
+
+
+@contextmanager
+def running_pod(layout, namespace):
+    """Its log is read from the disk, since `kubectl logs` would suffer from the fault too."""
+    api = AdminClient.of(layout)
+    pods = f"/api/v1/namespaces/{namespace}/pods"
+    container = {"name": "c", "image": "host", "command": ["python3", "-Sc", POD.read_text()]}
+    spec = {"containers": [container], "terminationGracePeriodSeconds": 0}
+    accounts = f"/api/v1/namespaces/{namespace}/serviceaccounts"
+    eventually(lambda: api.request("GET", accounts)["items"], 90, lambda: "a ServiceAccount")
+    uid = api.request("POST", pods, {"metadata": {"name": "p"}, "spec": spec})["metadata"]["uid"]
+    log = layout.data("node-1") / f"log/pods/{namespace}_p_{uid}/c/0.log"
+    try:
+        eventually(log.exists, 90, lambda: str(api.request("GET", pods)))
+        yield Client("pod", log)
+    finally:
+        api.request("DELETE", pods)
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     podling = Shell(tmp_path_factory.mktemp("failover") / "c")
     try:
-        podling("up", "--nodes=0")
+        podling("up", "--nodes=1")
+        grant = "--clusterrole=cluster-admin", "--group=system:serviceaccounts"
+        podling("kubectl", "create", "clusterrolebinding", "pods", *grant)
         yield podling
     finally:
         podling("down", "--purge")
@@ -115,10 +137,10 @@ def outlive(podling, fault, programs, folder, unwatched=()):
     api = AdminClient.of(Layout(podling.root))
     api.request("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
     with ExitStack() as stack:
+        clients = [stack.enter_context(running_pod(Layout(podling.root), namespace))]
         if words[0] == "full-disk":
             stack.callback(podling, "up")
         stack.callback(podling, "chaos", "heal", words[1])
-        clients = []
         # The bystander writes what the others would miss while they are away.
         for name, program in (programs | {"bystander": PYTHON}).items():
             target = status["api_url" if name == "informer" else "grpc_target"]

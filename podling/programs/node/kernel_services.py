@@ -11,13 +11,10 @@ from podling.node.network import policy_table
 from podling.node.network.kernel import nflog
 from podling.node.network.pod_network import BridgeNetwork
 from podling.node.network.service_table import Frontend, ServiceTable, Target
-from podling.proxy.services.routing_table import ProxyNode, Table
+from podling.proxy.services.routing_table import API_SERVICE, ProxyNode, Table
 from podling.proxy.traffic import CONNECTIONS, FROM, TO, Edge, TrafficCounts
 
 log = logging.getLogger(__name__)
-
-API_SERVICE = "default/kubernetes"
-"""It stays with the relay, which tells the replicas apart in faults."""
 
 
 def targets(table: Table, node: ProxyNode, pods: IPv4Network) -> dict[Frontend, Target]:
@@ -29,7 +26,7 @@ def targets(table: Table, node: ProxyNode, pods: IPv4Network) -> dict[Frontend, 
         addresses = [frontend.address, *(each.address for each in endpoints)]
         needs_relay = (
             route.problem
-            or route.service == API_SERVICE
+            or route.service == API_SERVICE  # The relay tells the replicas apart in faults.
             or node.dns in endpoints
             or (frontend.address == node.address and not route.local)  # It must hide its client.
             or route.source_ranges

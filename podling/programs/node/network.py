@@ -17,6 +17,7 @@ from podling.aiokit.on_demand import OnDemand
 from podling.aiokit.taken_ports import TakenPorts
 from podling.aiokit.tasks import OnDeath
 from podling.cluster.config import allowed_clients, optional_parts
+from podling.cluster.identity import tls
 from podling.cluster.identity.roster_watch import RosterWatch
 from podling.cluster.layout import Layout
 from podling.cluster.machines.machine_messages import PATHS_SOCKET
@@ -45,6 +46,7 @@ from podling.node.network.virtual_addresses import LocalRoutes
 from podling.node.runtime.shim.process_table import boot_id
 from podling.node.runtime.shim.sockets import pod_addresses
 from podling.programs.node.api_contact import ApiContact
+from podling.programs.node.api_probes import ApiProbes
 from podling.programs.node.handover import Handover
 from podling.programs.node.journal import Journal
 from podling.programs.node.kernel_services import KernelServices
@@ -195,7 +197,9 @@ class NodeNetwork:
             trusted_proxies=allowed_clients.parse(cluster.trusted_proxy),
             failover=self.failover,
         )
-        yield from self._proxies(context, metrics)
+        probes = ApiProbes(tls.client_context(self._layout, node.name), faults.links)
+        yield probes
+        yield from self._proxies(context, metrics, probes)
         if cluster.machine is None:
             yield self.contact
         yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)
@@ -222,7 +226,9 @@ class NodeNetwork:
             except OSError as error:
                 log.error("the machine's servers may answer for pods: %s", error.strerror)
 
-    def _proxies(self, context: NodeContext, metrics: CollectorRegistry) -> Iterator[Component]:
+    def _proxies(
+        self, context: NodeContext, metrics: CollectorRegistry, probes: ApiProbes
+    ) -> Iterator[Component]:
         if (mesh := self._mesh(context, metrics)) is not None:
             yield mesh
         callers = Callers(
@@ -235,6 +241,7 @@ class NodeNetwork:
             node_address=self.pods.node_address,
             failover=self.failover,
             taken=self._sockets.taken,
+            api_probe=probes.is_ready,
         )
         if self._kernel is not None:
             yield self._kernel

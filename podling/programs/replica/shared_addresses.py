@@ -1,15 +1,11 @@
-"""Takes a replica off the machine's shared addresses while it cannot read and another one can.
-
-The comparison tells a replica that is cut off from an election, a busy machine or a lost majority,
-in which its clients would be no better off elsewhere.
-"""
+"""Takes a replica off the machine's shared addresses while it cannot read and another one can."""
 
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
 
 from podling.aiokit.clock import next_beat
+from podling.aiokit.overtaking import PERIOD, PROMPT, judge
 from podling.aiokit.tasks import TaskSet
 from podling.cluster.identity import tls
 from podling.cluster.layout import ADMIN, Layout
@@ -21,10 +17,6 @@ from podling.kube.objects.errors import ApiError
 
 log = logging.getLogger(__name__)
 
-PERIOD = 2.0
-"""Seconds between two reads of a healthy replica."""
-PROMPT = 1.0
-"""Seconds within which a healthy replica answers."""
 OVERTAKEN_MAX = 3
 """A replica leaves once others have answered so many times in a row during one of its reads."""
 
@@ -59,29 +51,15 @@ class SharedAddresses:
     async def _run(self) -> None:
         loop = asyncio.get_running_loop()
         while True:
-            async with TaskSet(self.name) as tasks:
-                await self._judge(tasks.spawn(self._read(), name="read"))
+            await judge(self._can_read, self._is_another_ready, self._share, OVERTAKEN_MAX)
             await asyncio.sleep(next_beat(loop.time(), PERIOD) - loop.time())
 
-    async def _judge(self, read: asyncio.Task[None]) -> None:
-        await asyncio.wait([read], timeout=PROMPT)
-        if read.done():  # A late answer does not count, or a slow replica would come and go.
-            await self._share(True)
-        overtaken = 0
-        while not read.done():
-            overtaken = overtaken + 1 if await self._is_another_ready() else 0
-            if not overtaken:
-                await self._share(True)
-            elif overtaken >= OVERTAKEN_MAX and not read.done():
-                await self._share(False)
-            await asyncio.wait([read], timeout=PROMPT)
-
-    async def _read(self) -> None:
-        while True:
-            with suppress(StorageError):
-                await self._storage.get(b"/registry/health")
-                return
-            await asyncio.sleep(PROMPT / 2)
+    async def _can_read(self) -> bool:
+        try:
+            await self._storage.get(b"/registry/health")
+        except StorageError:
+            return False
+        return True
 
     async def _is_another_ready(self) -> bool:
         return any(await asyncio.gather(*(is_ready() for is_ready in self._peers)))
