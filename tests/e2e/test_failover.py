@@ -170,16 +170,16 @@ def test_the_manuals_client_writes_again_and_misses_nothing(cluster, fault, tmp_
 @pytest.mark.foreign("failover")
 @pytest.mark.parametrize("fault", FAULTS + MORE_FAULTS)
 def test_all_clients_write_within_ten_seconds_and_miss_nothing(cluster, fault, tmp_path):
+    is_paused = fault == "pause leader"
+    # HTTP/1.1 has no pings, so only a timeout takes an informer away from a paused replica.
+    timeout = f"CLIENT_TIMEOUT={5 if is_paused else 0}s"
     programs = {
         "python": PYTHON,
         "node": ("node", ROOT / ".venv/failover/client.mjs", PROTO),
         "go": (go_program("failover"), "grpc"),
-        "informer": (go_program("failover"), "informer"),
+        "informer": ("env", timeout, go_program("failover"), "informer"),
         "kubectl": ("bash", "-c", KUBECTL),
     }
-    is_paused = fault.startswith("pause")
-    # HTTP/1.1 has no pings, so an informer cannot tell a paused replica from a quiet one.
-    unwatched = ("kubectl", "informer") if is_paused else ("kubectl",)
-    took = outlive(cluster, fault, programs, tmp_path, unwatched)
+    took = outlive(cluster, fault, programs, tmp_path, ("kubectl",))
     for name, seconds in took.items():
         assert seconds <= 10 + (KEEPALIVE.get(name, 0) if is_paused else 0), took

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"sync/atomic"
+	"time"
 
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -29,7 +31,8 @@ func startInformer(config *tls.Config) func(string) error {
 			conn.Close()
 		}
 	}
-	client := dynamic.NewForConfigOrDie(&rest.Config{Host: target, Transport: &http.Transport{DialTLSContext: dial}})
+	timeout := must(time.ParseDuration(os.Getenv("CLIENT_TIMEOUT")))
+	client := dynamic.NewForConfigOrDie(&rest.Config{Host: target, Timeout: timeout, Transport: &http.Transport{DialTLSContext: dial}})
 	secrets := client.Resource(schema.GroupVersionResource{Version: "v1", Resource: "secrets"}).Namespace(namespace)
 	informer := cache.NewSharedInformer(&cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, options meta.ListOptions) (runtime.Object, error) {
