@@ -12,7 +12,7 @@ from ipaddress import ip_network
 
 import pytest
 
-from podling.aiokit import low_ports
+from podling.aiokit import low_ports, overtaking
 from podling.aiokit.moved_ports import MovedPorts
 from podling.proxy.failover import Failover
 from podling.proxy.services.listeners import Callers, Listeners, listening_place
@@ -420,3 +420,29 @@ async def test_a_port_of_the_machine_is_served_at_its_substitute(tmp_path, monke
     assert list(sockets.held) == [listening_place(wanted)] == [substitute]
     text = f"a program of the machine has used port 5432; outside of pods, use {substitute}"
     assert said == [("default/web", "PortMoved", text)]
+
+
+async def test_only_the_api_service_leaves_an_unready_api_server(backends, frontend, monkeypatch):
+    async def is_ready(server, seconds):
+        return server == backends[1].endpoint
+
+    monkeypatch.setattr(overtaking, "PERIOD", 0.01)
+    monkeypatch.setattr(overtaking, "PROMPT", 0.01)
+    sockets = AnyPortSockets()
+    listeners = Listeners(sockets, print, Callers(api_probe=is_ready))
+    route = Route("default/web", "", tuple(each.endpoint for each in backends), ())
+    api = frontend._replace(port=443)
+    async with asyncio.timeout(TIMEOUT), contextlib.AsyncExitStack() as stack:
+        stack.push_async_callback(listeners.close)
+        await listeners.apply({frontend: route, api: replace(route, service="default/kubernetes")})
+        kept, writer = await asyncio.open_connection(*sockets.held[frontend].getsockname())
+        stack.push_async_callback(close, writer)
+        address = sockets.held[api].getsockname()
+        moved = stack.enter_context(socket.create_connection(address))
+        moved.setblocking(False)
+        with pytest.raises(ConnectionResetError):
+            while await asyncio.get_running_loop().sock_recv(moved, 10):
+                pass
+        assert [await name_of_answering(address) for _ in range(2)] == ["b", "b"]
+        writer.write_eof()
+        assert await kept.read() == b"a\nbye"

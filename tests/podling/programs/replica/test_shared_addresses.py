@@ -59,3 +59,24 @@ async def test_a_replica_stays_away_only_while_another_does_better(case):
     await asyncio.sleep(50)
     await addresses.stop()
     assert machine.changes == changes
+
+
+@in_virtual_time
+async def test_a_replica_stays_if_its_read_ends_while_the_last_peer_is_asked():
+    machine = Machine(range(60), 5.5, ())
+    addresses = SharedAddresses(machine, [lambda: asyncio.sleep(1, True)], [machine.share])
+    await addresses.start()
+    await asyncio.sleep(50)
+    await addresses.stop()
+    assert not machine.changes
+
+
+@in_virtual_time
+async def test_a_stopped_replica_does_not_return():
+    machine = Machine(range(19), 0, range(60))
+    addresses = SharedAddresses(machine, [machine.peer], [machine.share])
+    await addresses.start()
+    await asyncio.sleep(10)
+    await addresses.stop()
+    await asyncio.sleep(40)
+    assert machine.changes == [(3, False)]
