@@ -53,7 +53,7 @@ async function follow() {
       }
     } catch (error) {
       if (error.code === grpc.status.OUT_OF_RANGE) request.resourceVersion = "";
-      else if (error.code !== grpc.status.UNAVAILABLE) throw error;
+      else if (![grpc.status.UNAVAILABLE, grpc.status.RESOURCE_EXHAUSTED].includes(error.code)) throw error;
       await sleep(500);
     }
   }

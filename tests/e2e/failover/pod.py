@@ -37,7 +37,7 @@ def watch(connection):
             connection.request("GET", f"{SECRETS}?watch=1&resourceVersion={version}", None, HEADERS)
             for line in connection.getresponse():
                 metadata = json.loads(line)["object"]["metadata"]
-                version = metadata["resourceVersion"]
+                version = metadata.get("resourceVersion", "")  # After an error, it starts over.
                 watchers.setdefault(metadata["name"], set()).add(connection)
                 if len(watchers[metadata["name"]]) == 3:
                     os.write(1, f"saw {metadata['name']}\n".encode())

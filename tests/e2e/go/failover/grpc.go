@@ -84,7 +84,7 @@ func follow(conn *grpc.ClientConn) {
 		}
 		if status.Code(err) == codes.OutOfRange {
 			request[5] = ""
-		} else if status.Code(err) != codes.Unavailable {
+		} else if status.Code(err) != codes.Unavailable && status.Code(err) != codes.ResourceExhausted {
 			panic(err)
 		}
 		time.Sleep(500 * time.Millisecond)
