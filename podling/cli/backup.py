@@ -100,6 +100,8 @@ def backup(
             if cluster.machine and roster.load(layout).has_lost_backups:
                 Administration(layout, system_wall_clock, say).forget_lost_backups()
             click.echo("no more backups are scheduled on this machine")
+    if not scheduled and every != 0 and (cluster.machine or any(layout.volumes.glob("*/*"))):
+        say(f"the data in volumes is not included: also save {layout.volumes}")
 
 
 def _follow(layout: Layout, planned: Schedule) -> None:
@@ -182,5 +184,6 @@ def name_missing_data(layout: Layout) -> None:
         return
     if missing := list(missing_volumes.problems(layout, cluster, volumes)):
         say("warning: a backup does not hold the data in volumes")
-    for problem in (*missing, *missing_volumes.elsewhere(cluster, volumes)):
+    stranded = missing_volumes.stranded(layout, cluster, volumes)
+    for problem in (*missing, *stranded, *missing_volumes.elsewhere(layout, cluster, volumes)):
         say(f"warning: {problem}")

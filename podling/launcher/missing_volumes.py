@@ -1,11 +1,13 @@
-"""Finds the volumes whose data is not on this machine, as after a restore."""
+"""Finds the volumes whose data or node is missing, as after a restore."""
 
 import os
 import shlex
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from podling.cluster.config import host_names
 from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
 from podling.cluster.state.cluster_file import Cluster
 from podling.kube.objects import meta, own_volumes
 from podling.kube.objects.meta import Object
@@ -27,14 +29,54 @@ def problems(layout: Layout, cluster: Cluster, volumes: Iterable[Object]) -> Ite
             )
 
 
-def elsewhere(cluster: Cluster, volumes: Iterable[Object]) -> Iterator[str]:
-    """Yield a line for each of Podling's volumes that is on the node of another machine."""
-    for volume in volumes if cluster.machine else ():
+def stranded(layout: Layout, cluster: Cluster, volumes: Iterable[Object]) -> Iterator[str]:
+    """Yield a problem for each bound volume that is on this disk, but whose node is gone."""
+    for volume, node, folder in _of_other_nodes(layout, cluster, volumes):
+        is_bound = (volume.get("status") or {}).get("phase") == "Bound"
+        if (
+            is_bound
+            and cluster.nodes
+            and os.path.exists(folder)
+            and _is_gone(layout, cluster, node)
+        ):
+            name = node.removeprefix("node-")
+            remedy = f"restore with --advertise ADDRESS --name {name}"
+            if cluster.machine and cluster.machine.joined:
+                remedy = f"replace this machine by joining with --name {name}"
+            elif name.isdigit() or name == node:
+                remedy = "restore without --advertise, and with the former nodes"
+            yield (
+                f"the volume {meta.name(volume)} is on this disk, but its pods cannot start "
+                f"without the node {node}. Make a backup, run `podling down --purge "
+                f"--keep-volumes`, and {remedy}"
+            )
+
+
+def elsewhere(layout: Layout, cluster: Cluster, volumes: Iterable[Object]) -> Iterator[str]:
+    """Yield a line for each of Podling's volumes that is on another machine."""
+    for volume, node, folder in _of_other_nodes(layout, cluster, volumes):
+        if cluster.machine and not os.path.exists(folder):
+            name = node.removeprefix("node-")
+            yield f"the volume {meta.name(volume)} is back only once the machine {name} has joined"
+
+
+def _of_other_nodes(
+    layout: Layout, cluster: Cluster, volumes: Iterable[Object]
+) -> Iterator[tuple[Object, str, Path]]:
+    """Yield each local volume of a node that this machine does not run, its node and directory."""
+    for volume in volumes:
         csi = volume["spec"].get("csi") or {}
         node = csi.get("volumeHandle", "").partition("/")[0]
         if csi.get("driver") == own_volumes.LOCAL and node not in (n.name for n in cluster.nodes):
-            name = node.removeprefix("node-")
-            yield f"the volume {meta.name(volume)} is back only once the machine {name} has joined"
+            yield volume, node, layout.volumes / own_volumes.LOCAL / csi["volumeHandle"]
+
+
+def _is_gone(layout: Layout, cluster: Cluster, node: str) -> bool:
+    """Whether a node is neither hollow, nor another machine's, nor one that autoscaling may add."""
+    others = {f"node-{number + 1}" for number in range(cluster.max_nodes)}
+    if cluster.machine:
+        others = {machine.node_name for machine in roster.load(layout).machines}
+    return host_names.is_node_process(node) and node not in others
 
 
 def _folder(layout: Layout, cluster: Cluster, volume: Object) -> Path | None:

@@ -48,6 +48,9 @@ def problems(layout: Layout, cluster: Cluster, now: float) -> list[str]:
             "Ingresses": lambda: ingresses(listed),
             "Gateways": lambda: gateways(get),
             "claims": lambda: claims(listed),
+            "volumes' nodes": lambda: missing_volumes.stranded(
+                layout, cluster, listed(kinds.PERSISTENT_VOLUME)
+            ),
             "volumes": lambda: missing_volumes.problems(
                 layout, cluster, listed(kinds.PERSISTENT_VOLUME)
             ),

@@ -47,6 +47,7 @@ from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity import secret_keys
 from podling.cluster.layout import RESTORING, Layout
+from podling.cluster.machines import membership
 from podling.cluster.network.cluster_network import ClusterNetwork
 from podling.cluster.private_files import write_private
 from podling.cluster.state import clock_file, cluster_file
@@ -60,6 +61,7 @@ from podling.controlplane.store.offline import restore as store_restore
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
+from podling.kube.objects import own_volumes
 from podling.launcher import outdated
 from podling.launcher.forking import process_lock
 
@@ -74,6 +76,7 @@ ENCRYPTION = "pki/encryption.yaml"
 MEMBERS = (VERSION, SNAPSHOT, SETTINGS, SCHEDULE, ENCRYPTION, *KEYS, *OPTIONAL)
 SOURCE = "run/restored-from"
 """The file in a cluster's directory that identifies the restore which created it."""
+VOLUMES = b"/registry/persistentvolumes/"
 SNAPSHOT_SECONDS = 20.0
 REVISION_BUMP = 1_000_000_000
 """Added to the revision on restore, so it exceeds any that clients saw (etcd, "Disaster
@@ -237,6 +240,9 @@ def restore(
         former = cluster_file.load(scratch / SETTINGS)
         id_mode.settle(layout, spec.user_ids)
         spec, rng = inheritance.shape(spec, former, given), ids.system_rng()
+        if spec.advertise and spec.nodes and not spec.name:
+            name = _machine_name(layout, former, scratch / SNAPSHOT, say)
+            spec = dataclasses.replace(spec, name=name)
         with contextlib.closing(ClusterNetwork(layout, rng, lambda _: None)) as network:
             cluster, listener = cluster_spec.design(spec, rng, network, former)
         listener.close()
@@ -261,6 +267,19 @@ def restore(
     (layout.root / RESTORING).unlink()
     sync_folder(layout.root)
     return planned
+
+
+def _machine_name(
+    layout: Layout, former: Cluster, snapshot: Path, say: Callable[[str], None]
+) -> str:
+    """Choose the machine's name by those volumes on its disk that belong to the backup."""
+    folders = list(layout.volumes.glob(f"{own_volumes.LOCAL}/node-*/*"))
+    keys = {record.key for record in _current_keys(snapshot).records} if folders else set()
+    nodes = {each.parent.name for each in folders if VOLUMES + os.fsencode(each.name) in keys}
+    own = membership.default_name()
+    if (name := inheritance.machine_name(own, former, nodes)) != own:
+        say(f"this machine takes the name {name}, because it has that machine's volumes")
+    return name
 
 
 def _lacks_only_its_start(layout: Layout, source: str) -> bool:

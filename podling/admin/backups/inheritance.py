@@ -39,6 +39,14 @@ def shape(spec: ClusterSpec, former: Cluster, given: Set[str]) -> ClusterSpec:
     return dataclasses.replace(spec, **{key: inherited[key] for key in inherited.keys() - given})
 
 
+def machine_name(own: str, former: Cluster, nodes_with_data: Set[str]) -> str:
+    """Return the name under which a machine, called `own` by default, keeps its local volumes."""
+    names = {node.removeprefix("node-") for node in nodes_with_data}
+    if not former.machine or not names or own in names:
+        return own
+    return former.machine.name if former.machine.name in names else min(names)
+
+
 def settings(cluster: Cluster, former: Cluster, given: Set[str]) -> Cluster:
     """Return `cluster` with the backup's value for each setting that is at its default and not
     `given`.

@@ -1,8 +1,12 @@
 """The problems that `podling status` finds among the cluster's objects."""
 
+from dataclasses import replace
+
 import pytest
 
 from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.cluster.state.cluster_file import MachineEntry
 from podling.kube import kinds
 from podling.kube.objects import own_volumes, timestamps
 from podling.launcher import missing_volumes, stuck_objects
@@ -99,3 +103,34 @@ def test_a_bound_volume_without_its_directory_is_named_until_that_exists(tmp_pat
     assert local.endswith(f"mkdir -p -m 777 {layout.volumes}/local.podling.io/{node}/pvc-1")
     (layout.volumes / own_volumes.folder(sources[0])).mkdir(parents=True)
     assert list(missing_volumes.problems(layout, CLUSTER, volumes)) == [shared]
+
+
+FIRST = MachineEntry("vm1", "192.0.2.1", "uid", joined=False)
+
+
+@pytest.mark.parametrize(
+    ("node", "settings", "remedy"),
+    [
+        ("node-old", {}, "restore with --advertise ADDRESS --name old"),
+        ("node-old", {"machine": FIRST}, "restore with --advertise ADDRESS --name old"),
+        ("node-old", {"machine": replace(FIRST, joined=True)}, "joining with --name old"),
+        ("node-9", {}, "with the former nodes"),
+        ("node-9", {"max_nodes": 9}, None),
+        ("node-9", {"nodes": ()}, None),
+        ("node-vm2", {"machine": FIRST}, None),
+        ("hollow-1", {}, None),
+        (CLUSTER.nodes[0].name, {}, None),
+    ],
+)
+def test_a_volume_on_this_disk_is_named_if_its_node_is_gone(tmp_path, node, settings, remedy):
+    layout = Layout.at(tmp_path)
+    roster.save(roster.Roster(1, (roster.Machine("vm2", "192.0.2.2", "b", "both", 2),)), layout)
+    csi = own_volumes.source(own_volumes.LOCAL, "pvc-1", node)
+    volumes = [named("pv", spec={"csi": csi}, status={"phase": p}) for p in ("Bound", "Released")]
+    given = layout, replace(CLUSTER, **settings), volumes
+    assert not any(missing_volumes.stranded(*given))
+    assert any(missing_volumes.elsewhere(*given)) == ("machine" in settings)
+    (layout.volumes / own_volumes.folder(csi)).mkdir(parents=True)
+    found = [problem.endswith(remedy) for problem in missing_volumes.stranded(*given)]
+    assert found == ([True] if remedy else [])
+    assert not any(missing_volumes.elsewhere(*given))

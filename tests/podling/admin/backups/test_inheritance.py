@@ -77,3 +77,19 @@ def test_a_published_port_needs_its_node() -> None:
     with pytest.raises(LauncherError, match=r"8080=a-worker:80.*--publish ''"):
         inheritance.settings(renamed, KIND, set())
     assert not inheritance.settings(renamed, KIND, {"publish"}).publish
+
+
+@pytest.mark.parametrize(
+    ("former", "nodes_with_data", "expected"),
+    [
+        (FORMER, set(), "new"),
+        (FORMER, {"node-vm2"}, "vm2"),
+        (FORMER, {"node-vm0", "node-vm1"}, "vm1"),
+        (FORMER, {"node-vm1", "node-new"}, "new"),
+        (NEW, {"node-1"}, "new"),
+    ],
+)
+def test_a_machine_is_named_after_the_volumes_on_its_disk(
+    former: Cluster, nodes_with_data: set[str], expected: str
+) -> None:
+    assert inheritance.machine_name("new", former, nodes_with_data) == expected
