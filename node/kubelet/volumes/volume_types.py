@@ -28,6 +28,7 @@ from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.planning.resources import amount
 from podling.node.kubelet.volumes import (
     atomic_writer,
+    backup_links,
     kubelet_directory,
     node_mounts,
     ownership,
@@ -78,6 +79,8 @@ def set_up(path: Path, given: SetUp) -> None:
     if make is None:
         raise MissingReferenceError(f"volumes of type {kind} are not supported by this node")
     make(path, given)
+    if not given.is_update:
+        backup_links.create(path, given.volume, given.sources.volumes.get(path.name))
 
 
 def _files(path: Path, given: SetUp) -> None:
@@ -264,13 +267,18 @@ def _link(path: Path, target: Path) -> None:
 
 def _allowed(path: str, given: SetUp) -> Path:
     """Resolve a host path. Raises MissingReferenceError if it is in the cluster's own directory,
-    unless it has led through /var/lib/kubelet into the kubelet's.
+    unless it has led through /var/lib/kubelet into the kubelet's or to a pod's claim.
     """
     mapped, hidden = kubelet_directory.find(path, given.root), given.directories.hidden
     mount = None if mapped else host_paths.covering(path, given.directories.extra_mounts)
     found = (mount.translate(path) if mount else mapped or Path(path)).resolve()
     if mapped and found.is_relative_to(given.root.resolve()):
         return found
+    if mapped and found.is_relative_to(backup_links.CLAIMS):
+        own = given.directories.own_volumes.resolve()
+        found = (own / found.relative_to(backup_links.CLAIMS)).resolve()
+        if found.is_relative_to(own):
+            return found
     if hidden is not None and found.is_relative_to(hidden.resolve()):
         raise MissingReferenceError(
             f"path {path} is inside the cluster's data directory, which pods may not see"

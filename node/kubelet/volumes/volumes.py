@@ -1,7 +1,9 @@
 """Manages the volumes of the node's pods as directories, files and symlinks on the host.
 
 ROOT/pods/UID/volumes/NAME      one volume of one pod; see `volume_types`
-ROOT/pods/UID/volumes/*~*       the mount points of CSI and NFS volumes, to which NAME links
+ROOT/pods/UID/volumes/*~*       the mount points of CSI and NFS volumes, to which NAME links,
+                                and links to other volumes (`backup_links`)
+ROOT/pods/UID/claim-mounts      empty mount points for the containers of a backup agent
 ROOT/pods/UID/etc-hosts         the pod's /etc/hosts
 ROOT/pods/UID/volume-subpaths   mount points used while a container starts (`sub_paths`)
 ROOT/secrets/UID/NAME           the files of a volume that is kept in memory
@@ -24,6 +26,7 @@ from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import MissingReferenceError, Sources, VolumeError
 from podling.node.kubelet.logs import log_directory
 from podling.node.kubelet.volumes import (
+    backup_links,
     kubelet_directory,
     node_mounts,
     sub_paths,
@@ -51,6 +54,7 @@ class Volumes:
 
     def __init__(self, root: Path, directories: NodeDirectories) -> None:
         self._root = root / "pods"
+        self._above_pods = {root.resolve(), self._root.resolve()}
         self._directories = directories
         self._threads = PodThreads()
         self._done: dict[str, set[str]] = {}
@@ -107,19 +111,22 @@ class Volumes:
     ) -> Iterator[list[cri.Mount]]:
         """Yield the CRI mounts of container `spec`, which must be started inside the context.
 
-        There is one for each volumeMount, in order, followed by those that complete /var/log. The
-        volumes must be set up already. Pass `pin` as False for a container without a mount
-        namespace, which keeps using the host paths. Raises MissingReferenceError.
+        There is one for each volumeMount, in order, followed by those that complete /var/log and
+        /var/lib/kubelet. The volumes must be set up already. Pass `pin` as False for a container
+        without a mount namespace, which keeps using the host paths. Raises MissingReferenceError.
         """
         places = self._root / meta.uid(pod) / "volume-subpaths" / spec["name"]
         with contextlib.ExitStack() as stack:
             found, logs = [], []
+            of_all_pods = []
             for index, entry in enumerate(spec.get("volumeMounts") or []):
                 mount, below = self._mount(pod, entry), _sub_path(entry, environment)
                 if mount.host_path:
                     self._check_and_share(mount)
                 if pin:
                     logs += _protect_logs(mount, below, self._directories.logs)
+                    if self._shows_all_pods(mount, below):
+                        of_all_pods.append(mount)
                 if mount.HasField("image"):
                     mount.image_sub_path = below
                 elif below:
@@ -138,7 +145,8 @@ class Volumes:
                 if volume_files.has_files(_volume(pod, entry["name"])):
                     _make_mount_points(mount, found, self._directories.nests_files)
             taken = {Path(mount.container_path) for mount in found}
-            yield found + [mount for mount in logs if Path(mount.container_path) not in taken]
+            added = logs + self._claims(pod, of_all_pods)
+            yield found + [mount for mount in added if Path(mount.container_path) not in taken]
 
     def lasting(self, pod: Object, spec: Object) -> dict[str, str]:
         """Return the container's volumes in the form that `lasting_volumes` describes."""
@@ -219,6 +227,25 @@ class Volumes:
 
     def directory(self, uid: str, name: str) -> Path:
         return self._root / uid / "volumes" / name
+
+    def _shows_all_pods(self, mount: cri.Mount, sub_path: str) -> bool:
+        """Whether a backup agent may have this mount. A bidirectional one is a CSI driver's."""
+        is_of_driver = mount.propagation == cri.PROPAGATION_BIDIRECTIONAL
+        return not is_of_driver and Path(mount.host_path, sub_path) in self._above_pods
+
+    def _claims(self, pod: Object, of_all_pods: list[cri.Mount]) -> list[cri.Mount]:
+        """Return the mounts that `backup_links` lead to, if a container can see those links."""
+        if not of_all_pods:
+            return []
+        found = backup_links.mounts(
+            self._root / meta.uid(pod) / "claim-mounts",
+            self._directories.own_volumes,
+            pod["spec"]["nodeName"],
+            read_only=all(mount.readonly for mount in of_all_pods),
+        )
+        for mount in found:
+            self._check_and_share(mount)
+        return found
 
     def _check_and_share(self, mount: cri.Mount) -> None:
         """Prepare the propagation of a mount, after checking once more where it leads: a pod may

@@ -332,7 +332,9 @@ def mounts(pod: Object, app: Object, claimed: Object | None = None, set_up: bool
         manager, pod = volumes(root), pod_spec.with_used_volumes(pod)
         is_csi = "csi" in (claimed or pod["spec"]["volumes"][0])
         published = {"v": PublishedVolume(str(root / "dir"), False)} if is_csi else {}
-        sources = Sources(OBJECTS, volumes={"v": {"spec": claimed}}, published=published)
+        sources = Sources(
+            OBJECTS, volumes={"v": {"spec": claimed}} if claimed else {}, published=published
+        )
         for _ in range(2 * set_up):
             manager.set_up(pod, sources, FACTS)
         assert not manager.devices(pod, app)
