@@ -106,6 +106,8 @@ machines/test_faults.py::all_machines_reboot_at_once
 machines/test_pod_network.py::pods_reach_pods_and_services_on_other_machines[vxlan]
 machines/test_lasting_traffic.py::a_node_serves_in_an_upgrade_and_without_the_api[0]
 machines/test_upkeep.py::a_backup_is_restored_on_new_machines
+machines/test_restic_guide.py::the_rows_come_back_on_an_empty_machine[1235-True]
+machines/test_backup_agent.py::an_agent_reads_and_writes_the_volumes_of_a_later_pod[1234-default]
 machines/test_upkeep.py::an_old_export
 machines/test_upkeep.py::up_repairs_a_cluster
 machines/test_upkeep.py::the_names_of_the_api
