@@ -31,7 +31,7 @@ class Scenario:
 
     namespace: str = "default"
     url: Sequence[str | Mapping[str, object]] = ()
-    """A mapping has the key `url`, and may replace the next five options, as in a file."""
+    """A mapping has the key `url`, and may have its own values for the next five options."""
     request: str = ""
     header: Sequence[str] = field(default=(), repr=False)
     data: str = ""
@@ -83,11 +83,15 @@ class Scenario:
         shared |= {"expectStatus": self.expect_status, "rate": self.rate}
         found: list[UrlRequest] = []
         for each in self.url:
-            fields = shared | ({"url": each} if isinstance(each, str) else dict(each))
+            own = {"url": each} if isinstance(each, str) else dict(each)
+            fields = shared | own | {name: shared[name] for name in shared if own.get(name) is None}
             for name in ("header", "expectStatus"):
                 if isinstance(fields[name], str | int):
                     fields[name] = [fields[name]]
-            if (request := msgspec.convert(fields, UrlRequest, strict=False)) not in found:
+            request = msgspec.convert(fields, UrlRequest, strict=False)
+            if own.get("header"):  # An empty list asks for none of the common headers.
+                request.header = [*self.header, *request.header]
+            if request not in found:
                 found.append(request)
         return found
 

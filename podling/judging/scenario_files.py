@@ -40,6 +40,8 @@ def read(path: Path, form: type[Form], in_seconds: tuple[str, ...]) -> dict[str,
             key = field.encode_name
             if blanked.get(key) == "" and key != "data":  # A request's body may well be `null`.
                 del content[key]
+            elif key == "url" and isinstance(content.get(key), list):
+                content[key] = list(map(_with_nulls, content[key], blanked[key]))
             elif field.type is bool and isinstance(content.get(key), str):
                 content[key] = strict_yaml.resolve(content[key])
     try:
@@ -50,3 +52,11 @@ def read(path: Path, form: type[Form], in_seconds: tuple[str, ...]) -> dict[str,
     given = {name: value for name, value in file.items() if value or value == 0}
     given |= {name: durations.parse_option(given[name]) for name in in_seconds if name in given}
     return given | {"cwd": path.absolute().parent}
+
+
+def _with_nulls(entry: Any, blanked: Any) -> Any:
+    """Put None for the word `null` in a URL's options. An empty value clears a common option."""
+    if not isinstance(entry, dict):
+        return entry
+    nulls = (key for key in entry if entry[key] and blanked.get(key) == "" and key != "data")
+    return entry | dict.fromkeys(nulls)

@@ -82,3 +82,24 @@ def test_json_means_the_same_with_an_escaped_emoji(exploration, word):
 def test_an_invisible_cause_is_named(drill, text, message):
     with pytest.raises(drills.DrillError, match=message):
         drill(text)
+
+
+@pytest.mark.parametrize("key", ["request", "rate", "header", "expectStatus"])
+def test_null_in_a_url_leaves_the_common_option_in_force(drill, key):
+    common = "request: PUT\nrate: 5/s\nheader: 'A: b'\nexpectStatus: 201\n"
+    found = drill(f"{common}url: [{{url: 'http://web', {key}: null}}]")
+    assert found.requests() == drill(f"{common}url: ['http://web']").requests()
+
+
+def test_a_url_s_body_and_quoted_words_may_be_null(drill):
+    (request,) = drill("url: [{url: 'http://web', data: null, request: 'null'}]").requests()
+    assert (request.data, request.method) == ("null", "null")
+
+
+@pytest.mark.parametrize(
+    ("own", "sent"),
+    [("'B: 2'", {"A": "1", "B": "2"}), ("['a: 2']", {"A": "2"}), ("'A:'", {}), ("[]", {})],
+)
+def test_a_url_s_headers_add_to_the_common_ones(drill, own, sent):
+    (request,) = drill(f"header: 'A: 1'\nurl: [{{url: 'http://web', header: {own}}}]").requests()
+    assert request.headers() == {"User-Agent": "podling-drill", "Accept": "*/*", **sent}
