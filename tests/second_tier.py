@@ -38,6 +38,7 @@ e2e/test_drill_findings.py::a_correct_application
 e2e/test_drill_findings.py::a_flaw_gets_its_own_finding[no-reconnect]
 e2e/test_drill_findings.py::a_flaw_gets_its_own_finding[cut-off-by-sigterm]
 e2e/test_drill_callers.py::a_grpc_client
+e2e/test_drill_callers.py::a_dead_connection_shows_after_a_restart_without_traffic[stale]
 e2e/test_drill_findings.py::a_flaw_gets_its_own_finding[budget-blocks]
 e2e/test_drill_findings.py::values_in_an_empty_dir
 e2e/test_drill_command.py::a_user_s_command

@@ -83,7 +83,9 @@ def _notes(context: RunContext, record: Record) -> Iterator[str]:
                 "sustain."
             )
     if context.scenario.url and not any(busy for _, busy in context.paces.values()):
-        yield "To test whether SIGTERM cuts off running requests, give a URL that is slower."
+        advice = "To test whether SIGTERM cuts off running requests, give a URL that is slower"
+        is_limited = any(each.rate for each in context.scenario.requests())
+        yield f"{advice}, or a higher --rate." if is_limited else f"{advice}."
 
 
 def _statuses(record: Record) -> dict[str, set[int]]:

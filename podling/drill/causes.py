@@ -137,7 +137,7 @@ class Tracer:
 
     def suspects(self, request: Request) -> Iterator[Suspect]:
         """Yield the pods that may have failed a request, the likeliest first."""
-        own = self._endpoint(request)
+        own = self.endpoint(request)
         # A pod that responds with an error, or not at all, may only be waiting for another.
         if own is None or own.failure not in (REFUSED, BROKEN):
             for each in self._failed:
@@ -153,7 +153,7 @@ class Tracer:
             return SWALLOWED
         since = pod.signals[container] + LINGER
         later = (each for each in self._record.requests if each.start > since and not each.failure)
-        has_served = any(each and each.pod is pod for each in map(self._endpoint, later))
+        has_served = any(each and each.pod is pod for each in map(self.endpoint, later))
         return KEEPS_CONNECTIONS if pod.has_closed_port and has_served else ""
 
     def _unseen(self, request: Request) -> Suspect | None:
@@ -176,7 +176,7 @@ class Tracer:
         has_gap = bool(self._gaps.get(workload))
         return has_gap and self._why_gap(workload) in (ONE_REPLICA, RECREATE)
 
-    def _endpoint(self, request: Request) -> Suspect | None:
+    def endpoint(self, request: Request) -> Suspect | None:
         """Return the pod to which the request's own connection led, and how it fared there."""
         seen = self._by_client.get(f"{self._record.client_address}:{request.port}", ())
         earlier = [each for each in seen if each.time <= request.end + TICK]
@@ -234,7 +234,7 @@ class Tracer:
     def _has_warmed_up(self, suspect: Suspect) -> bool:
         """Return whether the pod has served requests, but only after this failure."""
         for request in self._record.requests:
-            endpoint = None if request.failure else self._endpoint(request)
+            endpoint = None if request.failure else self.endpoint(request)
             if endpoint and endpoint.pod is suspect.pod:
                 return request.end > suspect.time - SLACK
         return False

@@ -21,6 +21,7 @@ from podling.launcher.chaos.drill_faults import CLIENT_LABEL
 from podling.launcher.stuck_objects import GATEWAY_API
 
 SCRIPT = Path(__file__).with_name("client_script.py")
+NAME_PREFIX = "podling-drill-"
 START_SECONDS = 60.0
 QUOTA = "The drill's client pod counts against quotas: make room for it, or use --check."
 _RESTRICTED = {
@@ -134,7 +135,7 @@ class Client:
         for concession in _CONCESSIONS:
             pod = {
                 "metadata": {
-                    "generateName": "podling-drill-",
+                    "generateName": NAME_PREFIX,
                     "labels": {**scenario.client_labels, CLIENT_LABEL: "client"},
                 },
                 "spec": {
@@ -173,6 +174,10 @@ class Client:
                 except (ValueError, TypeError):
                     last = line.decode(errors="replace").strip()
         self.problem = f"the client pod has stopped: {last}"
+
+
+def is_subject_of(event: Object) -> bool:
+    return str(event["involvedObject"].get("name")).startswith(NAME_PREFIX)
 
 
 def without_requests(obj: Object) -> Object:

@@ -9,8 +9,10 @@ from __future__ import annotations
 import http.client
 import json
 import math
+import os
 import random
 import select
+import signal
 import socket
 import ssl
 import string
@@ -68,6 +70,7 @@ class Target:
     pace: tuple[float, int] | None = None
     """The rate that the application bears, and the number of busy connections."""
     starts: list[float] = field(default_factory=list)
+    sent: int = 0
 
     def run(self) -> None:
         rate, busy = self.pace or self.measure()
@@ -76,8 +79,10 @@ class Target:
         kept = busy or min(KEPT_CONNECTIONS, math.ceil(rate / 4))
         for _ in range(kept):
             threading.Thread(target=self._keep, args=(2 * kept / rate, busy)).start()
+        began = time.monotonic()
         while True:  # Each request has a thread, so that one which hangs does not delay the next.
-            time.sleep(2 / rate)
+            is_too_fast = self.rate and busy and self.sent > rate * (time.monotonic() - began)
+            time.sleep((4 if is_too_fast else 2) / rate)
             threading.Thread(target=Connection(self).report, args=(False,)).start()
 
     def measure(self) -> tuple[float, int]:
@@ -95,8 +100,9 @@ class Target:
             if taken > 2.5 * seconds + 0.1:
                 break
         rate = min(wanted, capacity / HEADROOM)
-        if self.rate:
-            return rate, min(BUSY_CONNECTIONS, int(rate / 2 * seconds))
+        if self.rate:  # Busy connections get half of it, or a single one up to three quarters.
+            least = 1 if 1 / seconds <= 0.75 * rate else 0
+            return rate, min(BUSY_CONNECTIONS, max(least, int(rate / 2 * seconds)))
         # Busy connections overload nothing, but a request may wait for one from each of them.
         bearable = int(min(capacity / HEADROOM * self.timeout / 4, BUSY_RATE * seconds))
         return rate, min(BUSY_CONNECTIONS, bearable) if seconds >= BUSY_PAGE_SECONDS else 0
@@ -152,6 +158,7 @@ class Connection(http.client.HTTPConnection):
         with _lock:
             start = time.time()
             target.starts.append(start)
+            target.sent += 1
         outcome = self._on_kept_connection() if self.sock else None
         if outcome is None:
             failure, error = self.attempt(keep)
@@ -159,9 +166,8 @@ class Connection(http.client.HTTPConnection):
         with _lock:
             times = {"start": start, "settled": min(target.starts)}
             target.starts.remove(start)
-            _print(
-                {"source": target.source, "status": self._status} | times | outcome | self._route
-            )
+            origin = {"source": target.source, "sender": id(self) if keep else 0}
+            _print(origin | {"status": self._status} | times | outcome | self._route)
         return not outcome["failure"]
 
     def _on_kept_connection(self) -> dict[str, object] | None:
@@ -232,6 +238,7 @@ def _print(line: object) -> None:
 
 
 def main() -> None:
+    signal.signal(signal.SIGTERM, lambda *_: os._exit(0))  # As PID 1, it would ignore the signal.
     for each in sys.argv[1:]:
         threading.Thread(target=Target(**json.loads(each)).run).start()
     threading.Event().wait()  # No thread can be started after the main one has ended.

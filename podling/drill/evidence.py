@@ -3,7 +3,8 @@
 from collections.abc import Iterable, Iterator
 
 from podling.cluster.state import sightings
-from podling.drill import drills
+from podling.drill import causes, drills
+from podling.drill.client_script import BUSY_PAGE_SECONDS
 from podling.drill.record import NEVER, Life, Record
 
 LOAD = "load"
@@ -14,6 +15,7 @@ def calls(record: Record) -> set[tuple[str, str]]:
     """Return the addresses of each caller and each pod that it was seen to call."""
     pods = {each.address for each in record.lives.values() if each.address} | record.pod_addresses
     found = {(LOAD, each.peer) for each in record.client.connections}
+    found |= {(LOAD, each.peer) for each in record.requests if each.status}
     for each in record.traffic:
         caller = each.client.partition(":")[0]
         if each.kind != sightings.REFUSED:
@@ -58,6 +60,35 @@ def is_worker(record: Record, workload: str) -> bool:
     return is_calling and not any(called in own for _, called in seen)
 
 
+def is_dependency(record: Record) -> bool:
+    """Return whether the pods of another workload have called those of the drilled one."""
+    owners = {each.address: each.workload for each in record.lives.values()}
+    drilled = record.drill.workload
+    callers = {owners.get(one) for one, called in calls(record) if owners.get(called) == drilled}
+    return bool(callers - {drilled, None})
+
+
+def stops(record: Record, sources: set[str]) -> Iterator[tuple[str, bool]]:
+    """Yield a workload for each slow request to a pod that stopped, and if it tested the stop.
+
+    It did if it outlasted the SIGTERM, or if the server had closed its kept connection by then.
+    """
+    served = [each for each in record.requests if not each.failure]
+    slow = sources - {each.source for each in served if each.end - each.start < BUSY_PAGE_SECONDS}
+    tracer = causes.Tracer(record)
+    latest: dict[int, Life] = {}
+    for each in served:
+        if each.source not in slow or not (endpoint := tracer.endpoint(each)):
+            continue
+        pod = endpoint.pod
+        for time in pod.signals.values():
+            yield pod.workload, each.start < time < each.end - BUSY_PAGE_SECONDS / 2
+        left = latest.get(each.sender, pod)
+        if each.sender and left is not pod and each.end < left.signalled < NEVER:
+            yield left.workload, True
+        latest[each.sender] = pod
+
+
 def survivors(record: Record) -> list[Life]:
     """Return the pods of the drilled workload from before the fault that were not deleted."""
     before = record.ready(record.drill.workload, record.began)
@@ -83,6 +114,8 @@ def remarks(record: Record) -> Iterator[str]:
     workload = record.drill.workload
     if workload and not record.failures() and workload not in involved(record):
         yield f"the requests do not seem to depend on {workload}"
+    if record.quiet and record.failures():
+        yield f"requests failed {record.quiet:.0f} s after a restart without traffic"
     if record.drill.kind in (drills.KILL_NODE, drills.CUT_NODE):
         own = record.ready(workload, record.began)
         lost = [each for each in own if each.node == record.node]

@@ -56,9 +56,21 @@ class Finding:
     container: str = ""
     patch: str = ""
     """Shell commands that carry out the remedy."""
+    absent: list[str] = field(default_factory=list)
+    passed: list[str] = field(default_factory=list)
+    """The faults of the other rounds of its first drill that had no finding."""
+    events: list[str] = field(default_factory=list)
+    logs: list[str] = field(default_factory=list)
+    storage: list[str] = field(default_factory=list)
 
 
 def of_failures(record: Record) -> Iterator[Finding]:
+    if record.quiet >= record.recovery and (failures := record.failures()):
+        summary = (
+            f"{len(failures)} of the first requests failed after {record.drill.workload} had "
+            f"restarted without traffic, although all pods had been Ready for {record.quiet:.0f} s."
+        )
+        yield Finding(causes.UNKNOWN, record.drill.workload, summary, errors(failures))
     tracer = causes.Tracer(record)
     groups: dict[tuple[str, str, str], dict[Request, Blame]] = defaultdict(dict)
     for request in _forbidden_failures(record):
@@ -171,6 +183,7 @@ def are_doubtful(record: Record, found: Sequence[Finding]) -> bool:
     return (
         bool(found)
         and record.drill.kind != drills.COMMAND
+        and not record.quiet
         and all(each.cause in of_closings for each in found)
         and len(record.failures()) <= CROSSINGS_MAX
         and all(each.may_have_crossed for each in record.failures())

@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import os
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
@@ -12,6 +13,7 @@ from podling.drill import evidence, findings, inspector, url_requests
 from podling.drill.client import Client
 from podling.drill.command_loops import CHECK, READ, WRITE, CommandLoop, Ledger, Shell
 from podling.drill.observer import Observer
+from podling.drill.pod_logs import PodLogs
 from podling.drill.record import NEVER, Record, Request
 from podling.drill.scenario import DrillError, Scenario
 from podling.judging.commands import Command
@@ -57,25 +59,45 @@ class Load:
         self._client = Client(self._observer, scenario, context.paces, record.requests.append)
         self._loop = CommandLoop(context.shell, scenario.request_timeout, self._note, context.clock)
         self._sources = [each.source for each in scenario.requests()]
+        self.logs = PodLogs(context.layout)
 
     @contextlib.contextmanager
     def applied(self) -> Iterator[None]:
-        """Send requests during the block, which begins when they succeed."""
-        scenario = self._scenario
+        """Send requests during the block, which begins when they succeed.
+
+        In a quiet round, they are sent only from `end_quiet` on.
+        """
         with contextlib.ExitStack() as stack:
+            stack.callback(self.logs.close)
             stack.callback(self._client.stop)
             stack.callback(self._loop.stop)
-            if scenario.url or scenario.in_pod:
-                nodes = [n for n in self._observer.ready_nodes() if n != self._record.node]
-                if not nodes:
-                    raise DrillError("no node is Ready for the client pod; see: podling status")
-                self._client.start(nodes[0])
-            if scenario.check:
-                self._repeat(CHECK, itertools.repeat(scenario.check))
-            if scenario.write:
-                self._repeat(WRITE, iter(self._context.ledger))
-            self._warm_up()
+            self.logs.open(self._observer.pods, os.SEEK_END)
+            if self._record.quiet:  # The requests of the round before must come to an end.
+                self.wait(lambda: False, 2 * CALM_SECONDS)
+            else:
+                self._start()
+                self._warm_up()
+            self._survey()
             yield
+
+    def end_quiet(self) -> None:
+        """When all pods have been Ready for the quiet time, send each source's first request."""
+        if self.wait_while_moving(lambda: not self._observer.trouble()):
+            self.wait(lambda: False, self._record.quiet)
+        self._start()
+        self.wait(lambda: {e.source for e in self._record.requests} == set(self._sources), NEVER)
+
+    def _start(self) -> None:
+        scenario = self._scenario
+        if scenario.url or scenario.in_pod:
+            nodes = [each for each in self._observer.ready_nodes() if each != self._record.node]
+            if not nodes:
+                raise DrillError("no node is Ready for the client pod; see: podling status")
+            self._client.start(nodes[0])
+        if scenario.check:
+            self._repeat(CHECK, itertools.repeat(scenario.check))
+        if scenario.write:
+            self._repeat(WRITE, iter(self._context.ledger))
 
     def wait(self, condition: Callable[[], object], seconds: float) -> bool:
         def is_met() -> object:
@@ -85,6 +107,7 @@ class Load:
             self._record.see_workloads(self._observer.workloads.values())
             self._record.see_nodes(seen)
             self._inspect_lingering()
+            self.logs.open(self._observer.pods)
             if problem := self._client.problem or self._loop.problem:
                 raise DrillError(problem)
             return condition()
@@ -171,6 +194,9 @@ class Load:
             raise FailsWithoutFault(f"requests fail without any fault: {seen}")
         for failure in record.failures():
             record.requests.remove(failure)
+
+    def _survey(self) -> None:
+        record = self._record
         self._observer.survey(record)
         for pod in self._observer.pods:
             if CLIENT_LABEL in meta.labels(pod):
@@ -178,6 +204,8 @@ class Load:
                 record.client = inspector.inspect(self._context.layout, pod)
             elif life := record.lives.get(meta.uid(pod)):
                 life.interior = inspector.inspect(self._context.layout, pod)
+                if self._scenario.write:
+                    life.written = inspector.written(self._context.layout, pod, life.claim_mounts())
         for each in self._scenario.requests():
             if each.method == "GET" and not (each.header or each.expect_status):
                 first = evidence.entrances(record, each.source)

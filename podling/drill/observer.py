@@ -1,11 +1,8 @@
 """Looks at the application five times a second, for whoever waits for something."""
 
-import contextlib
 from collections.abc import Callable, Sequence
-from http import HTTPStatus
 
 from podling.cluster.clients.admin_client import AdminClient
-from podling.cluster.clients.api_client import HEADERS, NO_RESPONSE
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.drill import workloads
 from podling.drill.record import Record
@@ -105,17 +102,9 @@ class Observer:
             for key, value in (each.get("spec") or each.get("data") or {}).items()
         }
 
-    def last_words(self, pod: Object) -> str:
-        """Return the end of a pod's log, from before its last restart if it has had one."""
-        statuses = pod["status"].get("containerStatuses") or [{"name": "", "restartCount": 0}]
-        status = max(statuses, key=lambda each: each["restartCount"])
-        query = f"container={status['name']}&previous={min(1, status['restartCount'])}&tailLines=99"
-        path = kinds.POD.path(self._namespace, meta.name(pod), "log")
-        with contextlib.suppress(*NO_RESPONSE), contextlib.closing(self.api.connect(10)) as api:
-            api.request("GET", f"{path}?{query}", None, HEADERS)
-            if (response := api.getresponse()).status == HTTPStatus.OK:
-                return response.read().decode(errors="replace")
-        return ""
+    def warnings(self) -> list[Object]:
+        path = f"{kinds.EVENT.path(self._namespace)}?fieldSelector=type=Warning"
+        return list(self.api.request("GET", path)["items"])
 
     def survey(self, record: Record) -> None:
         """Add what is around the workloads to a record, before its fault."""

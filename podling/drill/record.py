@@ -33,6 +33,8 @@ class Request(NamedTuple):
     may_have_crossed: bool = False
     """Whether it may only have crossed the closing of an idle connection, on a busy machine."""
     status: int = 0
+    sender: int = 0
+    """Identifies a sender that keeps its connection until the server closes it."""
 
 
 class Connection(NamedTuple):
@@ -87,6 +89,8 @@ class Life:
     """As it was just before the fault."""
     later: Interior | None = None
     """As it was while the pod lingered after its SIGTERM."""
+    written: dict[str, list[str]] = field(default_factory=dict)
+    """The files that each container had written outside claims before the fault, newest first."""
 
     @property
     def containers(self) -> list[str]:
@@ -115,6 +119,19 @@ class Life:
         """Return since when it had been Ready at that time, or `NEVER` if it was not."""
         since, is_ready = max((c for c in self.readiness if c[0] <= time), default=(0, False))
         return since if is_ready and time < self.deleted else NEVER
+
+    def claim_mounts(self) -> dict[str, dict[str, str]]:
+        """Return for each container the names of the claims that it mounts, by path."""
+        sources = {e["name"]: e.get("persistentVolumeClaim") for e in self.spec.get("volumes", ())}
+        sidecars = [each for each in self.spec.get("initContainers", ()) if "restartPolicy" in each]
+        return {
+            container["name"]: {
+                mount["mountPath"]: source["claimName"]
+                for mount in container.get("volumeMounts", ())
+                if (source := sources.get(mount["name"]))
+            }
+            for container in (*self.spec.get("containers", ()), *sidecars)
+        }
 
     def phases(self) -> list[tuple[float, str]]:
         middle = [(time, "ready" if is_ready else "unready") for time, is_ready in self.readiness]
@@ -164,6 +181,8 @@ class Record:
     """What a command has changed besides the workloads, such as `Secret db: password`."""
     has_backlog: bool = False
     """Whether written values took time to appear."""
+    quiet: float = 0.0
+    """If set, no request is sent until all pods have been Ready again for this many seconds."""
 
     def see_workloads(self, seen: Iterable[workloads.Workload]) -> None:
         for each in seen:

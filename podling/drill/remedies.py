@@ -82,6 +82,8 @@ class Adviser:
             )
         if cause == causes.UNKNOWN and self._record.drill.kind in drills.ABRUPT:
             return Remedy("If the application's own failover takes longer, raise `--recovery`.")
+        if cause == causes.UNKNOWN and self._record.quiet:
+            return Remedy("If its callers keep connections, have them test each one before use.")
         advise = {
             causes.NO_PRE_STOP: self._pre_stop,
             causes.SIDECAR_FIRST: self._native_sidecar,

@@ -65,12 +65,18 @@ class Report:
     notes: list[str] = field(default_factory=list)
     unseen: list[str] = field(default_factory=list)
     """The commands that were not seen to reach a pod, beside other requests."""
+    stops: dict[str, bool] = field(default_factory=dict)
+    """For the workloads that served a slow URL at a given rate, whether a request met a stop."""
 
     def cases(self) -> list[junit.Case]:
         cases = [junit.Case(each.id, each.result, each.reason) for each in self.drills]
         for name in self.unseen:
             reason = f"{name} was not seen to reach a pod"
             cases.append(junit.Case(name, verdict.INCONCLUSIVE, reason))
+        for workload, is_tested in self.stops.items():
+            if not is_tested:
+                reason = f"no request was in flight when a pod of {workload} stopped; raise --rate"
+                cases.append(junit.Case(f"{workload}:in-flight", verdict.INCONCLUSIVE, reason))
         return cases
 
     @property
@@ -172,6 +178,11 @@ def _describe(finding: Finding) -> str:
         "Patch": finding.patch,
         "Drill": f"{finding.drills[0]} ({finding.fault})",
         "Seen": report_text.listed(finding.seen, indent=""),
+        "Absent": "\n".join(finding.absent),
+        "Passed": "\n".join(finding.passed),
+        "Storage": report_text.listed(finding.storage, indent=""),
+        "Events": "\n".join(finding.events),
+        "Logs": "\n".join(finding.logs),
         "Also by": ", ".join(finding.drills[1:]),
         report_text.REPEAT: finding.repeat,
         "First": finding.first,

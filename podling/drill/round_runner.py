@@ -1,12 +1,11 @@
 """One round of a drill: the fault, the wait for recovery, and the findings."""
 
 import contextlib
-import re
 from collections.abc import Sequence
 from http import HTTPStatus
 
 from podling.cluster.waiting import Deadline
-from podling.drill import causes, client, drills, evidence, findings, inspector, workloads
+from podling.drill import causes, client, drills, evidence, facts, findings, inspector, workloads
 from podling.drill.findings import Finding
 from podling.drill.load import CATCH_UP_SECONDS, Load, RunContext
 from podling.drill.observer import OutOfTime
@@ -20,7 +19,6 @@ from podling.kube.objects.meta import Object
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
 CONTROL_SECONDS = 30.0
 """The longest time without a fault that must be clean before an unknown cause is reported."""
-_ERROR = re.compile(r"(?i)(?!\s).*(error|fail|fatal|panic|exception)")
 _REFUSALS = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.INTERNAL_SERVER_ERROR)
 """The statuses of an eviction that a budget forbids, and of one that has several budgets."""
 
@@ -54,6 +52,7 @@ class RoundRunner:
         }[record.drill.kind]
         self._context.faults.lag(record.lag)
         with self._load.applied():
+            earlier_events = self._observer.warnings()
             record.began = self._context.clock()
             try:
                 act()
@@ -64,8 +63,10 @@ class RoundRunner:
                     self._replace_survivors()
             except OutOfTime:
                 self._wind_down()
+                self._add_facts(earlier_events)
                 raise
             self._judge()
+            self._add_facts(earlier_events)
 
     def _judge(self) -> None:
         record = self._record
@@ -79,9 +80,6 @@ class RoundRunner:
             self.doubt = "requests also fail without a fault; try a lower --rate"
         self.findings += [*findings.of_resets(record), *explained, *findings.of_kills(record)]
         self._context.shell.secrecy.add(known_secrets.read(self._observer.api))
-        for finding in self.findings:
-            if finding.cause in (causes.UNKNOWN, causes.STUCK, causes.CRASHES):
-                finding.seen[:0] = self._logged_errors(finding.pod)
         self.findings = [findings.with_changes(each, record) for each in self.findings]
         lost = self._load.lost_values() if self.has_recovered else {}
         if lost and record.judged_until == NEVER:
@@ -90,17 +88,24 @@ class RoundRunner:
             self.doubt = "values are missing, perhaps because the drill restarted other pods"
             self.findings[0].seen.append(self.doubt)
 
-    def _logged_errors(self, name: str) -> list[str]:
-        """Quote the last line that looks like an error from that pod, or else from a few."""
-        pods = [each for each in self._observer.pods if meta.name(each) == name]
-        lines = []
-        for pod in pods or [
-            each.pods[0] for each in self._observer.workloads.values() if each.pods
-        ]:
-            log = self._context.shell.secrecy.output(self._observer.last_words(pod))
-            found = [each for each in log.splitlines() if _ERROR.match(each)]
-            lines += [f"{meta.name(pod)} logged: {each[:200]}" for each in found[-1:]]
-        return lines[:3]
+    def _add_facts(self, earlier_events: list[Object]) -> None:
+        """Secrets are hidden before any text is cut, since a part of one is not recognized."""
+        record = self._record
+        secrecy = self._context.shell.secrecy
+        if not self.findings:
+            return
+        secrecy.add(known_secrets.read(self._observer.api))
+        events = [each for each in self._observer.warnings() if each not in earlier_events]
+        events = [each | {"message": secrecy.output(each.get("message", ""))} for each in events]
+        texts = self._load.logs.read()
+        logs = {key: secrecy.output(texts[key]) for key in texts if key[0] in record.lives}
+        for finding in self.findings:
+            if finding.cause == causes.UNKNOWN or not finding.pod:
+                finding.absent = facts.absences(record)
+            finding.events = facts.warnings(e for e in events if not client.is_subject_of(e))
+            finding.logs = facts.log_lines(finding, record, logs)
+            if finding.cause == causes.LOST_DATA:
+                finding.storage = secrecy.hide(list(facts.storage(record)))
 
     def _fails_by_itself(self) -> bool:
         """Keep the load up without a fault, and return whether a request fails."""
@@ -112,6 +117,8 @@ class RoundRunner:
     def _wind_down(self) -> None:
         """The budget has ended in mid-round. Raise DrillError unless requests work again."""
         record = self._record
+        if not record.requests:  # The round was still quiet.
+            return
         self._observer.budget = Deadline(NEVER)
         self._context.faults.restore()
         since = record.ended = self._context.clock()
@@ -272,6 +279,9 @@ class RoundRunner:
         whose = self._record.drill.workload or "the namespace"
         self._record.fault = f"a restart of all pods of {whose} at once"
         self._delete(self._pods)
+        if self._record.quiet:
+            self._record.fault += ", without traffic"
+            self._load.end_quiet()
 
     def _delete(self, pods: Sequence[Object]) -> None:
         for pod in pods:

@@ -4,19 +4,23 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from podling.cluster.layout import Layout
-from podling.drill import drills, inspector
+from podling.drill import drills, evidence, findings, inspector
 from podling.drill.drills import Drill
 from podling.drill.observer import Observer
+from podling.drill.record import Record
 from podling.drill.scenario import Scenario
 from podling.drill.workloads import Workload
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
+
+QUIET_SECONDS = 3.0
 
 
 class Round(NamedTuple):
     lag: float
     pods: Sequence[Object] = ()
     node: str = ""
+    quiet: float = 0.0
 
 
 class Rounds:
@@ -31,6 +35,8 @@ class Rounds:
         self._drill = drill
         self.left_out = ""
         """Why all rounds, or some, were left out."""
+        self.passed: list[Record] = []
+        """The caller adds each round that had no finding."""
 
     def __iter__(self) -> Iterator[Round]:
         drill = self._drill
@@ -51,6 +57,20 @@ class Rounds:
         containers = workload.pods[0]["spec"]["containers"]
         if drill.kind == drills.ROLLOUT and lag and not all(map(_is_probed, containers)):
             yield Round(0.0)
+        if drill.kind == drills.RESTART_ALL and any(map(evidence.is_dependency, self.passed)):
+            yield from self._without_traffic(self.passed[0])
+
+    def _without_traffic(self, loaded: Record) -> Iterator[Round]:
+        """Requests during an outage use up the dead connections of a pool, which hides them.
+
+        Failures after a short wait may only be a slow recovery, so a long wait must confirm them.
+        """
+        name = self._drill.workload
+        short = min(loaded.lag + QUIET_SECONDS, loaded.recovery / 2)
+        yield Round(loaded.lag, self._observer.workloads[name].pods, quiet=short)
+        if self.passed[-1].quiet and self.passed[-1].failures():
+            long = loaded.recovery + max(loaded.lag, findings.outage(loaded))
+            yield Round(loaded.lag, self._observer.workloads[name].pods, quiet=long)
 
     def _obstacle(self, workload: Workload) -> str:
         kind = self._drill.kind

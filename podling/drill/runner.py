@@ -235,6 +235,7 @@ class Runner:
             target = f" ({meta.name(each.pods[0])})" if len(each.pods) == 1 else ""
             self.progress = f"running drill {place}, {drill.id}{target}"
             record = Record(drill, each.lag, self._recovery(), self._clock(), each.node)
+            record.quiet = each.quiet
             running = RoundRunner(context, record, each.pods)
             try:
                 running.run()
@@ -250,5 +251,8 @@ class Runner:
             self._tally.count_values(len(self._ledger.acknowledged))
             if not running.has_recovered:
                 return False
+            if not running.findings:
+                rounds.passed.append(record)
+        self._tally.add_passed(outcome, rounds.passed)
         self._tally.end_drill(outcome, rounds.left_out, doubt)
         return True

@@ -34,6 +34,7 @@ class Tally:
         self._secrecy = secrecy
         self._repeat = repeat
         self._kubectl = [*kubectl, "-n", scenario.namespace]
+        self._limited = {each.source for each in scenario.requests() if each.rate}
 
     def count(
         self, outcome: Outcome, record: Record, found: list[Finding], timings: Timings
@@ -53,16 +54,27 @@ class Tally:
             outcome.result = "failed"
             outcome.reason = ""
         self.charts.append(report.chart(record, found))
+        if self._limited and record.drill.kind not in (*drills.ABRUPT, drills.RESTART_ALL):
+            stops = self.report.stops
+            for workload, is_tested in evidence.stops(record, self._limited):
+                stops[workload] = stops.get(workload) or is_tested or bool(found or ignored)
         if outcome.result != "failed":
             weakness = findings.weakness(record) if record.drill.kind in drills.ABRUPT else ""
             remarks = filter(None, [weakness, *evidence.remarks(record)])
             outcome.reason = "; ".join(remarks) or outcome.reason
         outcome.requests += len(record.requests)
         outcome.failed += len(record.failures())
-        outcome.outage = max(outcome.outage, findings.outage(record))
+        if not record.quiet:
+            outcome.outage = max(outcome.outage, findings.outage(record))
         outcome.is_cut_short = outcome.outage > record.recovery
         if estimate := findings.upstream_outage(record, timings):
             outcome.upstream_outage = max(outcome.upstream_outage or 0.0, estimate)
+
+    def add_passed(self, outcome: Outcome, passed: Sequence[Record]) -> None:
+        """Tell a drill's findings which of its rounds had none, as that points to a single pod."""
+        for finding in self.report.findings:
+            if finding.drills[0] == outcome.id:
+                finding.passed = [each.fault for each in passed if not each.quiet]
 
     def count_values(self, kept: int) -> None:
         """`kept` is the number of acknowledged values that are not known to be lost."""

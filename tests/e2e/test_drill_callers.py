@@ -4,6 +4,8 @@ import json
 
 import pytest
 
+from tests.e2e.shell import EXAMPLES
+
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.slow,
@@ -116,3 +118,41 @@ def test_a_slow_worker_loses_only_the_job_that_it_drops(podling_cluster, tmp_pat
     )
     assert ([each.cause for each in report.findings], report.error) == (causes, ""), str(report)
     assert "The rate of --write was lowered" in str(report)
+
+
+POOL = """
+import http.client, sys
+from http.server import BaseHTTPRequestHandler, HTTPServer
+database = http.client.HTTPConnection("database", 5000, timeout=2)
+def query():
+    try:
+        database.request("GET", "/")
+        return database.getresponse().read() is not None
+    except (OSError, http.client.HTTPException) as error:
+        print("the query failed with open-sesame:", repr(error), flush=True)
+        database.close()
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200 if query() or (sys.argv[1] == "retry" and query()) else 500)
+        self.end_headers()
+HTTPServer(("", 8080), Handler).serve_forever()
+"""
+
+
+@pytest.mark.podling(fresh=True, replicas=1, nodes=1)
+@pytest.mark.parametrize("manner", ["stale", "retry"])
+def test_a_dead_connection_shows_after_a_restart_without_traffic(podling_cluster, tmp_path, manner):
+    podling_cluster.kubectl("apply", "-k", str(EXAMPLES / "flawed-shop/lost-data"))
+    podling_cluster.kubectl("create", "secret", "generic", "db", "--from-literal=key=open-sesame")
+    deploy(podling_cluster, "front", ["node-1"], POOL, manner)
+    report = podling_cluster.chaos.drill(
+        url="http://front:8080/",
+        rate="8/s",
+        only="statefulset/database:restart-all",
+        recovery=4,
+        timelines=tmp_path,
+    )
+    assert report.status == (1 if manner == "stale" else 0), str(report)
+    for finding in report.findings:
+        assert "after statefulset/database had restarted without traffic" in finding.summary
+        assert "the query failed with (hidden)" in "".join(finding.logs), str(report)

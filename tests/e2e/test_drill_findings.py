@@ -118,6 +118,25 @@ def test_values_in_an_empty_dir_outlast_a_crash_but_not_the_pod(podling_cluster,
     (finding,) = report.findings
     assert finding.cause == "lost-data"
     assert 0 < len(finding.lost) < report.values
+    (storage,) = finding.storage
+    assert "database-0/database mounts no claim; outside claims it wrote /data/values" in storage
+
+
+def test_a_low_rate_finds_cut_requests_or_says_that_it_cannot(podling_cluster, tmp_path):
+    install(podling_cluster, "cut-off-by-sigterm")
+    podling_cluster.kubectl("set", "env", "deployment/web", "WORK_SECONDS=0.3")
+    podling_cluster.kubectl("rollout", "status", "deployment/web", "--timeout=80s")
+    report = podling_cluster.chaos.drill(url=URL, only="rollout", rate="5/s", timelines=tmp_path)
+    assert "cut-off-by-sigterm" in str(report) or "no request was in flight" in str(report)
+
+
+def test_a_finding_quotes_the_event_of_a_failed_hook(podling_cluster, tmp_path):
+    install(podling_cluster, "no-prestop")
+    container = {"name": "web", "lifecycle": {"preStop": {"exec": {"command": ["/missing"]}}}}
+    patch = json.dumps({"spec": {"template": {"spec": {"containers": [container]}}}})
+    podling_cluster.kubectl("patch", "deployment/web", "-p", patch)
+    report = podling_cluster.chaos.drill(url=URL, only="rollout", timelines=tmp_path)
+    assert "FailedPreStopHook" in report.findings[0].events[0], str(report)
 
 
 def test_neither_an_ignored_cause_nor_a_failed_timeline_fails_a_run(podling_cluster, tmp_path):

@@ -71,3 +71,18 @@ def test_callers_that_die_with_their_server_show_no_dead_connection(node, remark
     )
     request(record, 9, "", "caller")
     assert len(list(evidence.remarks(record))) == remarks
+
+
+@pytest.mark.parametrize(("status", "reached"), [(200, {WEB}), (0, set())])
+def test_a_response_from_a_pod_s_own_address_needs_no_open_connection(status, reached):
+    record = round_of("rollout", life("a"))
+    request(record, 9, "", peer="ip-a", status=status)
+    assert evidence.involved(record) == reached
+
+
+@pytest.mark.parametrize(("caller", "expected"), [("ip-queue", True), ("ip-b", False)])
+def test_a_dependency_is_called_by_another_workload(caller, expected):
+    queue = life("queue", workload=QUEUE, interior=called_by("ip-a"))
+    record = round_of("restart-all", life("a", interior=called_by(caller)), life("b"), queue)
+    request(record, 9, "", "a")
+    assert evidence.is_dependency(record) == expected

@@ -1,5 +1,7 @@
 """How the rounds of the drills add up to a verdict."""
 
+import dataclasses
+
 import pytest
 
 from podling.cluster.config.timings import PROFILES
@@ -11,7 +13,7 @@ from podling.drill.report import Outcome
 from podling.drill.scenario import Scenario
 from podling.drill.tally import Tally
 from podling.preview.secrecy import Secrecy
-from tests.podling.drill.records import WEB, life, request, round_of
+from tests.podling.drill.records import WEB, leaving, life, request, round_of
 
 PASSWORD = "correct-horse"
 
@@ -191,3 +193,44 @@ def test_unknown_causes_of_different_faults_stay_apart():
 def test_an_ignored_cause_includes_its_special_cases():
     tally = tally_of("rollout", ignore=causes.IGNORES_SIGTERM)
     assert play(tally, "rollout", flaw(causes.SWALLOWED)).ignored == [causes.SWALLOWED]
+
+
+@pytest.mark.parametrize(
+    ("requests", "options", "is_judged"),
+    [
+        ([(14.0, "a")], {}, False),
+        ([(14.9, "a"), (16.0, "a")], {}, True),
+        ([(14.705, "a")], {}, False),
+        ([(15.1, "a")], {}, False),
+        ([(13.0, "a"), (14.0, "a")], {}, False),
+        ([(13.0, "a"), (14.0, "b")], {}, True),
+        ([(13.0, "a"), (14.0, "b")], {"sender": 0}, False),
+        ([(13.0, "a"), (14.9, "b")], {}, False),
+        ([(13.0, "b"), (14.0, "a")], {}, False),
+        ([(14.0, "a")], {"seconds": 0.01}, True),
+    ],
+)
+@pytest.mark.parametrize(("kind", "rate"), [("evict", "1/s"), ("evict", ""), ("crash", "1/s")])
+def test_at_a_given_rate_a_stop_that_met_no_request_is_not_judged(
+    kind, rate, requests, options, is_judged
+):
+    tally = tally_of(kind, url="http://web", rate=rate)
+    record = round_of(kind, leaving("a", deleted=10.5, pre_stop=4.5), life("b"))
+    for start, pod in requests:
+        request(record, start, "", pod, **{"seconds": 0.3, "sender": 1, **options})
+    record.requests = [each._replace(source="http://web") for each in record.requests]
+    tally.count(tally.report.drills[0], record, [], PROFILES["local"])
+    tally.end_drill(tally.report.drills[0], "")
+    listed = [each["id"] for each in tally.report.to_json()["notJudged"]]
+    assert listed == ([] if is_judged or kind == "crash" or not rate else [f"{WEB}:in-flight"])
+
+
+def test_a_finding_names_the_rounds_of_its_drill_that_passed():
+    tally = tally_of("crash", "evict")
+    outcome = play(tally, "crash", flaw())
+    play(tally, "evict", loss(1))
+    other = round_of("crash")
+    other.fault = "a crash of b"
+    tally.add_passed(outcome, [other, dataclasses.replace(other, quiet=5)])
+    assert [each.passed for each in tally.report.findings] == [[], ["a crash of b"]]
+    assert "Passed:   a crash of b" in str(tally.report)
