@@ -100,4 +100,4 @@ def _errors(lines: Iterable[str]) -> list[str]:
 
 
 def _pattern(line: str) -> str:
-    return " ".join("0" if re.search(r"\d", word) else word for word in line[:WIDTH].split())
+    return re.sub(r"\b\w*\d\w*", "0", line[:WIDTH].strip())

@@ -54,7 +54,7 @@ class Tally:
             outcome.result = "failed"
             outcome.reason = ""
         self.charts.append(report.chart(record, found))
-        if self._limited and record.drill.kind not in (*drills.ABRUPT, drills.RESTART_ALL):
+        if record.drill.kind not in (*drills.ABRUPT, drills.RESTART_ALL):
             stops = self.report.stops
             for workload, is_tested in evidence.stops(record, self._limited):
                 stops[workload] = stops.get(workload) or is_tested or bool(found or ignored)

@@ -1,14 +1,16 @@
 """The facts that come with a finding are few, and are those that bear on it."""
 
 import contextlib
+import dataclasses
 import os
 
 import pytest
 
 from podling.cluster.layout import Layout
-from podling.drill import facts, findings, pod_logs
+from podling.drill import evidence, facts, findings, pod_logs
 from podling.drill.findings import Finding
 from podling.drill.record import ERROR
+from podling.drill.remedies import Adviser
 from tests.podling.drill.records import WEB, leaving, life, pod, request, round_of
 
 DB = "statefulset/db"
@@ -68,6 +70,30 @@ def test_a_pod_on_a_lost_node_is_absent_before_anybody_notices():
     assert facts.absences(record) == ["a on node-1, from 0.0 s on, during 1 of 1 failure"]
 
 
+@pytest.mark.parametrize(
+    ("workload", "history", "span"),
+    [
+        (WEB, {"deleted": 11, "signals": {"main": 11}, "gone": 12}, "1.0 s to 3.0 s"),
+        (WEB, {"deleted": 11, "signals": {"main": 11}, "gone": 14}, "1.0 s to 4.0 s"),
+        (DB, {"readiness": [(0, True), (11, False), (15, True), (17, False)]}, "1.0 s to 5.0 s"),
+    ],
+)
+def test_a_pod_is_absent_until_it_or_its_replacement_is_ready(workload, history, span):
+    hit = dataclasses.replace(life("a", workload=workload), **history)
+    others = life("b", 13, workload), life("c", 20, workload), life("d", 11.5, "deployment/other")
+    record = round_of("drain", hit, *others, node="node-1")
+    record.judged_until = 13
+    request(record, 12, ERROR)
+    request(record, 13, ERROR)
+    assert facts.absences(record) == [f"a on node-1, from {span}, during 1 of 1 failure"]
+
+
+def test_lines_of_json_differ_by_their_words():
+    text = '{"t":1,"m":"up"}\n{"t":2,"m":"up"}\n{"t":3,"m":"down"}'
+    record = round_of("rollout", life("a"))
+    assert len(facts.log_lines(Finding("", "", ""), record, {("a", "c"): text})) == 2
+
+
 def test_lost_data_shows_which_container_has_the_claim():
     mounts = [{"name": "data", "mountPath": "/data"}, {"name": "tmp", "mountPath": "/tmp"}]
     spec = {
@@ -93,6 +119,8 @@ def test_first_requests_may_fail_only_within_the_time_to_recover(quiet, count):
     request(record, 60, ERROR, may_have_crossed=True)
     found = list(findings.of_failures(record))
     assert len(found) == count
+    assert all("before use" in Adviser(each, record, 2).remedy().text for each in found)
+    assert ("without traffic" in "".join(evidence.remarks(record))) == bool(quiet)
     assert not findings.are_doubtful(record, found)
 
 
@@ -107,6 +135,7 @@ def test_the_round_s_whole_lines_are_read_after_their_pod_is_gone(tmp_path, leng
         logs.open(pods, os.SEEK_END)
         with path.open("a") as file:
             file.write(f"T stdout F {'x' * length}\nT stderr P by\nT stderr F e\nT stdout F cut")
+        path.with_name("1.log").write_bytes(b"T stdout F \xff\n")
         logs.open(pods)
         path.unlink()
-        assert logs.read() == {("a", "main"): "bye\n" if length else "\nbye\n"}
+        assert logs.read() == {("a", "main"): "bye\n\ufffd\n" if length else "\nbye\n\ufffd\n"}

@@ -231,6 +231,6 @@ def test_a_finding_names_the_rounds_of_its_drill_that_passed():
     play(tally, "evict", loss(1))
     other = round_of("crash")
     other.fault = "a crash of b"
-    tally.add_passed(outcome, [other, dataclasses.replace(other, quiet=5)])
+    tally.add_passed(outcome, [other, dataclasses.replace(other, quiet=5, fault="a quiet one")])
     assert [each.passed for each in tally.report.findings] == [[], ["a crash of b"]]
     assert "Passed:   a crash of b" in str(tally.report)
