@@ -61,6 +61,10 @@ def taken(before: Mapping[Key, Fields], now: Objects, first: Key, second: Key) -
         if after is None:
             found.append(Difference(Place(key, ()), "missing", has_existed=True))
             continue
+        if key.kind.endswith("RoleBinding") and set(_subjects(values)) - set(_subjects(after)):
+            place = Place(key, ("subjects",))
+            found.append(Difference(place, "different", _subjects(values), _subjects(after)))
+            continue
         for path, old in values.items():
             new = after.get(path)
             renamed = str(old).replace(first.name, second.name)
@@ -71,6 +75,12 @@ def taken(before: Mapping[Key, Fields], now: Objects, first: Key, second: Key) -
             if new != old and is_replaced:
                 found.append(Difference(Place(key, path), "different", old, new))
     return found
+
+
+def _subjects(binding: Fields) -> list[str]:
+    items = {path[:2] for path in binding if path[0] == "subjects"}
+    parts = ([binding.get((*at, each)) for each in ("kind", "namespace", "name")] for at in items)
+    return sorted("/".join(filter(None, each)) for each in parts)
 
 
 def selectors(children: Mapping[Key, Fields]) -> dict[tuple[str, str], Key]:

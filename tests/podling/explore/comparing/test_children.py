@@ -58,3 +58,24 @@ def test_the_census_misses_ready_pods_whatever_their_names():
     assert usual - children.census({CHILD._replace(name="b"): {}}) == {
         "Ready pod of a Deployment": 2
     }
+
+
+def account(namespace, name="default"):
+    return {"kind": "ServiceAccount", "name": name, "namespace": namespace}
+
+
+def group(namespace):
+    return {"kind": "Group", "name": f"system:serviceaccounts:{namespace}"}
+
+
+@pytest.mark.parametrize("subject", [account, group, lambda each: account(each, f"{each}-web")])
+@pytest.mark.parametrize(
+    ("namespaces", "count"), [("other", 1), ("default other", 0), ("other default", 0)]
+)
+def test_a_binding_may_gain_subjects_but_not_lose_one(subject, namespaces, count):
+    key = Key("ClusterRoleBinding", "rbac.authorization.k8s.io", "", "shop")
+    before, after = (
+        {key: fields.of(site(subjects=[account("default", "monitor"), *map(subject, each)]))}
+        for each in (["default"], namespaces.split())
+    )
+    assert len(children.taken(before, after, SHOP, SHOP._replace(namespace="other"))) == count

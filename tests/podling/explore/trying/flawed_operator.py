@@ -68,6 +68,16 @@ def keep_secret(site):
         site.create_secret(name=site.name)
 
 
+def bind(site):
+    path = f"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{site.name}"
+    subjects = [{"kind": "ServiceAccount", "name": "default", "namespace": site.namespace}]
+    if "shares-binding" in FLAWS and read(path):
+        subjects += read(path)["subjects"]
+    role = {"kind": "ClusterRole", "name": "sites"}
+    body = {"metadata": {"name": site.name}, "roleRef": role, "subjects": subjects}
+    sites.request("PUT", path, body)
+
+
 def reconcile(site):
     if site.is_deleted:
         keep_route(site)
@@ -79,6 +89,8 @@ def reconcile(site):
         keep_route(site)
         keep_pod(site)
         keep_secret(site)
+        if FLAWS & {"takes-binding", "shares-binding"} and not site.status:
+            bind(site)
         site.set_status(secretName=site.name)
         if "changed" in site.spec["host"] and "option-needs-right" in FLAWS:
             sites.request("POST", "/api/v1/namespaces", {"metadata": {"name": "extra"}})

@@ -30,7 +30,7 @@ def sample(podling_api, tmp_path):
     site["metadata"]["name"] = "failover"
     site["spec"]["image"] = "web:1"
     (file := tmp_path / "site.yaml").write_text(yaml.safe_dump(site))
-    resources = ["sites", "sites/status", "configmaps", "pods", "secrets"]
+    resources = ["sites", "sites/status", "configmaps", "pods", "secrets", "clusterrolebindings"]
     rules = [{"apiGroups": ["*"], "resources": resources, "verbs": ["*"]}]
     role = {"metadata": {"name": "sites"}, "rules": rules}
     podling_api.api.request("POST", kinds.CLUSTER_ROLE.path(), role)
@@ -85,6 +85,7 @@ def test_each_of_many_flaws_gets_one_finding(judge):
         ("no-update", ["edit-child:Config*"], f"data.host of {ROUTE} is not restored"),
         ("no-update", [HOST], f'{ROUTE}: data.host is "shop.example.com"'),
         ("no-namespace", ["namesake"], "a second object fails without reporting an error"),
+        ("takes-binding", ["namesake"], "a second object takes over a child of the first"),
         ("option-needs-right", [HOST], "the operator lacks a right to create namespaces"),
         ("option-loops", [HOST], "the cluster never comes to rest"),
         ("immutable", [HOST], "`patch configmaps` was refused with status 422, and no status"),
@@ -146,3 +147,7 @@ def test_a_trial_that_is_skipped_is_not_judged(judge):
     text = failure_of(judge, "leak", "create", "delete", skip=["*:delete"], require_all=True)
     assert "--require-all was given, and 1 of 2 were not judged" in text
     assert text.endswith("Not judged: 1 because --skip leaves it out.")
+
+
+def test_namesakes_may_share_a_binding(judge):
+    assert judge("shares-binding", "namesake").passed
