@@ -103,12 +103,14 @@ class Search:
 
     def _attempt(self, schedule: Schedule) -> Problem | None:
         if self._faultless and not schedule.is_fault:
-            with self._faultless.attempt(schedule, is_repeat=False) as (run, problem):
-                for title, item in run.remarks:
-                    self._report.remarks.setdefault(title, set()).add(item)
-                return problem
-        with self._runs.new() as run:
-            return Comparison(run, self._baseline).attempt(schedule)
+            with self._faultless.attempt(schedule, is_repeat=False) as attempt:
+                run, problem = attempt
+        else:
+            with self._runs.new() as run:
+                problem = Comparison(run, self._baseline).attempt(schedule)
+        for title, item in run.remarks:
+            self._report.remarks.setdefault(title, set()).add(item)
+        return problem
 
     def _try(self, schedule: Schedule, *, is_last: bool = False) -> None:
         has_time = not self._runs.is_out_of_time()

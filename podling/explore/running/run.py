@@ -86,7 +86,7 @@ class Run:
                 env={"TMPDIR": files, **scenario.env},
                 cwd=scenario.cwd,
             )
-            self.supervised = Supervised(self.operator, patience)
+            self.supervised = Supervised(self.operator, patience, self.cluster.api)
             self._companions = Companions(self.cluster, scenario, self.operator)
             stack.callback(self._companions.kill)
             stack.callback(self.operator.kill)
@@ -225,6 +225,8 @@ class Run:
         changes, is_progress = self.journal.poll()
         self.pace.advance(changes, is_progress=is_progress, is_busy=is_busy)
         self.is_computing = is_busy or changes > 0
+        if self.supervised.state is OperatorState.SCANNING:
+            self.pace.elapsed = 0  # That state has a time limit of its own.
         if has_new_state or has_ended:
             self.pace.begin_again()
 

@@ -85,7 +85,7 @@ class Comparison:
         if run.scenario.trials:
             try:
                 usual = set[str]().union(*self._baseline.refusals)
-                complaints.require_rights(run, complaints.refusals(run, usual))
+                complaints.require_rights(run, usual, lambda _: problem is None)
             except Stuck as refused:
                 return Problem(run.step, stuck=refused, origins=refused.origins)
         if problem:
@@ -141,7 +141,7 @@ class Comparison:
         run.has_fault = True
         run.crash()
         run.restart()
-        run.wait(lambda: run.supervised.state is not OperatorState.STARTING)
+        run.wait(lambda: run.supervised.state in (OperatorState.TAKING_OVER, OperatorState.UP))
         run.supervised.state = OperatorState.UP
         began = clock()
 

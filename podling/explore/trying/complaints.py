@@ -1,6 +1,6 @@
 """The signs that an operator could not do its work: refusals, and what it tells its user."""
 
-from collections.abc import Iterator, Sequence, Set
+from collections.abc import Callable, Iterator, Sequence, Set
 from typing import NamedTuple
 from urllib.parse import urlencode
 
@@ -14,6 +14,7 @@ from podling.kube import kinds
 from podling.kube.objects import meta
 
 QUOTE_MAX = 400
+DISPENSABLE = "These requests are refused, but the operator continues without them"
 _CONFLICT = "the object has been modified"
 """The API's own words for a conflict, which any write may meet by chance."""
 
@@ -67,18 +68,27 @@ def told(run: Run, usual: Set[str]) -> Signal | None:
     return max(new, key=lambda each: (each.is_alarm, each.text), default=None)
 
 
-def require_rights(run: Run, refused: Sequence[Refusal]) -> None:
-    """Raise Stuck if a right is missing, which no user of the operator can make up for."""
-    if lacking := [each for each in refused if each.lacks_right]:
+def require_rights(run: Run, usual: Set[str], is_dispensable: Callable[[Refusal], bool]) -> None:
+    """Raise Stuck if the work needs a missing right, which no user can make up for."""
+    lacking = []
+    for each in refusals(run, usual):
+        if each.lacks_right and (each.resource.split(".")[0] == "events" or is_dispensable(each)):
+            run.remarks.append((DISPENSABLE, str(each)))
+        elif each.lacks_right:
+            lacking.append(each)
+    if lacking:
         summary = f"the operator lacks a right to {lacking[0].verb} {lacking[0].resource}"
         details = dict.fromkeys(_quoted(run, each.message) for each in lacking)
         raise Stuck(summary, "\n".join(details), {each.resource for each in lacking})
 
 
-def judge(run: Run, usual: Set[str]) -> str:
-    """Raise Stuck for a missing right or a silent refusal. Describe any other new refusal."""
-    refused = refusals(run, usual)
-    require_rights(run, refused)
+def judge(run: Run, usual: Set[str], *, is_done: bool = False) -> str:
+    """Raise Stuck for a missing right or a silent refusal. Describe any other new refusal.
+
+    `is_done` says that the result looks right. A refused write is still work that was not done.
+    """
+    require_rights(run, usual, lambda each: is_done and each.verb in ("get", "list", "watch"))
+    refused = [each for each in refusals(run, usual) if not each.lacks_right]
     if not refused:
         return ""
     first = min(refused, key=lambda each: each.code)

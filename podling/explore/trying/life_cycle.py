@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from podling.explore.comparing import children
 from podling.explore.comparing.problems import Problem
-from podling.explore.errors import Inconclusive, Skipped, Stuck
+from podling.explore.errors import Declined, Inconclusive, Skipped, Stuck
 from podling.explore.observing.fields import READY, Fields, Key
 from podling.explore.observing.states import PODS, STORES, Difference, Place
 from podling.explore.planning.sample import Sample, merge_patch
@@ -28,7 +28,7 @@ _IN_PODS = (r"(image|tag)$", r"(env|resources|memory|cpu|args)$")
 _ORDERED = "A StatefulSet does not replace a pod that is not Ready. The operator has to delete it."
 
 
-def create(subject: Subject) -> None:
+def create(subject: Subject, *, needs_no_rights: bool = False) -> None:
     """Judge what the other runs take as usual."""
     run = subject.run
     user = subject.user
@@ -37,12 +37,12 @@ def create(subject: Subject) -> None:
     user.usual -= alarms | subject.baseline.refusals[run.step]
     user.wait()
     for each in complaints.refusals(run):
-        if str(each) in subject.baseline.refusals[0] and each.times <= PROBES_MAX:
-            subject.remark(
-                "These requests are refused when the operator starts, but it continues", each
-            )
+        is_probe = str(each) in subject.baseline.refusals[0] and each.times <= PROBES_MAX
+        if is_probe or (each.lacks_right and needs_no_rights):
+            subject.remark(complaints.DISPENSABLE, each)
             user.usual.add(str(each))
-    subject.settle()
+    if refusal := complaints.judge(run, user.usual):
+        raise Declined(refusal)
 
 
 def delete(subject: Subject) -> Problem | None:
@@ -133,7 +133,7 @@ def upgrade(new: str | Sequence[str], subject: Subject) -> Problem | None:
         return [e for e in found if transitions.matters(e, old) and not subject.sample.has(e.place)]
 
     subject.user.wait(differences)
-    refusal = complaints.judge(run, subject.user.usual)
+    refusal = complaints.judge(run, subject.user.usual, is_done=not differences())
     now = baseline.names.state(journal.snapshot).now
     gone = [key for key, values in old.now.items() if values and not now.get(key)]
     lost = [Difference(Place(key, ()), "missing", has_existed=True) for key in gone]
@@ -163,7 +163,7 @@ def _delete(subject: Subject, doomed: Key, made: dict[Key, Fields]) -> Problem |
 
     subject.user.delete(doomed)
     subject.user.wait(lambda: objects.get(doomed) or own())
-    complaints.judge(subject.run, subject.user.usual)
+    complaints.judge(subject.run, subject.user.usual, is_done=not (objects.get(doomed) or own()))
     if objects.get(doomed):
         held = [
             Difference(Place(key, path), "different", None, values[path])

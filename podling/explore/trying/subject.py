@@ -48,7 +48,7 @@ class Subject:
     def settle(self, is_wrong: Callable[[], object] = bool) -> None:
         """Wait, and judge the operator's refused requests. Raises Stuck and Declined."""
         self.user.wait(is_wrong)
-        if refusal := complaints.judge(self.run, self.user.usual):
+        if refusal := complaints.judge(self.run, self.user.usual, is_done=not is_wrong()):
             raise Declined(refusal)
 
     def remark(self, title: str, item: object) -> None:

@@ -15,8 +15,9 @@ from podling.explore.planning.sample import Sample
 from podling.explore.planning.schedules import Fault, Schedule
 from podling.explore.running.run import Run
 from podling.explore.running.runs import Runs
-from podling.explore.trying import drift, life_cycle, neighbors
+from podling.explore.trying import comparison, drift, life_cycle, neighbors
 from podling.explore.trying.subject import Subject
+from podling.kube import kinds
 from podling.kube.objects.comparison import dotted
 
 
@@ -43,12 +44,15 @@ class Trials:
         scenario = self._runs.scenario
         if schedule.trial == "upgrade":
             scenario = dataclasses.replace(scenario, operator=scenario.upgrade_from)
+        trial = self.plan[schedule]
+        if schedule.trial == "create" and self._baseline.refusals[self._sample.step]:
+            trial = partial(life_cycle.create, needs_no_rights=self._ends_alike_with_all_rights())
         with self._runs.new(scenario) as run:
             subject = Subject(run, self._baseline, self._sample)
             if is_repeat:  # No fault has yet shown how long the operator backs off.
                 subject.user.patience = scenario.patience or PATIENCE_MAX
             try:
-                problem = self.plan[schedule](subject)
+                problem = trial(subject)
             except Stuck as stuck:
                 problem = Problem(run.step, stuck=stuck, origins=stuck.origins)
             if problem:
@@ -56,6 +60,22 @@ class Trials:
             elif not self._baseline.writes[self._sample.step]:
                 raise Inconclusive("the operator writes nothing when the object is created")
             yield run, problem
+
+    def _ends_alike_with_all_rights(self) -> bool:
+        scenario = self._runs.scenario
+        steps = scenario.steps[: self._sample.step]
+        with self._runs.new(dataclasses.replace(scenario, steps=steps)) as run:
+            binding = {
+                "metadata": {"name": "podling:explore"},  # Such a name is not compared.
+                "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+                "subjects": [{"kind": "User", "name": run.operator.username}],
+            }
+            run.cluster.api.request("POST", kinds.CLUSTER_ROLE_BINDING.path(), binding)
+            try:
+                state = self._baseline.names.state(comparison.observe(run, 0)[-1].snapshot)
+            except Stuck:
+                return False
+            return not self._baseline.differences(run.step, state)
 
     def _add(self, name: str, text: str, trial: Callable[[Subject], Problem | None]) -> None:
         self.plan[Schedule(self._sample.step, Fault.TRIAL, trial=name, description=text)] = trial

@@ -87,6 +87,9 @@ def reconcile(site):
     elif not (site.status and "once" in FLAWS):
         site.set_finalizer(present=True)
         keep_route(site)
+        if FLAWS & {"optional-read", "needed-read"}:
+            with sites.tolerating(403 if "optional-read" in FLAWS else 404):
+                sites.request("GET", "/api/v1/nodes")
         keep_pod(site)
         keep_secret(site)
         if FLAWS & {"takes-binding", "shares-binding"} and not site.status:
@@ -99,6 +102,11 @@ def reconcile(site):
             site.set_status(lastReconciled=site.metadata["resourceVersion"])
 
 
+for _ in range(8 if "scans" in FLAWS else 0):  # kopf begins like this.
+    with sites.tolerating(403):
+        sites.request("GET", "/api/v1/namespaces")
+        break
+    threading.Event().wait(1)
 children = () if "blind" in FLAWS else (sites.ROUTES, "/api/v1/pods", "/api/v1/secrets")
 for watched in (SITES, *children):
     threading.Thread(target=watch, args=[watched], daemon=True).start()

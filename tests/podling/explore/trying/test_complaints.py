@@ -54,6 +54,10 @@ def test_a_missing_right_is_a_finding_even_if_the_status_tells_of_it(run):
     with pytest.raises(Stuck, match="lacks a right to create configmaps") as caught:
         complaints.judge(run, set())
     assert caught.value.origins == {"configmaps"}
+    with pytest.raises(Stuck, match="lacks a right"):
+        complaints.judge(run, set(), is_done=True)
+    complaints.require_rights(run, set(), lambda _: True)
+    assert run.remarks == [(complaints.DISPENSABLE, INVALID.replace("422", "403"))]
 
 
 def test_another_refusal_is_a_finding_only_if_it_is_new_and_the_user_is_not_told(run):

@@ -86,6 +86,7 @@ def test_each_of_many_flaws_gets_one_finding(judge):
         ("no-update", [HOST], f'{ROUTE}: data.host is "shop.example.com"'),
         ("no-namespace", ["namesake"], "a second object fails without reporting an error"),
         ("takes-binding", ["namesake"], "a second object takes over a child of the first"),
+        ("needed-read", ["create"], "the operator lacks a right to list nodes"),
         ("option-needs-right", [HOST], "the operator lacks a right to create namespaces"),
         ("option-loops", [HOST], "the cluster never comes to rest"),
         ("immutable", [HOST], "`patch configmaps` was refused with status 422, and no status"),
@@ -151,3 +152,8 @@ def test_a_trial_that_is_skipped_is_not_judged(judge):
 
 def test_namesakes_may_share_a_binding(judge):
     assert judge("shares-binding", "namesake").passed
+
+
+def test_a_right_that_the_work_does_not_need_is_a_remark(judge):
+    (refused,) = judge("scans optional-read", "create").remarks.values()
+    assert refused == {f"`list {e}` was refused with status 403" for e in ("namespaces", "nodes")}
