@@ -9,7 +9,7 @@ from podling.explore.observing import excuses, states
 from podling.explore.observing.fields import Key
 from podling.explore.observing.history import History
 from podling.explore.observing.journal import Request
-from podling.explore.observing.signals import SUMMARIES, Signal
+from podling.explore.observing.signals import SUMMARIES, Signal, is_state
 from podling.explore.observing.states import (
     IDENTITY,
     PODS,
@@ -172,6 +172,12 @@ class Baseline:
         # If each run has a key in some map that no other run has, then its keys are random.
         self._varying |= {(step, at) for at, runs in holders.items() if len(runs) == len(seen)}
         self.add_races(step, differences)
+        # Three runs in three states are a race too, although that looks like a random value.
+        self.races |= {
+            (step, e.place): e
+            for e in differences
+            if is_state(e.place.path) and (step, e.place) in self._random
+        }
 
     def _has_identity(self, step: int, place: Place) -> bool:
         """Return whether a replacement there is lost on a comparison of states, and matters."""

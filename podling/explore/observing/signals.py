@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from podling.explore.observing.fields import Fields, Key, is_built_in, words
+from podling.explore.observing.fields import Fields, Key, Path, is_built_in, words
 from podling.kube.objects.comparison import dotted
 
 _ERROR_FIELD = re.compile(r"\b(error|failure)s?\b")
@@ -21,6 +21,11 @@ class Signal(NamedTuple):
     text: str
     """It lacks the object's name, so that it is the same for a second object."""
     is_alarm: bool
+
+
+def is_state(path: Path) -> bool:
+    """Return whether a field is a phase, a state, or the status of a condition."""
+    return path[:1] == ("status",) and path[-1] in SUMMARIES
 
 
 def of(key: Key, values: Fields) -> Iterator[Signal]:

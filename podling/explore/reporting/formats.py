@@ -7,6 +7,7 @@ from typing import Any
 
 from podling.explore.comparing.problems import Problem
 from podling.explore.observing.journal import DIGEST
+from podling.explore.observing.signals import is_state
 from podling.explore.observing.states import IDENTITY, PODS, Difference, Place
 from podling.explore.planning import kubectl
 from podling.explore.planning.sample import CHANGED, CHANGED_BACK, CREATED
@@ -20,6 +21,9 @@ from podling.kube.objects.meta import Object
 
 VALUE_MAX = 160
 LINE_MAX = 300
+UNSTEADY = (
+    "Runs without faults ended in different states, which may be a bug or too short a --settle"
+)
 _MOMENTS = {
     CREATED: "creating it with that value",
     CHANGED: "the change, compared with creating it that way",
@@ -32,7 +36,7 @@ def as_text(report: Report) -> str:
         f"Finding {number}: {_describe(each, report.scenario)}"
         for number, each in enumerate(report.findings, 1)
     ]
-    for title, items in report.remarks.items():
+    for title, items in _remarks(report).items():
         parts.append(f"Remark: {title}:\n{listed(sorted(items))}")
     if report.races:
         first: dict[Place, str] = {}
@@ -78,7 +82,7 @@ def as_json(report: Report) -> Object:
             for each in report.findings
         ],
         "races": [{"step": step, **_difference_as_json(each)} for step, each in report.races],
-        "remarks": [{"title": t, "items": sorted(e)} for t, e in report.remarks.items()],
+        "remarks": [{"title": t, "items": sorted(e)} for t, e in _remarks(report).items()],
         "notes": report.notes,
         "notJudged": verdict.as_json(report.cases()),
         "schedules": [
@@ -99,6 +103,15 @@ def as_junit(report: Report) -> bytes:
     results = [("without faults", plain, report.error), *report.cases()]
     cases = [junit.Case(name, result, failures.get(name, why)) for name, result, why in results]
     return junit.document("podling explore", cases, report.seconds)
+
+
+def _remarks(report: Report) -> dict[str, set[str]]:
+    states = {
+        f"after step {step}: {_difference(each)}"
+        for step, each in report.races
+        if not each.place.path or is_state(each.place.path)
+    }
+    return report.remarks | ({UNSTEADY: states} if states else {})
 
 
 def _skipped(report: Report) -> str:

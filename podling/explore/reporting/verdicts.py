@@ -115,7 +115,10 @@ class Verdicts:
         for schedule, problem in self.suspects.items():
             self.report.dismiss(schedule, problem)
         self.suspects.clear()
-        self.report.races = [(step, each) for (step, _), each in self._baseline.races.items()]
+        races = {
+            (step, each.place): each for step, each in self.report.races
+        } | self._baseline.races
+        self.report.races = [(step, each) for (step, _), each in races.items()]
         for key, path in self._baseline.excused:
             self.report.remarks.setdefault(EXCUSED, set()).add(f"{key.kind}:{dotted(path)}")
 

@@ -3,6 +3,8 @@ import subprocess
 from pathlib import Path
 from xml.etree import ElementTree
 
+import pytest
+
 from podling.explore.comparing.problems import Problem
 from podling.explore.observing.fields import Key
 from podling.explore.observing.states import Difference, Place
@@ -10,6 +12,7 @@ from podling.explore.planning.schedules import Fault, Schedule, Write
 from podling.explore.reporting import formats
 from podling.explore.reporting.results import Finding, Report
 from podling.explore.scenario import Scenario
+from tests.podling.explore.observations import created, learned, site
 
 OUTAGE, BROKEN = Schedule(1, Fault.OUTAGE), Schedule(1, Fault.BROKEN_WATCH)
 
@@ -73,3 +76,13 @@ def test_a_claim_that_only_its_pod_still_holds_is_said_to_be_in_deletion():
     place = at("PersistentVolumeClaim", "metadata", "deletionTimestamp")
     text = formats.as_text(report_of(Difference(place, "different", None, "<time>")))
     assert text.startswith("Finding 1: PersistentVolumeClaim default/shop is being deleted\n")
+
+
+@pytest.mark.parametrize("values", ["aab", "abc"])
+def test_runs_without_faults_that_end_in_different_states_get_a_remark(values):
+    baseline = learned(*(created(site(status={"state": each, "node": each})) for each in values))
+    report = Report(Scenario(), races=[(1, each) for each in baseline.races.values()])
+    assert formats.as_text(report).startswith(
+        f"Remark: {formats.UNSTEADY}:\n"
+        f'  after step 1: Site default/shop: status.state is "{values[-1]}" instead of "a"\n\n'
+    )

@@ -63,7 +63,10 @@ def test_the_json_keeps_its_keys(report):
         "seconds": 0,
         "writes": 3,
         "races": [KEY._asdict() | {"step": 1, "change": "missing"}],
-        "remarks": [{"title": "Unused", "items": ["spec.color"]}],
+        "remarks": [
+            {"title": "Unused", "items": ["spec.color"]},
+            {"title": formats.UNSTEADY, "items": ["after step 1: Service web/a is missing"]},
+        ],
         "notes": ["A note."],
         "notJudged": [skipped],
         "schedules": [
