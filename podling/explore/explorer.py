@@ -115,8 +115,13 @@ class Explorer:
             trials = Trials(runs, first, self._sample or self._subject(parent, first))
             self._search = search = Search(runs, first, trials, report, lambda: self._elapsed)
             search.run(list(trials.plan), of_trials)
+        elif scenario.trials:
+            report.left_out.append("all trials")
         if of_faults or not of_trials:
             search = self._try_faults(runs, baseline or self._learn(runs, scenario), of_faults)
+        else:  # To count them would take further runs without faults.
+            report.left_out.append("all other schedules")
+        report.notes += [f"Warning: {each}." for each in report.idle_options(self._scenario)]
         search.verdicts.check(is_out_of_time=runs.is_out_of_time())
 
     def _subject(self, parent: ClusterFork, baseline: Baseline) -> Sample:

@@ -2,7 +2,6 @@
 
 import contextlib
 from collections.abc import Callable, Sequence
-from fnmatch import fnmatchcase
 from functools import partial
 
 from podling.explore.comparing.baseline import Baseline
@@ -16,6 +15,7 @@ from podling.explore.reporting.results import Report
 from podling.explore.reporting.verdicts import Verdicts
 from podling.explore.running.runs import Runs
 from podling.explore.trying.comparison import Comparison
+from podling.judging.report_text import counted
 
 _RESTARTS = (Fault.CRASH, Fault.RESTART, Fault.OUTAGE, Fault.OLD_VIEW, Fault.TRIAL)
 
@@ -49,9 +49,12 @@ class Search:
         report = self._report
         report.writes = sum(map(len, self._baseline.writes))
         self._plan = plan
-        for each in schedules.chosen(plan, only):
+        chosen = schedules.chosen(plan, only)
+        if count := len(plan) - len(chosen):
+            report.left_out.append(counted(count, "trial" if plan[0].trial else "schedule"))
+        for each in chosen:
             report.schedules.append(each)
-            if any(each.id == one or fnmatchcase(each.id, one) for one in report.scenario.skip):
+            if any(map(each.matches, report.scenario.skip)):
                 report.skipped[each] = "--skip leaves it out"
             else:
                 self._chosen.append(each)

@@ -120,6 +120,9 @@ class Schedule:
         """Whether the operator sees none of the events of some step."""
         return self.fault is Fault.OUTAGE or (self.fault is Fault.BROKEN_WATCH and not self.write)
 
+    def matches(self, pattern: str) -> bool:
+        return self.id == pattern or fnmatchcase(self.id, pattern)
+
     def __str__(self) -> str:
         if self.trial:
             return self.description

@@ -132,6 +132,8 @@ def _summary(report: Report) -> str:
     sentences = [] if report.status == 2 else [f"{findings}."]
     sentences.append(f"The operator makes {counted(report.writes, 'write')}.")
     sentences.append(f"Schedules: {results}, in {report.seconds:.0f} s.")
+    if report.left_out:
+        sentences.append(f"--only leaves out {' and '.join(report.left_out)}.")
     if report.unconfirmed:
         sentences.append("Some differences were not confirmed: see above.")
     return " ".join([*sentences, verdict.caveat(report.cases())]).rstrip()

@@ -77,6 +77,8 @@ class Report:
     cut_short: set[Schedule] = field(default_factory=set, kw_only=True)
     remarks: dict[str, set[str]] = field(default_factory=dict, kw_only=True)
     """What may be by design: a title, with the objects or fields to which it applies."""
+    left_out: list[str] = field(default_factory=list, kw_only=True)
+    """What `only` leaves out, such as "3 trials"."""
     findings: list[Finding] = field(default_factory=list)
     races: list[tuple[int, Difference]] = field(default_factory=list)
     """The differences between runs without faults, each with its step."""
@@ -90,6 +92,19 @@ class Report:
     def dismiss(self, schedule: Schedule, problem: Problem) -> None:
         self.skipped[schedule] = "it differed, but no repeat confirmed that"
         self.unconfirmed[schedule] = problem
+
+    def idle_options(self, scenario: Scenario) -> Iterator[str]:
+        """Describe the options that have no effect. `scenario` is as the user has given it."""
+        trials = {e.trial for e in self.schedules if not any(map(e.matches, scenario.skip))}
+        if scenario.upgrade_from and "upgrade" not in trials:
+            yield "--upgrade-from has no effect, because its trial is left out"
+        if scenario.trials and not scenario.sample and trials <= {"", "upgrade"}:
+            yield "--trials has no effect, because all trials are left out"
+        for pattern in scenario.skip:
+            if not any(each.matches(pattern) for each in self.schedules):
+                yield f"--skip {pattern} has no effect, because it matches no chosen schedule"
+        if (scenario.parallel or 1) > 1 and str(scenario.webhook_port).isdigit():
+            yield "--parallel has no effect, because the webhook port is fixed"
 
     def cases(self) -> list[Case]:
         results = dict.fromkeys(self.passed, "passed") | dict.fromkeys(self.skipped, "skipped")

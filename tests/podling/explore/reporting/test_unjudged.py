@@ -42,3 +42,19 @@ def test_no_reason_remark_or_command_shows_a_secret():
     assert repr(report).count(text) == 3
     hide_secrets(report)
     assert "correct-horse" not in repr(report)
+
+
+@pytest.mark.parametrize(
+    ("options", "trial", "idle"),
+    [
+        ({"upgrade_from": "old", "trials": True}, "create", ["--upgrade-from"]),
+        ({"upgrade_from": "old", "trials": True}, "upgrade", ["--trials"]),
+        ({"upgrade_from": "old", "skip": ["*:upgrade"]}, "upgrade", ["--upgrade-from"]),
+        ({"skip": ["create"]}, "create", ["--skip"]),
+        ({"parallel": 2, "webhook_port": 9443}, "create", ["--parallel"]),
+        ({"parallel": 2, "webhook_port": "{port}"}, "create", []),
+    ],
+)
+def test_an_option_without_effect_is_named(options, trial, idle):
+    report = Report(Scenario(**options), [RESTART, Schedule(1, Fault.TRIAL, trial=trial)])
+    assert [each.split()[0] for each in report.idle_options(report.scenario)] == idle

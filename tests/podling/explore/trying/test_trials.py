@@ -145,8 +145,11 @@ def test_written_steps_get_trials_on_request_and_commands_that_show_them(
 
 
 def test_a_trial_that_is_skipped_is_not_judged(judge):
-    text = failure_of(judge, "leak", "create", "delete", skip=["*:delete"], require_all=True)
+    options = {"skip": ["*:delete"], "require_all": True, "upgrade_from": "false"}
+    text = failure_of(judge, "leak", "create", "delete", **options)
     assert "--require-all was given, and 1 of 2 were not judged" in text
+    assert re.search(r"--only leaves out \d+ trials and all other schedules\.", text)
+    assert "Warning: --upgrade-from has no effect" in text
     assert text.endswith("Not judged: 1 because --skip leaves it out.")
 
 
