@@ -110,7 +110,7 @@ _REPLACED = ("--only", "--patience", "--junit")
     "--parallel",
     type=int,
     metavar="N",
-    help="Maximum number of runs at a time (default: as many as memory allows).",
+    help="Maximum number of runs at a time (default: as many as memory and CPUs allow).",
 )
 @click.option(
     "--budget",

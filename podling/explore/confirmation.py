@@ -7,7 +7,7 @@ from functools import partial
 from podling.explore.comparing.baseline import Baseline
 from podling.explore.comparing.problems import Problem
 from podling.explore.errors import Interrupted, Skipped
-from podling.explore.planning.schedules import Schedule
+from podling.explore.planning.schedules import Fault, Schedule
 from podling.explore.reporting.results import Finding
 from podling.explore.reporting.verdicts import Verdicts, first_of
 from podling.explore.running.runs import Runs
@@ -17,7 +17,7 @@ from podling.explore.trying.trials import Trials
 
 ROUNDS = 3
 #: What tries the schedules that have no fault.
-Faultless = Transitions | Trials | None
+Faultless = dict[Fault, Transitions | Trials]
 
 
 class Confirmation:
@@ -48,8 +48,11 @@ class Confirmation:
     def _repeat(self, schedule: Schedule, first: Problem) -> Finding | Problem | None:
         """Return a finding if the problem occurs again, or else what has happened instead."""
         try:
-            if self._faultless and not schedule.is_fault:
-                with self._faultless.attempt(schedule, is_repeat=True) as (run, again):
+            if not schedule.is_fault:
+                with self._faultless[schedule.fault].attempt(schedule, is_repeat=True) as (
+                    run,
+                    again,
+                ):
                     shared = again and again.shared_with(first)
                     return self._runs.finding(run, shared, schedule.id) if shared else again
             with self._runs.new() as run:

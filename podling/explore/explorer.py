@@ -4,18 +4,19 @@ import threading
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from itertools import zip_longest
+from itertools import chain, zip_longest
 from pathlib import Path
 
 from podling.aiokit.clock import WallClock
 from podling.cluster.errors import LauncherError
 from podling.explore.comparing.baseline import REFERENCES, Baseline, Observation
 from podling.explore.comparing.problems import Problem
+from podling.explore.confirmation import Faultless
 from podling.explore.errors import Exited, ExploreError, Interrupted, Looping, Skipped, Stuck
 from podling.explore.planning import schedules
 from podling.explore.planning.patience import PATIENCE_MAX
 from podling.explore.planning.sample import CREATED, Sample, declared_statuses
-from podling.explore.planning.schedules import Fault
+from podling.explore.planning.schedules import Fault, Schedule
 from podling.explore.reporting import hiding
 from podling.explore.reporting.results import Finding, Report
 from podling.explore.running import preparation
@@ -53,6 +54,7 @@ class Explorer:
         self._runs: Runs | None = None
         self._search: Search | None = None
         self._sample: Sample | None = None
+        self._faultless: Faultless = {}
         self._complaints: set[str] = set()
         self._lock = threading.Lock()
 
@@ -74,6 +76,7 @@ class Explorer:
             with preparation.prepared(cluster, self._scenario) as parent:
                 self._explore_in(parent)
         except Interrupted:
+            report.is_out_of_time = True
             report.error = "the budget ended during the runs without faults, so no fault was tried"
         except Looping:
             report.notes.append(
@@ -109,18 +112,21 @@ class Explorer:
         if of_trials and not (scenario.trials or scenario.upgrade_from):
             raise ExploreError("written steps get trials only with --trials")
         baseline = None if self._sample else self._learn(runs, scenario)
+        chosen: list[Schedule] = []
         if (scenario.trials or scenario.upgrade_from) and (of_trials or not of_faults):
             # The trials need only the sample's creation, and so begin sooner.
             first = baseline or self._learn(runs, replace(scenario, steps=scenario.steps[:CREATED]))
             trials = Trials(runs, first, self._sample or self._subject(parent, first))
-            self._search = search = Search(runs, first, trials, report, lambda: self._elapsed)
-            search.run(list(trials.plan), of_trials)
+            self._faultless[Fault.TRIAL] = trials
+            search = self._new_search(runs, first)
+            chosen = search.choose(list(trials.plan), of_trials)
         elif scenario.trials:
             report.left_out.append("all trials")
         if of_faults or not of_trials:
-            search = self._try_faults(runs, baseline or self._learn(runs, scenario), of_faults)
-        else:  # To count them would take further runs without faults.
+            search = self._try_faults(runs, baseline, of_faults, chosen)
+        else:  # To count the others would take further runs without faults.
             report.left_out.append("all other schedules")
+            search.run(list(chain(*schedules.in_turn(chosen))))
         report.notes += [f"Warning: {each}." for each in report.idle_options(self._scenario)]
         search.verdicts.check(is_out_of_time=runs.is_out_of_time())
 
@@ -132,17 +138,34 @@ class Explorer:
         step = max(steps, key=lambda each: len(baseline.made[each]))
         return Sample(parent, self._scenario, baseline.given[step][-1], step)
 
-    def _try_faults(self, runs: Runs, baseline: Baseline, only: list[str]) -> Search:
+    def _new_search(self, runs: Runs, baseline: Baseline) -> Search:
+        self._search = Search(runs, baseline, self._faultless, self.report, lambda: self._elapsed)
+        return self._search
+
+    def _try_faults(
+        self, runs: Runs, baseline: Baseline | None, only: list[str], trials: list[Schedule]
+    ) -> Search:
+        """Try one trial of each kind, then one fault of each kind, and then all others."""
+        first, trials = schedules.in_turn(trials)
+        if of_trials := self._search:
+            of_trials.run(first)
+        try:
+            baseline = baseline or self._learn(runs, runs.scenario)
+        except (ExploreError, Looping):
+            if of_trials:  # The trials do not need the later steps.
+                self._search = of_trials
+                of_trials.run(trials)
+            raise
         existing = [baseline.existing(step) for step in range(len(baseline.writes))]
         plan = schedules.plan(baseline.writes, existing)
-        transitions = None
         if self._sample:  # Changes and faults take turns, so that a short budget has some of each.
-            transitions = Transitions(runs, baseline, self._sample)
+            self._faultless[Fault.CHANGE] = Transitions(runs, baseline, self._sample)
             pairs = zip_longest(self._sample.schedules(), plan)
             plan = [each for pair in pairs for each in pair if each is not None]
-        self._search = Search(runs, baseline, transitions, self.report, lambda: self._elapsed)
-        self._search.run(plan, only)
-        return self._search
+        search = self._new_search(runs, baseline)
+        first, rest = schedules.in_turn(search.choose(plan, only))
+        search.run(first + trials + rest)
+        return search
 
     def _add_repeat(self, finding: Finding) -> None:
         only = [each.id for each in finding.schedules][:1]
@@ -158,11 +181,13 @@ class Explorer:
         self._activity = "running the steps without faults"
         self._search = None
         runs.is_out_of_time = lambda: self._elapsed >= scenario.budget
+        began = self._elapsed
         try:
             baseline = Baseline(
                 runs.each(partial(self._observe, runs, scenario), range(REFERENCES))
             )
             baseline.declared = declared_statuses(runs.parent)
+            baseline.duration = self._elapsed - began
             return baseline
         except ExploreError as error:
             if runs.parallel == 1 or not isinstance(error.__cause__, Exited):

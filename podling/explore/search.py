@@ -39,13 +39,10 @@ class Search:
         self._report = report
         self._elapsed = elapsed
         self._budget = report.scenario.budget
-        self._learning = elapsed()
-        """How long the runs without faults have taken."""
         self._plan: list[Schedule] = []
-        self._chosen: list[Schedule] = []
 
-    def run(self, plan: list[Schedule], only: Sequence[str]) -> None:
-        """Raises ExploreError."""
+    def choose(self, plan: list[Schedule], only: Sequence[str]) -> list[Schedule]:
+        """Add schedules to the report, and return those to try. Raises ExploreError."""
         report = self._report
         report.writes = sum(map(len, self._baseline.writes))
         self._plan = plan
@@ -56,22 +53,30 @@ class Search:
             report.schedules.append(each)
             if any(map(each.matches, report.scenario.skip)):
                 report.skipped[each] = "--skip leaves it out"
-            else:
-                self._chosen.append(each)
+        return [each for each in chosen if each not in report.skipped]
+
+    def run(self, waiting: list[Schedule]) -> None:
+        """What the repeats leave of their reserve goes to further schedules. Raises ExploreError."""
         try:
-            self._try_all()
-            self.activity = "confirming"
-            self._runs.is_out_of_time = lambda: self._elapsed() >= self._budget
-            Confirmation(self._runs, self._baseline, self._faultless, self.verdicts).run()
-            report.is_out_of_time |= self._runs.is_out_of_time()
+            while waiting:
+                self._try_all(waiting)
+                tried = self.verdicts.tried
+                waiting = [each for each in waiting if each not in tried]
+                self.activity = "confirming"
+                self._runs.is_out_of_time = lambda: self._elapsed() >= self._budget
+                Confirmation(self._runs, self._baseline, self._faultless, self.verdicts).run()
+                self._report.is_out_of_time |= self._runs.is_out_of_time()
+                if self._has_only_reserve_left():
+                    break
         finally:
             self.verdicts.close()
 
-    def _try_all(self) -> None:
+    def _try_all(self, chosen: list[Schedule]) -> None:
         runs = self._runs
+        self.activity = "trying schedules"
         runs.is_out_of_time = self._has_only_reserve_left
-        work: list[Callable[[], None]] = [partial(self._try, each) for each in self._chosen]
-        if any(each.fault in _RESTARTS for each in self._chosen):
+        work: list[Callable[[], None]] = [partial(self._try, each) for each in chosen]
+        if not runs.patience.knows_takeover and any(each.fault in _RESTARTS for each in chosen):
             # Restarted operators wait until this has found out how long they need.
             runs.patience.takeover = TAKEOVER_MAX
             work.insert(0, self._time_takeover)
@@ -79,34 +84,34 @@ class Search:
         self.activity = "trying again with more patience"
         runs.each(self._try, self.verdicts.hasty())
         if not (tried := self.verdicts.tried):
-            raise ExploreError(
-                f"the budget ended too soon; the runs without faults took {self._learning:.0f} s"
-            )
+            took = f"the runs without faults took {self._baseline.duration:.0f} s"
+            raise ExploreError(f"the budget ended too soon; {took}")
         if any(each.fault is Fault.ERROR and each not in tried for each in self._plan):
             runs.patience.assume_the_longest()  # Its longest back-off may not have been seen.
 
     def _has_only_reserve_left(self) -> bool:
-        return self._elapsed() + self.verdicts.reserve(self._learning) >= self._budget
+        return self._elapsed() + self.verdicts.reserve(self._baseline.duration) >= self._budget
 
     def _time_takeover(self) -> None:
         seconds: float | None = 0.0
         with contextlib.suppress(Skipped, Stuck, Interrupted), self._runs.new() as run:
             seconds = Comparison(run, self._baseline).time_takeover(self._elapsed)
+            self._runs.patience.knows_takeover = any(self._baseline.writes[1:])
         self._runs.patience.takeover = seconds or 0.0
         if seconds is None:
             raise ExploreError(
                 f"after a restart, the operator ignores a step for more than {TAKEOVER_MAX:g} s. "
                 "If it waits for its predecessor's lock, shorten that or turn it off."
             )
-        if seconds and not any(each.startswith("After a restart") for each in self._report.notes):
+        if seconds:
             self._report.notes.append(
                 f"After a restart, the operator waits about {seconds:.0f} s, probably for a lock. "
                 "An exploration is quicker without that."
             )
 
     def _attempt(self, schedule: Schedule) -> Problem | None:
-        if self._faultless and not schedule.is_fault:
-            with self._faultless.attempt(schedule, is_repeat=False) as attempt:
+        if not schedule.is_fault:
+            with self._faultless[schedule.fault].attempt(schedule, is_repeat=False) as attempt:
                 run, problem = attempt
         else:
             with self._runs.new() as run:

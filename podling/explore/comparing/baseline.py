@@ -66,6 +66,8 @@ class Baseline:
         self.given = [each.given for each in runs[0]]
         self.declared: dict[str, Set[str]] = {}
         """The fields of the status that the CRD of each kind declares."""
+        self.duration = 0.0
+        """How many seconds the runs without faults have taken."""
         self.excused: set[Place] = set()
         """The fields that have differed, and were let pass."""
         self._runs = runs

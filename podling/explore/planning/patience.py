@@ -12,19 +12,21 @@ class Patience:
 
     def __init__(self, scenario: Scenario) -> None:
         self._given = scenario.patience
-        self._least = max(PATIENCE_MIN, 2 * scenario.settle)
+        self.least = scenario.patience or max(PATIENCE_MIN, 2 * scenario.settle)
+        """`seconds` for an operator that is in no back-off."""
         self.back_offs: list[float] = []
         """How long the operator has taken to repeat writes that failed."""
         self.awaited: dict[object, float] = {}
         """How long each run has been waiting for such a repeat. It may yet come."""
         self.takeover = 0.0
         """How long a restarted operator waits for the lock of its predecessor."""
+        self.knows_takeover = False
 
     @property
     def seconds(self) -> float:
         """The time without a change after which a wrong state is final."""
         longest = max([0.0, *self.back_offs, *list(self.awaited.values())])
-        return self._given or max(self._least, min(PATIENCE_MAX, MARGIN * longest))
+        return self._given or max(self.least, min(PATIENCE_MAX, MARGIN * longest))
 
     def in_step(self, longest_pause: float, *, awaits_repeat: bool) -> float:
         """Return `seconds`, or more if the operator has paused in this step or owes a write."""

@@ -227,3 +227,12 @@ def chosen(schedules: list[Schedule], patterns: Sequence[str]) -> list[Schedule]
             raise ExploreError(f"no schedule matches {pattern!r}. The first ones are:{some}")
         wanted.update(found)
     return [each for each in schedules if each in wanted or not patterns]
+
+
+def in_turn(schedules: Sequence[Schedule]) -> tuple[list[Schedule], list[Schedule]]:
+    """Return the first schedule of each kind of fault or trial, and the others."""
+    found: dict[tuple[Fault, str], Schedule] = {}
+    for each in schedules:
+        found.setdefault((each.fault, each.trial.partition(":")[0]), each)
+    first = list(found.values())
+    return first, [each for each in schedules if each not in first]

@@ -36,7 +36,7 @@ class Verdicts:
 
     @property
     def tried(self) -> set[Schedule]:
-        return {*self.report.passed, *self.report.skipped, *self.suspects}
+        return {*self.report.passed, *self.report.skipped, *self.report.failed, *self.suspects}
 
     def note_attempt(self, schedule: Schedule, problem: Problem | None) -> None:
         if problem:

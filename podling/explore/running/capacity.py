@@ -22,6 +22,10 @@ def cpus() -> int:
     return count
 
 
+def is_overloaded() -> bool:
+    return os.getloadavg()[0] > 2 * (os.cpu_count() or 1)
+
+
 def free_memory() -> int | None:
     """Return the bytes that can be used without swapping, or None where that is not known."""
     if not portable.HAS_PROC:

@@ -28,6 +28,7 @@ PARALLEL_BLIND = 16
 """The most runs at a time where the free memory is not known."""
 FILES_PER_RUN = 8
 CHECK_SECONDS = 0.1
+OVERLOADED_PAUSE = 1.0
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
@@ -95,8 +96,10 @@ class Runs:
         return [future.result() for future in begun]
 
     def _has_room(self, active: int) -> bool:
-        resting = sum(not each.is_computing for each in list(self._running))
-        if active >= self.parallel or active - resting >= 3 * capacity.cpus():
+        # On an overloaded machine, a run that has only just fallen silent is waiting for its server.
+        pause = OVERLOADED_PAUSE if capacity.is_overloaded() else 0
+        resting = sum(not e.is_computing and e.pace.idle >= pause for e in list(self._running))
+        if active >= self.parallel or active - resting >= (2 if pause else 3) * capacity.cpus():
             return False
         return not active or 2 * (capacity.free_memory() or 0) >= (self._memory or 0)
 

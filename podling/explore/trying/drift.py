@@ -117,7 +117,7 @@ def _is_restored(subject: Subject, what: str, is_wrong: Callable[[], object]) ->
     run.has_fault = True
     run.crash()
     run.restart()
-    subject.user.patience = run.patience.seconds  # A new process is in no back-off.
+    subject.user.patience = run.patience.least  # A new process is in no back-off.
     subject.settle(is_wrong)
     if not is_wrong():
         subject.remark("These are restored only at the next reconcile", what)

@@ -92,7 +92,7 @@ def bad_change(subject: Subject) -> None:
     for change in changes_of_pods(sample):
         changed = change.applied(changed)
         user.patch(sample.key, merge_patch(sample.obj, changed))
-        user.wait(lambda: not bad_pods() and run.pace.idle < run.patience.seconds)
+        user.wait(lambda: not bad_pods() and run.pace.idle < run.patience.least)
         if bad_pods():
             break
     else:

@@ -20,6 +20,7 @@ class Subject:
         self.baseline = baseline
         self.sample = sample
         self.user = User(run, baseline.usual(sample.step))
+        self.user.patience = run.patience.least
         self.objects = run.journal.snapshot.now
         run.record()
 

@@ -160,3 +160,8 @@ def test_namesakes_may_share_a_binding(judge):
 def test_a_right_that_the_work_does_not_need_is_a_remark(judge):
     (refused,) = judge("scans optional-read", "create").remarks.values()
     assert refused == {f"`list {e}` was refused with status 403" for e in ("namespaces", "nodes")}
+
+
+def test_further_trials_of_a_kind_wait_until_each_fault_has_had_a_turn(judge):
+    report = judge("", "delete-child:[CP]*", "1:error:create:secrets*", parallel=1)
+    assert [each.fault for each in report.passed] == ["trial", "error", "trial"]
