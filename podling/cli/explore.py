@@ -16,10 +16,11 @@ from podling.cli.value_types import UserPath
 from podling.explore import scenario
 from podling.explore.errors import ExploreError
 from podling.explore.explorer import Explorer
+from podling.explore.planning import continuation
 from podling.explore.reporting import formats
 from podling.testing.clusters import Clusters
 
-_REPLACED = ("--only", "--patience", "--junit")
+_REPLACED = ("--only", "--patience", "--junit", "--continue-from")
 """The options that the command which repeats a finding leaves out."""
 
 
@@ -119,6 +120,12 @@ _REPLACED = ("--only", "--patience", "--junit")
     help="Time limit of the whole exploration (default: 10m).",
 )
 @click.option(
+    "--continue-from",
+    type=UserPath(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="JSON report of an earlier run. The schedules that it did not reach are tried first.",
+)
+@click.option(
     "--settle",
     type=duration,
     metavar="DURATION",
@@ -153,6 +160,7 @@ def explore(
     timelines: Path | None,
     junit: Path | None,
     output: str,
+    continue_from: Path | None,
     **options: Any,
 ) -> None:
     """Find an operator's bugs by trying a fault at each of its writes.
@@ -167,6 +175,8 @@ def explore(
     """
     try:
         explorer = Explorer(_scenario(file, options), timelines, _repeat, system_wall_clock)
+        if continue_from:
+            explorer.report.earlier = continuation.load(continue_from)
     except (ExploreError, OSError) as error:
         raise click.UsageError(os_errors.describe(error)) from None
     verdicts.prepare_outputs(junit, timelines)

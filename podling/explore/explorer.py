@@ -126,7 +126,7 @@ class Explorer:
             search = self._try_faults(runs, baseline, of_faults, chosen)
         else:  # To count the others would take further runs without faults.
             report.left_out.append("all other schedules")
-            search.run(list(chain(*schedules.in_turn(chosen))))
+            search.run(list(chain(*schedules.in_turn(chosen, report.earlier.tried))))
         report.notes += [f"Warning: {each}." for each in report.idle_options(self._scenario)]
         search.verdicts.check(is_out_of_time=runs.is_out_of_time())
 
@@ -146,7 +146,7 @@ class Explorer:
         self, runs: Runs, baseline: Baseline | None, only: list[str], trials: list[Schedule]
     ) -> Search:
         """Try one trial of each kind, then one fault of each kind, and then all others."""
-        first, trials = schedules.in_turn(trials)
+        first, trials = schedules.in_turn(trials, self.report.earlier.tried)
         if of_trials := self._search:
             of_trials.run(first)
         try:
@@ -163,8 +163,11 @@ class Explorer:
             pairs = zip_longest(self._sample.schedules(), plan)
             plan = [each for pair in pairs for each in pair if each is not None]
         search = self._new_search(runs, baseline)
-        first, rest = schedules.in_turn(search.choose(plan, only))
-        search.run(first + trials + rest)
+        first, rest = schedules.in_turn(
+            trials + search.choose(plan, only), self.report.earlier.tried
+        )
+        # Each kind of trial has had its turn already.
+        search.run(sorted(first, key=lambda each: bool(each.trial)) + rest)
         return search
 
     def _add_repeat(self, finding: Finding) -> None:

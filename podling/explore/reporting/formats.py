@@ -5,6 +5,8 @@ import re
 from itertools import zip_longest
 from typing import Any
 
+import msgspec
+
 from podling.explore.comparing.problems import Problem
 from podling.explore.observing.journal import DIGEST
 from podling.explore.observing.signals import is_state
@@ -84,6 +86,7 @@ def as_json(report: Report) -> Object:
         "races": [{"step": step, **_difference_as_json(each)} for step, each in report.races],
         "remarks": [{"title": t, "items": sorted(e)} for t, e in _remarks(report).items()],
         "notes": report.notes,
+        "continuation": msgspec.to_builtins(report.continuation()),
         "notJudged": verdict.as_json(report.cases()),
         "schedules": [
             {"id": name, "description": str(each), "result": result, "reason": reason or None}

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from podling.explore.comparing.problems import Problem
 from podling.explore.observing.states import Difference
+from podling.explore.planning.continuation import Continuation
 from podling.explore.planning.schedules import Fault, Schedule
 from podling.explore.scenario import Scenario
 from podling.judging.junit import Case
@@ -79,6 +80,7 @@ class Report:
     """What may be by design: a title, with the objects or fields to which it applies."""
     left_out: list[str] = field(default_factory=list, kw_only=True)
     """What `only` leaves out, such as "3 trials"."""
+    earlier: Continuation = field(default=Continuation(), kw_only=True)
     findings: list[Finding] = field(default_factory=list)
     races: list[tuple[int, Difference]] = field(default_factory=list)
     """The differences between runs without faults, each with its step."""
@@ -106,6 +108,14 @@ class Report:
         if (scenario.parallel or 1) > 1 and str(scenario.webhook_port).isdigit():
             yield "--parallel has no effect, because the webhook port is fixed"
 
+    def continuation(self) -> Continuation:
+        skipped = (e for e in self.skipped if not any(map(e.matches, self.scenario.skip)))
+        now = [e.id for e in (*self.failed, *skipped, *self.passed) if e not in self.unconfirmed]
+        before = [each for each in self.earlier.tried if each not in now]
+        failed = {*self.earlier.failed, *(each.id for each in self.failed)}
+        failed -= {each.id for each in self.passed}
+        return Continuation(tried=(*before, *now), failed=tuple(sorted(failed)))
+
     def cases(self) -> list[Case]:
         results = dict.fromkeys(self.passed, "passed") | dict.fromkeys(self.skipped, "skipped")
         cut_short = self.cut_short.intersection(self.untried)
@@ -115,6 +125,8 @@ class Report:
             self.untried if self.is_out_of_time else (), "the time budget ran out"
         )
         reasons |= dict.fromkeys(cut_short, "the time budget ran out in mid-run") | self.skipped
+        earlier = set(self.earlier.tried)
+        reasons |= {e: "only an earlier run has tried it" for e in self.untried if e.id in earlier}
         return [Case(e.id, results.get(e, "untried"), reasons.get(e, "")) for e in self.schedules]
 
     @property

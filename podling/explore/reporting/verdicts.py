@@ -127,6 +127,10 @@ class Verdicts:
         report = self.report
         if report.findings:
             return
+        failed = report.continuation().failed
+        for each in report.schedules:
+            if each.id in failed and not any(map(each.matches, report.scenario.skip)):
+                raise ExploreError(f"{each.id} failed in an earlier run, and has not passed since")
         for each in report.inconclusive:
             if each.trial in ("create", "upgrade"):  # The user's own input does not work.
                 raise ExploreError(f"in {each.id}, {report.skipped[each]}")

@@ -177,3 +177,14 @@ def test_results_that_cannot_be_written_are_not_findings(example):
     done = run(*EXPLORE, "--junit=out", "--setup=rm out; mkdir out; false", "--", "true")
     assert done.returncode == 2
     assert "cannot write the results" in done.stderr
+
+
+def test_a_second_run_begins_with_what_the_first_has_not_tried(example):
+    command = [*EXPLORE, "--settle=1s", "--parallel=1", "-ojson", "--only=1:error:create:secrets*"]
+    operator = ["--", sys.executable, "fixed.py"]
+    Path("1.json").write_text(run(*command, *operator).stdout)
+    done = run(
+        *command, "--only=1:lost-response:create:secrets*", "--continue-from=1.json", *operator
+    )
+    tried = json.loads(done.stdout)["continuation"]["tried"]
+    assert [each.split(":")[1] for each in tried] == ["lost-response", "error"]

@@ -68,6 +68,7 @@ def test_the_json_keeps_its_keys(report):
             {"title": formats.UNSTEADY, "items": ["after step 1: Service web/a is missing"]},
         ],
         "notes": ["A note."],
+        "continuation": {"version": 1, "tried": (RESTART.id,), "failed": (RESTART.id,)},
         "notJudged": [skipped],
         "schedules": [
             {"id": RESTART.id, "description": str(RESTART), "result": "failed", "reason": None},
