@@ -9,7 +9,7 @@ from podling.explore.comparing.problems import Problem
 from podling.explore.errors import Interrupted, Skipped
 from podling.explore.planning.schedules import Fault, Schedule
 from podling.explore.reporting.results import Finding
-from podling.explore.reporting.verdicts import Verdicts, first_of
+from podling.explore.reporting.verdicts import FINDINGS_MAX, Verdicts, first_of
 from podling.explore.running.runs import Runs
 from podling.explore.trying.comparison import Comparison
 from podling.explore.trying.transitions import Transitions
@@ -30,8 +30,22 @@ class Confirmation:
         self._baseline = baseline
         self._faultless = faultless
         self._verdicts = verdicts
+        self._trials: dict[Schedule, Finding | Problem | None] = {}
+
+    def repeat_trial(self, schedule: Schedule, problem: Problem) -> None:
+        """A trial needs no control, so its repeat can go on beside other schedules."""
+        self._trials[schedule] = self._repeat(schedule, problem)
+
+    def note_trials(self) -> None:
+        """Follow the plan's order, so that a finding's headline does not depend on timing."""
+        verdicts = self._verdicts
+        for each in verdicts.report.schedules:
+            if each in self._trials and len(verdicts.report.findings) < FINDINGS_MAX:
+                verdicts.note_repeat({each: verdicts.suspects[each]}, self._trials[each])
+        self._trials.clear()
 
     def run(self) -> None:
+        self.note_trials()
         verdicts = self._verdicts
         for _ in range(ROUNDS):
             groups = verdicts.groups()

@@ -4,19 +4,18 @@ import threading
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from itertools import chain, zip_longest
+from itertools import zip_longest
 from pathlib import Path
 
 from podling.aiokit.clock import WallClock
 from podling.cluster.errors import LauncherError
 from podling.explore.comparing.baseline import REFERENCES, Baseline, Observation
 from podling.explore.comparing.problems import Problem
-from podling.explore.confirmation import Faultless
 from podling.explore.errors import Exited, ExploreError, Interrupted, Looping, Skipped, Stuck
 from podling.explore.planning import schedules
 from podling.explore.planning.patience import PATIENCE_MAX
 from podling.explore.planning.sample import CREATED, Sample, declared_statuses
-from podling.explore.planning.schedules import Fault, Schedule
+from podling.explore.planning.schedules import Fault
 from podling.explore.reporting import hiding
 from podling.explore.reporting.results import Finding, Report
 from podling.explore.running import preparation
@@ -54,7 +53,8 @@ class Explorer:
         self._runs: Runs | None = None
         self._search: Search | None = None
         self._sample: Sample | None = None
-        self._faultless: Faultless = {}
+        self._last_step = 0
+        """The furthest step that a run without faults has begun."""
         self._complaints: set[str] = set()
         self._lock = threading.Lock()
 
@@ -76,7 +76,6 @@ class Explorer:
             with preparation.prepared(cluster, self._scenario) as parent:
                 self._explore_in(parent)
         except Interrupted:
-            report.is_out_of_time = True
             report.error = "the budget ended during the runs without faults, so no fault was tried"
         except Looping:
             report.notes.append(
@@ -111,22 +110,22 @@ class Explorer:
         of_faults = [each for each in scenario.only if each not in of_trials]
         if of_trials and not (scenario.trials or scenario.upgrade_from):
             raise ExploreError("written steps get trials only with --trials")
-        baseline = None if self._sample else self._learn(runs, scenario)
-        chosen: list[Schedule] = []
-        if (scenario.trials or scenario.upgrade_from) and (of_trials or not of_faults):
-            # The trials need only the sample's creation, and so begin sooner.
-            first = baseline or self._learn(runs, replace(scenario, steps=scenario.steps[:CREATED]))
-            trials = Trials(runs, first, self._sample or self._subject(parent, first))
-            self._faultless[Fault.TRIAL] = trials
-            search = self._new_search(runs, first)
-            chosen = search.choose(list(trials.plan), of_trials)
-        elif scenario.trials:
+        has_trials = bool(scenario.trials or scenario.upgrade_from)
+        trials = of_trials if has_trials and (of_trials or not of_faults) else None
+        faults = of_faults if of_faults or not of_trials else None
+        if has_trials and trials is None:
             report.left_out.append("all trials")
-        if of_faults or not of_trials:
-            search = self._try_faults(runs, baseline, of_faults, chosen)
-        else:  # To count the others would take further runs without faults.
+        # The trials need only the sample's creation.
+        creation = replace(scenario, steps=scenario.steps[:CREATED]) if self._sample else scenario
+        try:
+            baseline = self._learn(runs, creation if faults is None else scenario)
+        except (ExploreError, Looping):
+            if self._sample and trials is not None and self._last_step > CREATED:
+                self._try(runs, self._learn(runs, creation), trials, None)
+            raise
+        search = self._try(runs, baseline, trials, faults)
+        if faults is None:  # To count them would take further runs without faults.
             report.left_out.append("all other schedules")
-            search.run(list(chain(*schedules.in_turn(chosen, report.earlier.tried))))
         report.notes += [f"Warning: {each}." for each in report.idle_options(self._scenario)]
         search.verdicts.check(is_out_of_time=runs.is_out_of_time())
 
@@ -138,36 +137,26 @@ class Explorer:
         step = max(steps, key=lambda each: len(baseline.made[each]))
         return Sample(parent, self._scenario, baseline.given[step][-1], step)
 
-    def _new_search(self, runs: Runs, baseline: Baseline) -> Search:
-        self._search = Search(runs, baseline, self._faultless, self.report, lambda: self._elapsed)
-        return self._search
-
-    def _try_faults(
-        self, runs: Runs, baseline: Baseline | None, only: list[str], trials: list[Schedule]
+    def _try(
+        self, runs: Runs, baseline: Baseline, trials: list[str] | None, faults: list[str] | None
     ) -> Search:
-        """Try one trial of each kind, then one fault of each kind, and then all others."""
-        first, trials = schedules.in_turn(trials, self.report.earlier.tried)
-        if of_trials := self._search:
-            of_trials.run(first)
-        try:
-            baseline = baseline or self._learn(runs, runs.scenario)
-        except (ExploreError, Looping):
-            if of_trials:  # The trials do not need the later steps.
-                self._search = of_trials
-                of_trials.run(trials)
-            raise
-        existing = [baseline.existing(step) for step in range(len(baseline.writes))]
-        plan = schedules.plan(baseline.writes, existing)
-        if self._sample:  # Changes and faults take turns, so that a short budget has some of each.
-            self._faultless[Fault.CHANGE] = Transitions(runs, baseline, self._sample)
-            pairs = zip_longest(self._sample.schedules(), plan)
-            plan = [each for pair in pairs for each in pair if each is not None]
-        search = self._new_search(runs, baseline)
-        first, rest = schedules.in_turn(
-            trials + search.choose(plan, only), self.report.earlier.tried
-        )
-        # Each kind of trial has had its turn already.
-        search.run(sorted(first, key=lambda each: bool(each.trial)) + rest)
+        """`trials` and `faults` are patterns. An empty list chooses all, and None chooses none."""
+        self._search = search = Search(runs, baseline, self.report, lambda: self._elapsed)
+        chosen = []
+        if trials is not None:
+            first = baseline.until(CREATED) if self._sample else baseline
+            planned = Trials(runs, first, self._sample or self._subject(runs.parent, first))
+            search.faultless[Fault.TRIAL] = planned
+            chosen += search.choose(list(planned.plan), trials)
+        if faults is not None:
+            existing = [baseline.existing(step) for step in range(len(baseline.writes))]
+            plan = schedules.plan(baseline.writes, existing)
+            if self._sample:  # Changes and faults take turns, so that a short budget has both.
+                search.faultless[Fault.CHANGE] = Transitions(runs, baseline, self._sample)
+                pairs = zip_longest(self._sample.schedules(), plan)
+                plan = [each for pair in pairs for each in pair if each is not None]
+            chosen += search.choose(plan, faults)
+        search.run(schedules.in_turn(chosen, self.report.earlier.tried))
         return search
 
     def _add_repeat(self, finding: Finding) -> None:
@@ -182,15 +171,12 @@ class Explorer:
     def _learn(self, runs: Runs, scenario: Scenario) -> Baseline:
         """Run without faults. Raises Looping if that is enough for a finding."""
         self._activity = "running the steps without faults"
-        self._search = None
         runs.is_out_of_time = lambda: self._elapsed >= scenario.budget
-        began = self._elapsed
         try:
             baseline = Baseline(
                 runs.each(partial(self._observe, runs, scenario), range(REFERENCES))
             )
             baseline.declared = declared_statuses(runs.parent)
-            baseline.duration = self._elapsed - began
             return baseline
         except ExploreError as error:
             if runs.parallel == 1 or not isinstance(error.__cause__, Exited):
@@ -219,6 +205,8 @@ class Explorer:
                 raise
             except (Stuck, Skipped) as stuck:
                 raise ExploreError(preparation.explain(run, stuck)) from stuck
+            finally:
+                self._last_step = max(self._last_step, run.step)
             errors = set(complaints.obstacles(run, seen))
             with self._lock:
                 self.report.notes += [

@@ -24,21 +24,19 @@ class Search:
     """Fills the report. `elapsed` returns how much of the budget has been used."""
 
     def __init__(
-        self,
-        runs: Runs,
-        baseline: Baseline,
-        faultless: Faultless,
-        report: Report,
-        elapsed: Callable[[], float],
+        self, runs: Runs, baseline: Baseline, report: Report, elapsed: Callable[[], float]
     ) -> None:
         self.activity = "trying schedules"
         self.verdicts = Verdicts(report, baseline, runs.patience)
         self._runs = runs
         self._baseline = baseline
-        self._faultless = faultless
+        self.faultless: Faultless = {}
+        self._confirmation = Confirmation(runs, baseline, self.faultless, self.verdicts)
         self._report = report
         self._elapsed = elapsed
         self._budget = report.scenario.budget
+        self._learning = elapsed()
+        """How long the runs without faults have taken."""
         self._plan: list[Schedule] = []
 
     def choose(self, plan: list[Schedule], only: Sequence[str]) -> list[Schedule]:
@@ -56,7 +54,7 @@ class Search:
         return [each for each in chosen if each not in report.skipped]
 
     def run(self, waiting: list[Schedule]) -> None:
-        """What the repeats leave of their reserve goes to further schedules. Raises ExploreError."""
+        """Time that the repeats leave goes to further schedules. Raises ExploreError."""
         try:
             while waiting:
                 self._try_all(waiting)
@@ -64,11 +62,12 @@ class Search:
                 waiting = [each for each in waiting if each not in tried]
                 self.activity = "confirming"
                 self._runs.is_out_of_time = lambda: self._elapsed() >= self._budget
-                Confirmation(self._runs, self._baseline, self._faultless, self.verdicts).run()
+                self._confirmation.run()
                 self._report.is_out_of_time |= self._runs.is_out_of_time()
                 if self._has_only_reserve_left():
                     break
         finally:
+            self._confirmation.note_trials()
             self.verdicts.close()
 
     def _try_all(self, chosen: list[Schedule]) -> None:
@@ -84,19 +83,20 @@ class Search:
         self.activity = "trying again with more patience"
         runs.each(self._try, self.verdicts.hasty())
         if not (tried := self.verdicts.tried):
-            took = f"the runs without faults took {self._baseline.duration:.0f} s"
-            raise ExploreError(f"the budget ended too soon; {took}")
+            raise ExploreError(
+                f"the budget ended too soon; the runs without faults took {self._learning:.0f} s"
+            )
         if any(each.fault is Fault.ERROR and each not in tried for each in self._plan):
             runs.patience.assume_the_longest()  # Its longest back-off may not have been seen.
 
     def _has_only_reserve_left(self) -> bool:
-        return self._elapsed() + self.verdicts.reserve(self._baseline.duration) >= self._budget
+        return self._elapsed() + self.verdicts.reserve(self._learning) >= self._budget
 
     def _time_takeover(self) -> None:
         seconds: float | None = 0.0
         with contextlib.suppress(Skipped, Stuck, Interrupted), self._runs.new() as run:
             seconds = Comparison(run, self._baseline).time_takeover(self._elapsed)
-            self._runs.patience.knows_takeover = any(self._baseline.writes[1:])
+            self._runs.patience.knows_takeover = True
         self._runs.patience.takeover = seconds or 0.0
         if seconds is None:
             raise ExploreError(
@@ -111,7 +111,7 @@ class Search:
 
     def _attempt(self, schedule: Schedule) -> Problem | None:
         if not schedule.is_fault:
-            with self._faultless[schedule.fault].attempt(schedule, is_repeat=False) as attempt:
+            with self.faultless[schedule.fault].attempt(schedule, is_repeat=False) as attempt:
                 run, problem = attempt
         else:
             with self._runs.new() as run:
@@ -123,7 +123,10 @@ class Search:
     def _try(self, schedule: Schedule, *, is_last: bool = False) -> None:
         has_time = not self._runs.is_out_of_time()
         try:
-            self.verdicts.note_attempt(schedule, self._attempt(schedule))
+            problem = self._attempt(schedule)
+            self.verdicts.note_attempt(schedule, problem)
+            if problem and schedule.trial:
+                self._confirmation.repeat_trial(schedule, problem)
         except Interrupted:
             self._report.is_out_of_time |= self._runs.is_out_of_time()
             if has_time and self._report.is_out_of_time:

@@ -66,8 +66,6 @@ class Baseline:
         self.given = [each.given for each in runs[0]]
         self.declared: dict[str, Set[str]] = {}
         """The fields of the status that the CRD of each kind declares."""
-        self.duration = 0.0
-        """How many seconds the runs without faults have taken."""
         self.excused: set[Place] = set()
         """The fields that have differed, and were let pass."""
         self._runs = runs
@@ -92,6 +90,14 @@ class Baseline:
         """Return a baseline with the states of a single run, and this one's random values."""
         other = copy.copy(self)
         other.expected = [self.names.state(each.snapshot) for each in run]
+        return other
+
+    def until(self, step: int) -> "Baseline":
+        """Return the baseline of the first steps, which adds its races and excuses to this one."""
+        other = Baseline([run[: step + 1] for run in self._runs])
+        other.declared = self.declared
+        other.races = self.races
+        other.excused = self.excused
         return other
 
     def usual(self, step: int) -> set[str]:

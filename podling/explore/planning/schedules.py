@@ -229,15 +229,12 @@ def chosen(schedules: list[Schedule], patterns: Sequence[str]) -> list[Schedule]
     return [each for each in schedules if each in wanted or not patterns]
 
 
-def in_turn(
-    schedules: Sequence[Schedule], tried: Sequence[str] = ()
-) -> tuple[list[Schedule], list[Schedule]]:
-    """Return the first new schedule of each kind, and the others, with those in `tried` last."""
+def in_turn(schedules: Sequence[Schedule], tried: Sequence[str] = ()) -> list[Schedule]:
+    """Put one schedule of each kind first, and those that earlier runs have tried last."""
     ages = {name: number for number, name in enumerate(tried)}
     schedules = sorted(schedules, key=lambda each: ages.get(each.id, -1))
     found: dict[tuple[Fault, str], Schedule] = {}
     for each in schedules:
         if each.id not in ages:
             found.setdefault((each.fault, each.trial.partition(":")[0]), each)
-    first = list(found.values())
-    return first, [each for each in schedules if each not in first]
+    return list(dict.fromkeys([*found.values(), *schedules]))

@@ -63,7 +63,7 @@ class Verdicts:
 
         `learning` is how long the runs without faults have taken.
         """
-        if not self.suspects:
+        if all(each.trial for each in list(self.suspects)):  # Trials are repeated at once.
             return 0.0
         scenario = self.report.scenario
         waiting = (scenario.patience or PATIENCE_MAX) + self._patience.takeover
@@ -115,10 +115,7 @@ class Verdicts:
         for schedule, problem in self.suspects.items():
             self.report.dismiss(schedule, problem)
         self.suspects.clear()
-        races = {
-            (step, each.place): each for step, each in self.report.races
-        } | self._baseline.races
-        self.report.races = [(step, each) for (step, _), each in races.items()]
+        self.report.races = [(step, each) for (step, _), each in self._baseline.races.items()]
         for key, path in self._baseline.excused:
             self.report.remarks.setdefault(EXCUSED, set()).add(f"{key.kind}:{dotted(path)}")
 

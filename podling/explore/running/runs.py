@@ -96,7 +96,7 @@ class Runs:
         return [future.result() for future in begun]
 
     def _has_room(self, active: int) -> bool:
-        # On an overloaded machine, a run that has only just fallen silent is waiting for its server.
+        # Under overload, a run that has only just fallen silent may be waiting for its server.
         pause = OVERLOADED_PAUSE if capacity.is_overloaded() else 0
         resting = sum(not e.is_computing and e.pace.idle >= pause for e in list(self._running))
         if active >= self.parallel or active - resting >= (2 if pause else 3) * capacity.cpus():

@@ -107,7 +107,8 @@ def test_an_id_is_chosen_as_it_is_before_it_is_read_as_a_pattern():
 def test_each_kind_of_fault_and_trial_has_a_turn_before_any_has_a_second():
     trials = [Schedule(1, Fault.TRIAL, trial=each) for each in ("edit:a", "edit:b", "delete")]
     plan = schedules.plan([[], [DELETION], [DELETION._replace(verb="update")]])
-    first, rest = schedules.in_turn(trials + plan)
-    assert first[:2] == trials[::2]
-    assert sorted(each.fault for each in first[2:]) == sorted({each.fault for each in plan})
-    assert sorted(first + rest, key=repr) == sorted(trials + plan, key=repr)
+    ordered = schedules.in_turn(trials + plan)
+    assert ordered[:2] == trials[::2]
+    faults = ordered[2 : ordered.index(trials[1])]
+    assert sorted(each.fault for each in faults) == sorted({each.fault for each in plan})
+    assert sorted(ordered, key=repr) == sorted(trials + plan, key=repr)

@@ -165,3 +165,8 @@ def test_a_right_that_the_work_does_not_need_is_a_remark(judge):
 def test_further_trials_of_a_kind_wait_until_each_fault_has_had_a_turn(judge):
     report = judge("", "delete-child:[CP]*", "1:error:create:secrets*", parallel=1)
     assert [each.fault for each in report.passed] == ["trial", "error", "trial"]
+
+
+def test_the_trials_run_even_if_a_later_step_never_comes_to_rest(judge):
+    text = failure_of(judge, "leak option-loops", "delete", "1:restart:step", timeout=8)
+    assert set(headlines(text)) == {"the cluster never comes to rest", f"{ROUTE} is left over"}
