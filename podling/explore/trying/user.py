@@ -85,7 +85,7 @@ class User:
 
         run.seconds_max = run.scenario.timeout + run.patience.takeover * run.has_fault
         run.wait(lambda: run.is_resting(run.scenario.settle))
-        run.seconds_max += 2 * self.patience
+        run.seconds_max += 2 * max(self.patience, run.patience.seconds)
         run.wait(is_over)
 
     def _request(self, method: str, key: Key, body: object = None, **options: Any) -> Any:
