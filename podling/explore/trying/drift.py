@@ -88,12 +88,16 @@ def labels(subject: Subject) -> Problem | None:
 
 def sidecar(subject: Subject) -> None:
     """An operator that fights the webhook never comes to rest, or has its updates refused."""
+
+    def is_missing() -> bool:
+        pods = subject.run.cluster.api.request("GET", kinds.POD.path())["items"]
+        return not any(each["spec"]["containers"][-1]["name"] == "injected" for each in pods)
+
     subject.prepare()
     subject.user.mutate_new_pods(" ".join(_SIDECAR.split()))
     subject.user.create(subject.sample.obj)
-    subject.settle()
-    pods = subject.run.cluster.api.request("GET", kinds.POD.path())["items"]
-    if not any(each["spec"]["containers"][-1]["name"] == "injected" for each in pods):
+    subject.settle(is_missing)
+    if is_missing():
         raise Inconclusive("no pod has got the sidecar")
 
 
