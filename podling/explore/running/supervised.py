@@ -9,7 +9,7 @@ from podling.explore.planning.patience import PATIENCE_MAX, Patience
 from podling.testing.operators import Operator
 
 RESTARTS_MAX = 3
-_SCANNED = {"namespaces", "customresourcedefinitions"}
+SCANNED = {"namespaces", "customresourcedefinitions"}
 
 
 class OperatorState(enum.Enum):
@@ -82,4 +82,4 @@ class Supervised:
         lists = [
             (what, allowed) for allowed, verb, _, what, *_ in uses if verb in ("list", "watch")
         ]
-        return all(what in _SCANNED for what, _ in lists) and not all(ok for _, ok in lists)
+        return all(what in SCANNED for what, _ in lists) and not all(ok for _, ok in lists)

@@ -10,6 +10,7 @@ from podling.explore.observing import fields, signals
 from podling.explore.observing.signals import Signal
 from podling.explore.observing.states import CLAIM, Masking
 from podling.explore.running.run import Run
+from podling.explore.running.supervised import SCANNED
 from podling.kube import kinds
 from podling.kube.objects import meta
 
@@ -77,6 +78,10 @@ def require_rights(run: Run, usual: Set[str], is_dispensable: Callable[[Refusal]
         elif each.lacks_right:
             lacking.append(each)
     if lacking:
+        # The headline should not blame what kopf asks for first, and can do without.
+        lacking.sort(
+            key=lambda each: each.verb == "list" and each.resource.split(".")[0] in SCANNED
+        )
         summary = f"the operator lacks a right to {lacking[0].verb} {lacking[0].resource}"
         details = dict.fromkeys(_quoted(run, each.message) for each in lacking)
         raise Stuck(summary, "\n".join(details), {each.resource for each in lacking})

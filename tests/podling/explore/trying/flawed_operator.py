@@ -102,7 +102,7 @@ def reconcile(site):
             site.set_status(lastReconciled=site.metadata["resourceVersion"])
 
 
-for _ in range(8 if "scans" in FLAWS else 0):  # kopf begins like this.
+for _ in range(6 if "scans" in FLAWS else 0):  # kopf begins like this.
     with sites.tolerating(403):
         sites.request("GET", "/api/v1/namespaces")
         break

@@ -86,7 +86,7 @@ def test_each_of_many_flaws_gets_one_finding(judge):
         ("no-update", [HOST], f'{ROUTE}: data.host is "shop.example.com"'),
         ("no-namespace", ["namesake"], "a second object fails without reporting an error"),
         ("takes-binding", ["namesake"], "a second object takes over a child of the first"),
-        ("needed-read", ["create"], "the operator lacks a right to list nodes"),
+        ("scans needed-read", ["create"], "the operator lacks a right to list nodes"),
         ("option-needs-right", [HOST], "the operator lacks a right to create namespaces"),
         ("option-loops", [HOST], "the cluster never comes to rest"),
         ("immutable", [HOST], "`patch configmaps` was refused with status 422, and no status"),
