@@ -53,6 +53,8 @@ class Explorer:
         self._runs: Runs | None = None
         self._search: Search | None = None
         self._sample: Sample | None = None
+        self._last_step = 0
+        """The furthest step that a run without faults has begun."""
         self._complaints: set[str] = set()
         self._lock = threading.Lock()
 
@@ -108,15 +110,23 @@ class Explorer:
         of_faults = [each for each in scenario.only if each not in of_trials]
         if of_trials and not (scenario.trials or scenario.upgrade_from):
             raise ExploreError("written steps get trials only with --trials")
-        baseline = None if self._sample else self._learn(runs, scenario)
-        if (scenario.trials or scenario.upgrade_from) and (of_trials or not of_faults):
-            # The trials need only the sample's creation, and so begin sooner.
-            first = baseline or self._learn(runs, replace(scenario, steps=scenario.steps[:CREATED]))
-            trials = Trials(runs, first, self._sample or self._subject(parent, first))
-            self._search = search = Search(runs, first, trials, report, lambda: self._elapsed)
-            search.run(list(trials.plan), of_trials)
-        if of_faults or not of_trials:
-            search = self._try_faults(runs, baseline or self._learn(runs, scenario), of_faults)
+        has_trials = bool(scenario.trials or scenario.upgrade_from)
+        trials = of_trials if has_trials and (of_trials or not of_faults) else None
+        faults = of_faults if of_faults or not of_trials else None
+        if has_trials and trials is None:
+            report.left_out.append("all trials")
+        # The trials need only the sample's creation.
+        creation = replace(scenario, steps=scenario.steps[:CREATED]) if self._sample else scenario
+        try:
+            baseline = self._learn(runs, creation if faults is None else scenario)
+        except (ExploreError, Looping):
+            if self._sample and trials is not None and self._last_step > CREATED:
+                self._try(runs, self._learn(runs, creation), trials, None)
+            raise
+        search = self._try(runs, baseline, trials, faults)
+        if faults is None:  # To count them would take further runs without faults.
+            report.left_out.append("all other schedules")
+        report.notes += [f"Warning: {each}." for each in report.idle_options(self._scenario)]
         search.verdicts.check(is_out_of_time=runs.is_out_of_time())
 
     def _subject(self, parent: ClusterFork, baseline: Baseline) -> Sample:
@@ -127,17 +137,27 @@ class Explorer:
         step = max(steps, key=lambda each: len(baseline.made[each]))
         return Sample(parent, self._scenario, baseline.given[step][-1], step)
 
-    def _try_faults(self, runs: Runs, baseline: Baseline, only: list[str]) -> Search:
-        existing = [baseline.existing(step) for step in range(len(baseline.writes))]
-        plan = schedules.plan(baseline.writes, existing)
-        transitions = None
-        if self._sample:  # Changes and faults take turns, so that a short budget has some of each.
-            transitions = Transitions(runs, baseline, self._sample)
-            pairs = zip_longest(self._sample.schedules(), plan)
-            plan = [each for pair in pairs for each in pair if each is not None]
-        self._search = Search(runs, baseline, transitions, self.report, lambda: self._elapsed)
-        self._search.run(plan, only)
-        return self._search
+    def _try(
+        self, runs: Runs, baseline: Baseline, trials: list[str] | None, faults: list[str] | None
+    ) -> Search:
+        """`trials` and `faults` are patterns. An empty list chooses all, and None chooses none."""
+        self._search = search = Search(runs, baseline, self.report, lambda: self._elapsed)
+        chosen = []
+        if trials is not None:
+            first = baseline.until(CREATED) if self._sample else baseline
+            planned = Trials(runs, first, self._sample or self._subject(runs.parent, first))
+            search.faultless[Fault.TRIAL] = planned
+            chosen += search.choose(list(planned.plan), trials)
+        if faults is not None:
+            existing = [baseline.existing(step) for step in range(len(baseline.writes))]
+            plan = schedules.plan(baseline.writes, existing)
+            if self._sample:  # Changes and faults take turns, so that a short budget has both.
+                search.faultless[Fault.CHANGE] = Transitions(runs, baseline, self._sample)
+                pairs = zip_longest(self._sample.schedules(), plan)
+                plan = [each for pair in pairs for each in pair if each is not None]
+            chosen += search.choose(plan, faults)
+        search.run(schedules.in_turn(chosen, self.report.earlier.tried))
+        return search
 
     def _add_repeat(self, finding: Finding) -> None:
         only = [each.id for each in finding.schedules][:1]
@@ -151,7 +171,6 @@ class Explorer:
     def _learn(self, runs: Runs, scenario: Scenario) -> Baseline:
         """Run without faults. Raises Looping if that is enough for a finding."""
         self._activity = "running the steps without faults"
-        self._search = None
         runs.is_out_of_time = lambda: self._elapsed >= scenario.budget
         try:
             baseline = Baseline(
@@ -186,6 +205,8 @@ class Explorer:
                 raise
             except (Stuck, Skipped) as stuck:
                 raise ExploreError(preparation.explain(run, stuck)) from stuck
+            finally:
+                self._last_step = max(self._last_step, run.step)
             errors = set(complaints.obstacles(run, seen))
             with self._lock:
                 self.report.notes += [

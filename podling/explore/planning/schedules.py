@@ -120,6 +120,9 @@ class Schedule:
         """Whether the operator sees none of the events of some step."""
         return self.fault is Fault.OUTAGE or (self.fault is Fault.BROKEN_WATCH and not self.write)
 
+    def matches(self, pattern: str) -> bool:
+        return self.id == pattern or fnmatchcase(self.id, pattern)
+
     def __str__(self) -> str:
         if self.trial:
             return self.description
@@ -224,3 +227,14 @@ def chosen(schedules: list[Schedule], patterns: Sequence[str]) -> list[Schedule]
             raise ExploreError(f"no schedule matches {pattern!r}. The first ones are:{some}")
         wanted.update(found)
     return [each for each in schedules if each in wanted or not patterns]
+
+
+def in_turn(schedules: Sequence[Schedule], tried: Sequence[str] = ()) -> list[Schedule]:
+    """Put one schedule of each kind first, and those that earlier runs have tried last."""
+    ages = {name: number for number, name in enumerate(tried)}
+    schedules = sorted(schedules, key=lambda each: ages.get(each.id, -1))
+    found: dict[tuple[Fault, str], Schedule] = {}
+    for each in schedules:
+        if each.id not in ages:
+            found.setdefault((each.fault, each.trial.partition(":")[0]), each)
+    return list(dict.fromkeys([*found.values(), *schedules]))

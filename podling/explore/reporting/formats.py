@@ -5,8 +5,11 @@ import re
 from itertools import zip_longest
 from typing import Any
 
+import msgspec
+
 from podling.explore.comparing.problems import Problem
 from podling.explore.observing.journal import DIGEST
+from podling.explore.observing.signals import is_state
 from podling.explore.observing.states import IDENTITY, PODS, Difference, Place
 from podling.explore.planning import kubectl
 from podling.explore.planning.sample import CHANGED, CHANGED_BACK, CREATED
@@ -20,6 +23,9 @@ from podling.kube.objects.meta import Object
 
 VALUE_MAX = 160
 LINE_MAX = 300
+UNSTEADY = (
+    "Runs without faults ended in different states, which may be a bug or too short a --settle"
+)
 _MOMENTS = {
     CREATED: "creating it with that value",
     CHANGED: "the change, compared with creating it that way",
@@ -32,7 +38,7 @@ def as_text(report: Report) -> str:
         f"Finding {number}: {_describe(each, report.scenario)}"
         for number, each in enumerate(report.findings, 1)
     ]
-    for title, items in report.remarks.items():
+    for title, items in _remarks(report).items():
         parts.append(f"Remark: {title}:\n{listed(sorted(items))}")
     if report.races:
         first: dict[Place, str] = {}
@@ -78,8 +84,9 @@ def as_json(report: Report) -> Object:
             for each in report.findings
         ],
         "races": [{"step": step, **_difference_as_json(each)} for step, each in report.races],
-        "remarks": [{"title": t, "items": sorted(e)} for t, e in report.remarks.items()],
+        "remarks": [{"title": t, "items": sorted(e)} for t, e in _remarks(report).items()],
         "notes": report.notes,
+        "continuation": msgspec.to_builtins(report.continuation()),
         "notJudged": verdict.as_json(report.cases()),
         "schedules": [
             {"id": name, "description": str(each), "result": result, "reason": reason or None}
@@ -101,6 +108,15 @@ def as_junit(report: Report) -> bytes:
     return junit.document("podling explore", cases, report.seconds)
 
 
+def _remarks(report: Report) -> dict[str, set[str]]:
+    states = {
+        f"after step {step}: {_difference(each)}"
+        for step, each in report.races
+        if not each.place.path or is_state(each.place.path)
+    }
+    return report.remarks | ({UNSTEADY: states} if states else {})
+
+
 def _skipped(report: Report) -> str:
     """What follows a colon or a parenthesis quotes one run, and the first stands for the others."""
     alike: dict[str, list[Schedule]] = {}
@@ -119,6 +135,8 @@ def _summary(report: Report) -> str:
     sentences = [] if report.status == 2 else [f"{findings}."]
     sentences.append(f"The operator makes {counted(report.writes, 'write')}.")
     sentences.append(f"Schedules: {results}, in {report.seconds:.0f} s.")
+    if report.left_out:
+        sentences.append(f"--only leaves out {' and '.join(report.left_out)}.")
     if report.unconfirmed:
         sentences.append("Some differences were not confirmed: see above.")
     return " ".join([*sentences, verdict.caveat(report.cases())]).rstrip()

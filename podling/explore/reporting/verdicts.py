@@ -36,7 +36,7 @@ class Verdicts:
 
     @property
     def tried(self) -> set[Schedule]:
-        return {*self.report.passed, *self.report.skipped, *self.suspects}
+        return {*self.report.passed, *self.report.skipped, *self.report.failed, *self.suspects}
 
     def note_attempt(self, schedule: Schedule, problem: Problem | None) -> None:
         if problem:
@@ -63,7 +63,7 @@ class Verdicts:
 
         `learning` is how long the runs without faults have taken.
         """
-        if not self.suspects:
+        if all(each.trial for each in list(self.suspects)):  # Trials are repeated at once.
             return 0.0
         scenario = self.report.scenario
         waiting = (scenario.patience or PATIENCE_MAX) + self._patience.takeover
@@ -124,6 +124,10 @@ class Verdicts:
         report = self.report
         if report.findings:
             return
+        failed = report.continuation().failed
+        for each in report.schedules:
+            if each.id in failed and not any(map(each.matches, report.scenario.skip)):
+                raise ExploreError(f"{each.id} failed in an earlier run, and has not passed since")
         for each in report.inconclusive:
             if each.trial in ("create", "upgrade"):  # The user's own input does not work.
                 raise ExploreError(f"in {each.id}, {report.skipped[each]}")

@@ -63,8 +63,12 @@ def test_the_json_keeps_its_keys(report):
         "seconds": 0,
         "writes": 3,
         "races": [KEY._asdict() | {"step": 1, "change": "missing"}],
-        "remarks": [{"title": "Unused", "items": ["spec.color"]}],
+        "remarks": [
+            {"title": "Unused", "items": ["spec.color"]},
+            {"title": formats.UNSTEADY, "items": ["after step 1: Service web/a is missing"]},
+        ],
         "notes": ["A note."],
+        "continuation": {"version": 1, "tried": (RESTART.id,), "failed": (RESTART.id,)},
         "notJudged": [skipped],
         "schedules": [
             {"id": RESTART.id, "description": str(RESTART), "result": "failed", "reason": None},

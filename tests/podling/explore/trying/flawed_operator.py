@@ -68,6 +68,16 @@ def keep_secret(site):
         site.create_secret(name=site.name)
 
 
+def bind(site):
+    path = f"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{site.name}"
+    subjects = [{"kind": "ServiceAccount", "name": "default", "namespace": site.namespace}]
+    if "shares-binding" in FLAWS and read(path):
+        subjects += read(path)["subjects"]
+    role = {"kind": "ClusterRole", "name": "sites"}
+    body = {"metadata": {"name": site.name}, "roleRef": role, "subjects": subjects}
+    sites.request("PUT", path, body)
+
+
 def reconcile(site):
     if site.is_deleted:
         keep_route(site)
@@ -77,8 +87,13 @@ def reconcile(site):
     elif not (site.status and "once" in FLAWS):
         site.set_finalizer(present=True)
         keep_route(site)
+        if FLAWS & {"optional-read", "needed-read"}:
+            with sites.tolerating(403 if "optional-read" in FLAWS else 404):
+                sites.request("GET", "/api/v1/nodes")
         keep_pod(site)
         keep_secret(site)
+        if FLAWS & {"takes-binding", "shares-binding"} and not site.status:
+            bind(site)
         site.set_status(secretName=site.name)
         if "changed" in site.spec["host"] and "option-needs-right" in FLAWS:
             sites.request("POST", "/api/v1/namespaces", {"metadata": {"name": "extra"}})
@@ -87,6 +102,11 @@ def reconcile(site):
             site.set_status(lastReconciled=site.metadata["resourceVersion"])
 
 
+for _ in range(6 if "scans" in FLAWS else 0):  # kopf begins like this.
+    with sites.tolerating(403):
+        sites.request("GET", "/api/v1/namespaces")
+        break
+    threading.Event().wait(1)
 children = () if "blind" in FLAWS else (sites.ROUTES, "/api/v1/pods", "/api/v1/secrets")
 for watched in (SITES, *children):
     threading.Thread(target=watch, args=[watched], daemon=True).start()

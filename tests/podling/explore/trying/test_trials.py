@@ -30,7 +30,7 @@ def sample(podling_api, tmp_path):
     site["metadata"]["name"] = "failover"
     site["spec"]["image"] = "web:1"
     (file := tmp_path / "site.yaml").write_text(yaml.safe_dump(site))
-    resources = ["sites", "sites/status", "configmaps", "pods", "secrets"]
+    resources = ["sites", "sites/status", "configmaps", "pods", "secrets", "clusterrolebindings"]
     rules = [{"apiGroups": ["*"], "resources": resources, "verbs": ["*"]}]
     role = {"metadata": {"name": "sites"}, "rules": rules}
     podling_api.api.request("POST", kinds.CLUSTER_ROLE.path(), role)
@@ -85,6 +85,8 @@ def test_each_of_many_flaws_gets_one_finding(judge):
         ("no-update", ["edit-child:Config*"], f"data.host of {ROUTE} is not restored"),
         ("no-update", [HOST], f'{ROUTE}: data.host is "shop.example.com"'),
         ("no-namespace", ["namesake"], "a second object fails without reporting an error"),
+        ("takes-binding", ["namesake"], "a second object takes over a child of the first"),
+        ("scans needed-read", ["create"], "the operator lacks a right to list nodes"),
         ("option-needs-right", [HOST], "the operator lacks a right to create namespaces"),
         ("option-loops", [HOST], "the cluster never comes to rest"),
         ("immutable", [HOST], "`patch configmaps` was refused with status 422, and no status"),
@@ -143,6 +145,28 @@ def test_written_steps_get_trials_on_request_and_commands_that_show_them(
 
 
 def test_a_trial_that_is_skipped_is_not_judged(judge):
-    text = failure_of(judge, "leak", "create", "delete", skip=["*:delete"], require_all=True)
+    options = {"skip": ["*:delete"], "require_all": True, "upgrade_from": "false"}
+    text = failure_of(judge, "leak", "create", "delete", **options)
     assert "--require-all was given, and 1 of 2 were not judged" in text
+    assert re.search(r"--only leaves out \d+ trials and all other schedules\.", text)
+    assert "Warning: --upgrade-from has no effect" in text
     assert text.endswith("Not judged: 1 because --skip leaves it out.")
+
+
+def test_namesakes_may_share_a_binding(judge):
+    assert judge("shares-binding", "namesake").passed
+
+
+def test_a_right_that_the_work_does_not_need_is_a_remark(judge):
+    (refused,) = judge("scans optional-read", "create").remarks.values()
+    assert refused == {f"`list {e}` was refused with status 403" for e in ("namespaces", "nodes")}
+
+
+def test_further_trials_of_a_kind_wait_until_each_fault_has_had_a_turn(judge):
+    report = judge("", "delete-child:[CP]*", "1:error:create:secrets*", parallel=1)
+    assert [each.fault for each in report.passed] == ["trial", "error", "trial"]
+
+
+def test_the_trials_run_even_if_a_later_step_never_comes_to_rest(judge):
+    text = failure_of(judge, "leak option-loops", "delete", "1:restart:step", timeout=8)
+    assert set(headlines(text)) == {"the cluster never comes to rest", f"{ROUTE} is left over"}
