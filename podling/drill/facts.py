@@ -50,8 +50,9 @@ def log_lines(finding: Finding, record: Record, logs: Mapping[tuple[str, str], s
         chosen = _errors(lines)[1 - LINES_MAX :]
         if pod.workload in concerned:
             chosen += [each for each in lines if each not in chosen][len(chosen) - LINES_MAX :]
-        quoted += [f"{pod.name}/{container}: {each[:WIDTH]}" for each in lines if each in chosen]
-    return quoted[:LOG_LINES_MAX]
+        name = f"{pod.name}/{container}"
+        quoted += [(pod.created, f"{name}: {each[:WIDTH]}") for each in lines if each in chosen]
+    return [line for _, line in sorted(quoted[:LOG_LINES_MAX], key=lambda each: each[0])]
 
 
 def absences(record: Record) -> list[str]:

@@ -103,7 +103,8 @@ class Observer:
         }
 
     def warnings(self) -> list[Object]:
-        path = f"{kinds.EVENT.path(self._namespace)}?fieldSelector=type=Warning"
+        selector = "type=Warning,reason!=ImageNotPulled"  # Each start of a stand-in has that one.
+        path = f"{kinds.EVENT.path(self._namespace)}?fieldSelector={selector}"
         return list(self.api.request("GET", path)["items"])
 
     def survey(self, record: Record) -> None:

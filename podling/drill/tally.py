@@ -64,8 +64,7 @@ class Tally:
             outcome.reason = "; ".join(remarks) or outcome.reason
         outcome.requests += len(record.requests)
         outcome.failed += len(record.failures())
-        if not record.quiet:
-            outcome.outage = max(outcome.outage, findings.outage(record))
+        outcome.outage = max(outcome.outage, findings.outage(record))
         outcome.is_cut_short = outcome.outage > record.recovery
         if estimate := findings.upstream_outage(record, timings):
             outcome.upstream_outage = max(outcome.upstream_outage or 0.0, estimate)
@@ -74,7 +73,7 @@ class Tally:
         """Tell a drill's findings which of its rounds had none, as that points to a single pod."""
         for finding in self.report.findings:
             if finding.drills[0] == outcome.id:
-                finding.passed = [each.fault for each in passed if not each.quiet]
+                finding.passed = [f"{e.fault}, under traffic" for e in passed if not e.quiet]
 
     def count_values(self, kept: int) -> None:
         """`kept` is the number of acknowledged values that are not known to be lost."""

@@ -88,6 +88,12 @@ def test_a_pod_is_absent_until_it_or_its_replacement_is_ready(workload, history,
     assert facts.absences(record) == [f"a on node-1, from {span}, during 1 of 1 failure"]
 
 
+def test_a_replaced_pod_s_log_comes_before_that_of_its_successor():
+    record = round_of("rollout", life("a"), life("b", 12))
+    logs = {("a", "c"): "bye", ("b", "c"): "error"}
+    assert facts.log_lines(Finding("", WEB, ""), record, logs) == ["a/c: bye", "b/c: error"]
+
+
 def test_lines_of_json_differ_by_their_words():
     text = '{"t":1,"m":"up"}\n{"t":2,"m":"up"}\n{"t":3,"m":"down"}'
     record = round_of("rollout", life("a"))

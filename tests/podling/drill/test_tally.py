@@ -232,5 +232,5 @@ def test_a_finding_names_the_rounds_of_its_drill_that_passed():
     other = round_of("crash")
     other.fault = "a crash of b"
     tally.add_passed(outcome, [other, dataclasses.replace(other, quiet=5, fault="a quiet one")])
-    assert [each.passed for each in tally.report.findings] == [[], ["a crash of b"]]
+    assert [each.passed for each in tally.report.findings] == [[], ["a crash of b, under traffic"]]
     assert "Passed:   a crash of b" in str(tally.report)
