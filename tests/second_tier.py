@@ -182,6 +182,8 @@ podling/explore/trying/test_trials.py::each_of_many_flaws
 podling/explore/trying/test_trials.py::one_cause_is_one_finding[option-needs-right
 podling/explore/trying/test_trials.py::an_upgrade_keeps_the_data_and_ends_like_a_new_install[-new
 podling/judging/test_known_secrets.py
+podling/explore/trying/test_trials.py::a_right_that_the_work
+podling/explore/trying/test_trials.py::one_cause_is_one_finding[takes-binding
 podling/explore/test_surroundings.py::exec_gets
 podling/explore/test_explorer.py::a_correct_operator_passes_every_kind_of_fault
 e2e/test_preview.py::a_helm_upgrade_then_does_what_was_predicted

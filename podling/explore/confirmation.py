@@ -63,10 +63,8 @@ class Confirmation:
         """Return a finding if the problem occurs again, or else what has happened instead."""
         try:
             if not schedule.is_fault:
-                with self._faultless[schedule.fault].attempt(schedule, is_repeat=True) as (
-                    run,
-                    again,
-                ):
+                faultless = self._faultless[schedule.fault]
+                with faultless.attempt(schedule, is_repeat=True) as (run, again):
                     shared = again and again.shared_with(first)
                     return self._runs.finding(run, shared, schedule.id) if shared else again
             with self._runs.new() as run:
