@@ -6,14 +6,15 @@ import pytest
 
 from tests import manifests
 from tests.machines import busybox_image
+from tests.machines.claims import CLAIM, CLAIMED
 from tests.machines.lan import ROOTLESS, USER, skip_without_private_network
-from tests.machines.test_subordinate_ids import CLAIM, CLAIMED, UP
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(not shutil.which("busybox"), reason="there is no busybox"),
 ]
 
+UP = "podling up --replicas 1 --nodes 1 --timings machines"
 PODS = "/var/lib/kubelet/pods"
 
 

@@ -7,9 +7,8 @@ from pathlib import Path
 import pytest
 
 from tests.docs.guide_runner import missing_lines
+from tests.machines.claims import CLAIM
 from tests.machines.lan import ROOTLESS, USER, Lan, Machine, until
-from tests.machines.test_guide import GUIDE
-from tests.machines.test_subordinate_ids import CLAIM
 
 HAS_PROGRAMS = shutil.which("restic") and any(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
 pytestmark = [
@@ -17,6 +16,7 @@ pytestmark = [
     pytest.mark.skipif(not HAS_PROGRAMS, reason="the guide needs restic and postgresql"),
 ]
 
+GUIDE = (Path(__file__).parents[2] / "docs/guide/machines.md").read_text()
 SECTION = GUIDE.split("\n### Volumes, with restic\n")[1].split("\n## ")[0]
 SAVING, RESTORING = re.findall(r"```console\n(.*?)```", SECTION, re.DOTALL)
 REPOSITORY = "export RESTIC_REPOSITORY=/mnt/repository RESTIC_PASSWORD=secret"

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.machines.claims import CLAIM, CLAIMED
 from tests.machines.lan import ROOTLESS, until
 from tests.machines.one_shot_pods import output, write_image
 from tests.waiting import eventually
@@ -13,13 +14,6 @@ pytestmark = [
 
 UP = "podling up --replicas 1 --nodes 1 --timings machines"
 TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token"
-CLAIM = {
-    "apiVersion": "v1",
-    "kind": "PersistentVolumeClaim",
-    "metadata": {"name": "data"},
-    "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
-}
-CLAIMED = {"persistentVolumeClaim": {"claimName": "data"}}
 CLOSE = "mkdir -m 700 /data/d; echo kept >/data/d/f; chown -R 999 /data/d"
 
 

@@ -6,7 +6,7 @@ from podling.cluster.state import sightings
 from podling.cluster.state.sightings import Sighting
 from podling.drill import findings
 from podling.drill.drills import Drill
-from podling.drill.record import Life, Record, Request
+from podling.drill.record import Connection, Interior, Life, Record, Request
 from tests import manifests
 
 WEB = "deployment/web"
@@ -18,6 +18,10 @@ def life(name, ready=0.0, workload=WEB, node="node-1", **later):
 
 def leaving(name, deleted=10.1, pre_stop=0.0, **rest):
     return life(name, deleted=deleted, signals={"main": deleted + pre_stop}, **rest)
+
+
+def called_by(*addresses):
+    return Interior({80}, {Connection(80, each, True) for each in addresses})
 
 
 def round_of(kind, *lives, node="", ended=10.0):

@@ -5,14 +5,9 @@ import pytest
 from podling.cluster.state import sightings
 from podling.cluster.state.sightings import Sighting
 from podling.drill import evidence, findings
-from podling.drill.record import Connection, Interior
-from tests.podling.drill.records import WEB, leaving, life, request, round_of
+from tests.podling.drill.records import WEB, called_by, leaving, life, request, round_of
 
 QUEUE = "statefulset/queue"
-
-
-def called_by(*addresses):
-    return Interior({80}, {Connection(80, each, True) for each in addresses})
 
 
 @pytest.mark.parametrize(

@@ -9,8 +9,7 @@ from podling.drill.record import ERROR
 from podling.drill.rounds import Rounds
 from podling.drill.scenario import Scenario
 from podling.drill.workloads import Workload
-from tests.podling.drill.records import WEB, life, pod, request, round_of
-from tests.podling.drill.test_evidence import called_by
+from tests.podling.drill.records import WEB, called_by, life, pod, request, round_of
 
 
 @pytest.mark.parametrize(

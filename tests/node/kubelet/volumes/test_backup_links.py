@@ -12,7 +12,7 @@ from podling.node.kubelet.volumes import backup_links
 from tests.node.kubelet.builders import UID
 from tests.node.kubelet.volumes.builders import FACTS, SOURCES, with_volume
 from tests.node.kubelet.volumes.mounting import mode
-from tests.node.kubelet.volumes.test_kubelet_directory import BOTH_WAYS, node, start
+from tests.node.kubelet.volumes.node_volumes import BOTH_WAYS, node, start
 
 PODS = "/var/lib/kubelet/pods"
 CSI = own_volumes.source(own_volumes.LOCAL, "pv", "node-1")

@@ -1,7 +1,6 @@
 """What CSI drivers need of the kubelet's directory: paths, propagation, and being left alone."""
 
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 
@@ -11,26 +10,10 @@ from podling.node.kubelet.containers import unsupported_fields
 from podling.node.kubelet.containers.references import MissingReferenceError
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.kubelet.volumes.kubelet_directory import CSI_VOLUMES
-from podling.node.kubelet.volumes.volume_types import NodeDirectories
-from podling.node.kubelet.volumes.volumes import Volumes
 from tests.node.kubelet.builders import UID
-from tests.node.kubelet.volumes.builders import FACTS, SOURCES, with_volume
+from tests.node.kubelet.volumes.builders import with_volume
 from tests.node.kubelet.volumes.mounting import bind, hung, points
-
-BOTH_WAYS = {"mountPropagation": "Bidirectional"}
-
-
-def node(cluster: Path) -> Volumes:
-    (cluster / "kubelet").mkdir(exist_ok=True)
-    directories = NodeDirectories(cluster / "own", cluster / "log", cluster, secrets_in_memory=True)
-    return Volumes(cluster / "kubelet", directories)
-
-
-def start(volumes: Volumes, pod: dict, *, set_up: bool = True) -> Path:
-    if set_up:
-        volumes.set_up(pod, SOURCES, FACTS)
-    with volumes.mounts(pod, pod["spec"]["containers"][0], {}) as (mount,):
-        return Path(mount.host_path)
+from tests.node.kubelet.volumes.node_volumes import BOTH_WAYS, node, start
 
 
 def test_the_standard_path_leads_into_the_nodes_own_directory(tmp_path):
