@@ -42,6 +42,7 @@ nav:
       - docs/guide/offline.md
       - examples/README.md
       - docs/guide/troubleshooting.md
+      - docs/scope.md
   - Learning:
       - docs/guide/learning.md
       - docs/reference/ui.md

@@ -42,12 +42,10 @@ class Row:
 
 
 ROWS = [
-    Row("The next test's cluster: a fork against a new start", "ms", "fork", "real start"),
+    Row("Time to get a clean cluster for the next test", "ms", "fork", "real start"),
     Row("A restore after 200 changes, in memory", "ms", "restore in memory", "real start"),
     Row("A restore after 200 changes, stored", "ms", "stored restore", "real start"),
-    Row(
-        "The first test's cluster: a start of new processes", "ms", "in memory, cold", "real start"
-    ),
+    Row("Time to start the first test's cluster", "ms", "in memory, cold", "real start"),
     Row("The first cluster by envtest", "ms", "our envtest", "real envtest"),
     Row("The next cluster by `podling up`", "ms", "one replica, warm", "real start"),
     *(

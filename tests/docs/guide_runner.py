@@ -98,13 +98,13 @@ class Reader:
         self._environment = environment
         (directory / ".variables").touch()
 
-    def follow(self, markdown: str) -> None:
+    def follow(self, markdown: str, *, repeat_queries: bool = True) -> None:
         for step in steps(markdown):
             if isinstance(step, File):
                 path = self._directory / step.name
                 path.parent.mkdir(parents=True, exist_ok=True)
                 path.write_text(step.text)
-            elif QUERY.match(step.text):
+            elif repeat_queries and QUERY.match(step.text):
                 self._repeat(step)
             else:
                 problem = self._attempt(step)

@@ -9,6 +9,7 @@ import pytest
 
 from tests.docs.guide_runner import Reader
 from tests.e2e.shell import Shell
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 
@@ -75,6 +76,25 @@ def test_exploring(reader, tmp_path):
 @needs("helm", "Helm 3 or 4, for example conda-forge's package kubernetes-helm")
 def test_chaos(reader):
     reader.follow(guide("chaos"))
+
+
+@pytest.mark.slow
+@needs("curl", "curl")
+def test_the_readme_s_service_survives_the_loss_of_a_node_and_the_leader(reader, tmp_path):
+    (tmp_path / "examples").symlink_to(GUIDES.parents[1] / "examples")
+    reader.follow(guide("../../README", "Keep a service running"), repeat_queries=False)
+
+    podling = Shell(tmp_path / ".podling")
+
+    def nodes():
+        return podling("kubectl", "get", "pods", "-o", "jsonpath={..spec.nodeName}").split()
+
+    eventually(
+        lambda: len(used := nodes()) == 3 and len(set(used)) < 3,
+        60,
+        lambda: f"three pods on the remaining nodes, now on {nodes()}",
+    )
+    podling("up")
 
 
 @pytest.mark.slow
