@@ -47,11 +47,11 @@ from weakref import WeakKeyDictionary
 import pytest
 
 if TYPE_CHECKING:
-    from podling.explore.reporting.results import Report
-    from podling.testing.cluster import ClusterNamespace, TestCluster
-    from podling.testing.clusters import Clusters, Prepare
-    from podling.testing.handle import ClusterFork
-    from podling.ui.export_of_test import Recording
+    from podling.tools.explore.reporting.results import Report
+    from podling.tools.harness.cluster import ClusterNamespace, TestCluster
+    from podling.tools.harness.clusters import Clusters, Prepare
+    from podling.tools.harness.handle import ClusterFork
+    from podling.tools.ui.export_of_test import Recording
 
 REPORTED = ("podling_api", "podling_namespace", "podling_cluster")
 """A failed test's report describes the first of these fixtures that it has."""
@@ -140,7 +140,7 @@ def podling_clusters(request: pytest.FixtureRequest) -> Iterator[Clusters]:
     """All clusters of this pytest process; use `podling_cluster` instead."""
     if not hasattr(os, "fork"):
         pytest.fail("Podling does not run on Windows itself: install it in WSL 2", pytrace=False)
-    from podling.testing.clusters import Clusters
+    from podling.tools.harness.clusters import Clusters
 
     names = (getattr(item, "fixturenames", ()) for item in request.session.items)
     is_guarded = any("podling_kubeconfig" in each for each in names)
@@ -235,7 +235,7 @@ def podling_kubeconfig(
     """
     name = next((each for each in REPORTED if each in request.fixturenames), "podling_api")
     _IMPLIED[request.node] = {name: (cluster := request.getfixturevalue(name))}
-    from podling.testing import default_cluster
+    from podling.tools.harness import default_cluster
 
     with default_cluster.using(environment := cluster.environment()):
         yield environment["KUBECONFIG"]
@@ -250,9 +250,9 @@ def podling_explore(
     Its arguments are those of `Scenario`: the operator's command, the steps, and options.
     """
     from podling.aiokit.clock import system_wall_clock
-    from podling.explore.explorer import Explorer
-    from podling.explore.reporting import formats
-    from podling.explore.scenario import Scenario
+    from podling.tools.explore.explorer import Explorer
+    from podling.tools.explore.reporting import formats
+    from podling.tools.explore.scenario import Scenario
 
     def repeat(schedule: str, patience: float) -> str:
         options = f"--podling-only={schedule}", f"--podling-patience={round(patience, 1):g}"
@@ -291,7 +291,7 @@ def _recorded(request: pytest.FixtureRequest, cluster: TestCluster | ClusterFork
             name = str(request.fixturename)
             stack.callback(recordings.clear)
             try:
-                from podling.ui.export_of_test import Recording
+                from podling.tools.ui.export_of_test import Recording
 
                 recordings[name] = recording = Recording(cluster.api, cluster.kubeconfig)
                 stack.callback(recording.close)
@@ -328,7 +328,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
         # The test may have removed its cluster, and a project may have overridden the fixture.
         with contextlib.suppress(Exception):
             namespace = "" if name == "podling_api" else fixtures[name].default_namespace
-            from podling.testing import reports
+            from podling.tools.harness import reports
 
             for operator in list(fixtures[name]._operators):
                 report.sections.append((f"Podling: {operator.username}", operator.describe()))

@@ -10,5 +10,5 @@
     mesh        implements the service mesh, without sidecars
 
 Traffic flows through the node processes, while the controllers that write statuses run in the
-leading replica. The modules beside these packages hold what several of them share.
+leading replica. `recorded_view` and the modules beside these packages serve several of them.
 """

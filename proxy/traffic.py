@@ -50,6 +50,10 @@ class TrafficCounts:
             counts[0] += total
             counts[1] += failed
 
+    def add_connection(self, service: str, client: str, endpoint: str, now: float) -> None:
+        self.add(Edge(CONNECTIONS, service, FROM, client), 1, 0, now)
+        self.add(Edge(CONNECTIONS, service, TO, endpoint), 1, 0, now)
+
     def read(self, now: float) -> dict[str, object]:
         """Return the counts since the time `began`, and count for another LINGER_SECONDS."""
         if now >= self._until:

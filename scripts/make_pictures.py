@@ -12,8 +12,8 @@ from pathlib import Path
 
 from playwright.sync_api import Locator, Page, expect
 
-from podling.testing.cluster import TestCluster
-from podling.testing.clusters import Clusters
+from podling.tools.harness.cluster import TestCluster
+from podling.tools.harness.clusters import Clusters
 
 ROOT = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT))

@@ -29,8 +29,8 @@ CORE = (
 )
 PRODUCT = ("aiokit", "controlplane", "kube", "node", "podling", "proxy")
 SIMULATIONS = {
-    "tests/podling/simulate/store": ("raft", "replica", "store", "wal"),
-    "tests/podling/simulate/cluster": ("controllers", "scheduler"),
+    "tests/podling/tools/simulate/store": ("raft", "replica", "store", "wal"),
+    "tests/podling/tools/simulate/cluster": ("controllers", "scheduler"),
 }
 """The tests that run packages of the control plane without importing them."""
 ALL_LINES = range(sys.maxsize)

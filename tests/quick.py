@@ -20,8 +20,9 @@ LEFT_OUT = """
     kube/cel/test_admission.py node podling/cluster/identity/test_user_kubeconfig.py
     podling/cli/test_conformance.py podling/cli/test_help.py
     podling/cluster/identity/test_docker_logins.py podling/programs/node podling/programs/store
-    podling/launcher podling/programs/adapters podling/programs/test_imports.py podling/simulate
-    podling/judging/test_commands.py
+    podling/launcher podling/programs/adapters podling/programs/test_imports.py
+    podling/tools/drill/test_drill_faults.py podling/tools/judging/test_commands.py
+    podling/tools/simulate proxy/recorded_view
 """
 """Directories and files whose tests start processes or take long."""
 PROCESS_EVENTS = frozenset({"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn"})

@@ -46,8 +46,8 @@ e2e/test_drill_command.py::an_ingress_that_answers
 e2e/test_drill_command.py::a_check_in_a_pod
 e2e/test_drill_command.py::values_that_never
 e2e/test_drill_command.py::nodes_with_a_pod
-podling/launcher/chaos/test_drill_faults.py
-podling/drill/test_load.py
+podling/tools/drill/test_drill_faults.py
+podling/tools/drill/test_load.py
 ui/test_drills.py
 e2e/test_node_failure.py::a_killed_kubelet_comes_back
 
@@ -88,10 +88,10 @@ node/runtime/cgroups/test_containers.py
 
 # The store and the controllers under faults, in the simulation
 controlplane/raft/exhaustive/test_safety.py::a_mistake
-podling/simulate/store/test_seeds.py::floods_commit
-podling/simulate/cluster/test_seeds.py::a_scenario_ends_as_it_does_without_faults
-podling/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-jobs]
-podling/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-volumes]
+podling/tools/simulate/store/test_seeds.py::floods_commit
+podling/tools/simulate/cluster/test_seeds.py::a_scenario_ends_as_it_does_without_faults
+podling/tools/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-jobs]
+podling/tools/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-volumes]
 controlplane/controllers/test_aggregated_servers.py::an_autoscaler_scales_to_zero
 controlplane/controllers/batch/test_job_loops.py::a_job_whose_start_was_not_recorded
 
@@ -171,21 +171,21 @@ controlplane/store/etcd/test_rpc_lease.py
 e2e/test_replica_failure.py::everything_killed_at_once
 
 # The explorer, previews, lagging watches, and the guard of the developer's cluster
-podling/explore/test_command.py::without_it_the_other_two_bugs_are_found
-podling/explore/test_command.py::an_interruption_leaves_no_process
-podling/explore/test_command.py::nothing_that_a_finding_leaves_has_the_value_of_a_secret
-podling/explore/observing/test_history.py::a_restart_that_replaces
-podling/explore/observing/test_history.py::an_old_view
-podling/explore/planning/test_sample.py::what_stays
-podling/explore/trying/test_trials.py::a_correct_operator
-podling/explore/trying/test_trials.py::each_of_many_flaws
-podling/explore/trying/test_trials.py::one_cause_is_one_finding[option-needs-right
-podling/explore/trying/test_trials.py::an_upgrade_keeps_the_data_and_ends_like_a_new_install[-new
-podling/judging/test_known_secrets.py
-podling/explore/trying/test_trials.py::a_right_that_the_work
-podling/explore/trying/test_trials.py::one_cause_is_one_finding[takes-binding
-podling/explore/test_surroundings.py::exec_gets
-podling/explore/test_explorer.py::a_correct_operator_passes_every_kind_of_fault
+podling/tools/explore/test_command.py::without_it_the_other_two_bugs_are_found
+podling/tools/explore/test_command.py::an_interruption_leaves_no_process
+podling/tools/explore/test_command.py::nothing_that_a_finding_leaves_has_the_value_of_a_secret
+podling/tools/explore/observing/test_history.py::a_restart_that_replaces
+podling/tools/explore/observing/test_history.py::an_old_view
+podling/tools/explore/planning/test_sample.py::what_stays
+podling/tools/explore/trying/test_trials.py::a_correct_operator
+podling/tools/explore/trying/test_trials.py::each_of_many_flaws
+podling/tools/explore/trying/test_trials.py::one_cause_is_one_finding[option-needs-right
+podling/tools/explore/trying/test_trials.py::an_upgrade_keeps_the_data_and_ends_like_a_new_install[-new
+podling/tools/judging/test_known_secrets.py
+podling/tools/explore/trying/test_trials.py::a_right_that_the_work
+podling/tools/explore/trying/test_trials.py::one_cause_is_one_finding[takes-binding
+podling/tools/explore/test_surroundings.py::exec_gets
+podling/tools/explore/test_explorer.py::a_correct_operator_passes_every_kind_of_fault
 e2e/test_preview.py::a_helm_upgrade_then_does_what_was_predicted
 e2e/test_preview.py::the_copy_connects_to_nothing
 e2e/test_preview.py::secrets_that_are_not_stored_in_the_end_are_hidden_too

@@ -4,7 +4,7 @@ import functools
 from collections.abc import Callable, Coroutine
 from typing import Any, ParamSpec
 
-from podling.simulate.event_loop import VirtualTime
+from podling.tools.simulate.event_loop import VirtualTime
 
 P = ParamSpec("P")
 

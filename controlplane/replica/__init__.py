@@ -9,7 +9,7 @@
 * `transport` is the interface to peers, and reports to `peer_events`. `peers/` implements it over
   gRPC: `grpc_transport`, with `peer_link` and `snapshot_sender` for the calling side,
   `peer_service` for the serving side, `peer_security`, `wire`, and `joining` for members that
-  start for the first time. `podling.simulate.store.network` implements it in memory.
+  start for the first time. `podling.tools.simulate.store.network` implements it in memory.
 * `snapshotting/`: `log_growth` decides when a snapshot is due, `snapshots` takes and sends them,
   and `received_snapshots` receives them.
 

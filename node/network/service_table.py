@@ -9,8 +9,8 @@ import socket
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import IPv4Address, IPv4Network
-from typing import NamedTuple
 
+from podling.firewall.service_targets import Endpoint, Frontend, Target
 from podling.node.network import firewall
 from podling.node.network.kernel import conntrack, netlink
 from podling.node.network.kernel import nftables as nft
@@ -19,32 +19,11 @@ from podling.node.network.kernel.netlink import Message
 from podling.node.network.kernel.nftables import Chain, Sets
 from podling.node.network.router import UPLINK, Router
 
-#: An address, a port, and TCP or UDP.
-Frontend = tuple[str, int, str]
-Endpoint = tuple[str, int]
-
 TRANSACTION_BYTES = 100_000
 """Chains are sent in parts of this size, because only root may enlarge a socket's buffer."""
 _PROTOCOLS = {"TCP": socket.IPPROTO_TCP, "UDP": socket.IPPROTO_UDP}
 _NODE_BITS = 0xFFFF0000
 """The part of a UDP flow's mark that tells its node. The rest tells its frontend and endpoint."""
-
-
-class Target(NamedTuple):
-    """Where the connections to a frontend go. Without endpoints, they are refused."""
-
-    service: str
-    port: str
-    endpoints: tuple[Endpoint, ...]
-    affinity_seconds: int = 0
-    is_dropped: bool = False
-    """Whether they get no answer instead, as when a traffic policy excludes all endpoints."""
-    serving: tuple[Endpoint, ...] = ()
-    """Endpoints that keep their UDP flows even if they get no new ones, such as draining ones."""
-
-    def clients_of(self, endpoint: Endpoint) -> str:
-        """Return the name of the set of clients that session affinity keeps with an endpoint."""
-        return "{}/{}/{}-{}".format(self.service, self.port, *endpoint)
 
 
 class ServiceTable:

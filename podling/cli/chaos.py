@@ -16,11 +16,12 @@ from podling.cli.value_types import WholeDuration
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file, faults
 from podling.launcher import health, outdated
-from podling.launcher.chaos import Chaos, targets
+from podling.launcher.chaos import targets
 from podling.launcher.chaos.injector import between_machines
+from podling.tools.chaos import Chaos
 
 BUGS = ("stale-read", "commit-without-quorum")
-"""The names in `podling.programs.store.injected_bugs`, which takes long to import."""
+"""The names in `podling.controls.injected_bugs`, which takes long to import."""
 
 _complete = completing(lambda layout: targets.names(cluster_file.load(layout.cluster_file)))
 _target = click.argument("target", shell_complete=_complete)
@@ -331,7 +332,7 @@ def run(layout: Layout, seconds: int, seed: int | None, inject: str | None, outp
     with contextlib.ExitStack() as stack:
         launcher = local_cluster(layout)
         if inject:
-            from podling.launcher.chaos import runner
+            from podling.tools.chaos import runner
 
             launcher = stack.enter_context(runner.cluster_with_bug(inject))
         verdict = Chaos(launcher, ids.system_rng()).run(

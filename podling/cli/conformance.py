@@ -17,7 +17,7 @@ from podling.cluster.network import cluster_network
 TEST_SECONDS = 300
 """The timeout of one test, as in the tests' pytest.ini."""
 NEEDED = ("pytest", "pytest_timeout", "urllib3", "xdist")
-TESTS = Path(podling.__file__).with_name("conformance")
+TESTS = Path(podling.__file__).with_name("tools") / "conformance"
 
 
 @click.command()

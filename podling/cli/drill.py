@@ -141,7 +141,7 @@ def drill(
     The exit status is 0 for no findings, 1 for findings, and 2 if the application could not be
     judged.
     """
-    from podling.drill import runner, scenario
+    from podling.tools.drill import runner, scenario
 
     given = {name: value for name, value in options.items() if value not in (None, ())}
     if wrong := [each for each in labels if "=" not in each[1:]]:

@@ -13,12 +13,12 @@ from podling.aiokit.clock import system_wall_clock
 from podling.cli import verdicts
 from podling.cli.options import duration, output_format
 from podling.cli.value_types import UserPath
-from podling.explore import scenario
-from podling.explore.errors import ExploreError
-from podling.explore.explorer import Explorer
-from podling.explore.planning import continuation
-from podling.explore.reporting import formats
-from podling.testing.clusters import Clusters
+from podling.tools.explore import scenario
+from podling.tools.explore.errors import ExploreError
+from podling.tools.explore.explorer import Explorer
+from podling.tools.explore.planning import continuation
+from podling.tools.explore.reporting import formats
+from podling.tools.harness.clusters import Clusters
 
 _REPLACED = ("--only", "--patience", "--junit", "--continue-from")
 """The options that the command which repeats a finding leaves out."""

@@ -14,14 +14,13 @@ from podling.cli.value_types import Timeout, UserPath
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.waiting import WaitTimeout, wait_for
-from podling.judging import commands, known_secrets
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
-from podling.preview import limits
-from podling.preview.report import Report
-from podling.preview.secrecy import Secrecy
-from podling.programs.preview import copies, sources
-from podling.testing import clock, previews
+from podling.tools.harness import clock, copies, previews
+from podling.tools.judging import commands, known_secrets
+from podling.tools.preview import limits, sources
+from podling.tools.preview.report import Report
+from podling.tools.preview.secrecy import Secrecy
 
 INTERRUPTS_PODS, UNKNOWN = 1, 2
 """Exit statuses."""

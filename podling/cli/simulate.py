@@ -9,15 +9,15 @@ import click
 from podling.aiokit import ids
 from podling.cli.value_types import UserPath
 from podling.kube.encoding import config_files
-from podling.simulate.cluster import injected_bugs as cluster_bugs
-from podling.simulate.cluster import runs as cluster_runs
-from podling.simulate.cluster.scenarios import SCENARIOS
-from podling.simulate.store.director import Outcome
-from podling.simulate.store.generator import generate
-from podling.simulate.store.injected_bugs import BUGS
-from podling.simulate.store.runs import run, summary
-from podling.simulate.store.schedule import Schedule, UnknownSchedule
-from podling.simulate.store.shrinking import shrink
+from podling.tools.simulate.cluster import injected_bugs as cluster_bugs
+from podling.tools.simulate.cluster import runs as cluster_runs
+from podling.tools.simulate.cluster.scenarios import SCENARIOS
+from podling.tools.simulate.store.director import Outcome
+from podling.tools.simulate.store.generator import generate
+from podling.tools.simulate.store.injected_bugs import BUGS
+from podling.tools.simulate.store.runs import run, summary
+from podling.tools.simulate.store.schedule import Schedule, UnknownSchedule
+from podling.tools.simulate.store.shrinking import shrink
 
 _seed_option = click.option(
     "--seed",

@@ -18,7 +18,7 @@ from podling.cli.value_types import UserPath
 from podling.cluster.layout import Layout
 from podling.kube.client import kubeconfig
 from podling.kube.client.kubeconfig import Kubeconfig
-from podling.ui import export, server, session
+from podling.tools.ui import export, server, session
 
 COLLECT_AFTER = (200_000, 20, 50)
 """With Python's own thresholds, collecting garbage takes longer than decoding a large cluster."""

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from importlib.machinery import ModuleSpec
 from types import CodeType, ModuleType
 
-from podling.compat.moved_modules import MOVED
+from podling.compat.moved_modules import current_path
 
 CHANGED = frozenset(
     f"podling.kube.{module}"
@@ -24,18 +24,18 @@ class MovedModules:
     def find_spec(
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        return ModuleSpec(name, self) if name in MOVED else None  # type: ignore[arg-type]
+        return ModuleSpec(name, self) if current_path(name) != name else None  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
         """Use an ordinary, empty module."""
 
     def get_code(self, name: str) -> CodeType:
         """Serve `python -m`, which a process that still runs an earlier release may call."""
-        source = f"import runpy; runpy.run_module({MOVED[name]!r}, run_name='__main__')"
+        source = f"import runpy; runpy.run_module({current_path(name)!r}, run_name='__main__')"
         return compile(source, name, "exec")
 
     def exec_module(self, module: ModuleType) -> None:
-        current = importlib.import_module(MOVED[module.__name__])
+        current = importlib.import_module(current_path(module.__name__))
         if module.__name__ not in CHANGED:
             # The very same module, so that patching it by one path affects the other.
             sys.modules[module.__name__] = current

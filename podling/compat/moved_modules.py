@@ -1,7 +1,9 @@
 """The table of modules that have moved since a release."""
 
 _API = "controlplane.apiserver"
+_TOOLS = "conformance drill explore judging preview simulate ui"
 _MOVES = {
+    ("", "tools"): _TOOLS,
     ("aiokit", "firewall"): "address_sets packet_rules",
     ("cluster", "cluster.clients"): "admin_client api_client idle_connections kubectl_program",
     ("cluster", "cluster.config"): (
@@ -95,6 +97,8 @@ _MOVES = {
     ),
     ("launcher.backups", "admin.backups"): "archive inheritance schedule",
     ("launcher.chaos", "launcher.chaos"): "processes:injector",
+    ("launcher.chaos", "tools.chaos"): "runner schedule verdict workload",
+    ("launcher.chaos", "tools.drill"): "drill_faults",
     ("launcher.forking", "cli"): "__main__:fork_server",
     ("launcher.forking", "programs.fork_server"): "processes",
     ("launcher.kubelet", "node.kubelet.shutdown"): "logind power_signal",
@@ -140,7 +144,7 @@ _MOVES = {
     ("node.runtime", "node.runtime.cri"): "nri",
     ("node.runtime.nri", "node.runtime.cri.nri"): "messages plugins ttrpc",
     ("node.runtime.shim.stdio", "node.runtime.shim"): "attachments",
-    ("programs", "controls"): "clock fault_watch replica_peers:peers",
+    ("programs", "controls"): "clock fault_watch injected_bugs replica_peers:peers",
     ("programs", "controls.snapshots"): "replica_snapshots:stored",
     ("programs", "controls.traces"): "replica_raft:raft",
     ("programs", "programs.in_memory"): "memory_cluster:cluster memory_server:api_server",
@@ -154,21 +158,32 @@ _MOVES = {
         "replica_managers:manager_settings "
         "replica_traffic:traffic_controllers type_tables"
     ),
-    ("programs", "programs.store"): "injected_bugs",
+    ("programs", "tools"): "preview",
     ("programs.adapters", "controls"): "forks simulated_pods",
     ("programs.adapters", "controls.snapshots"): "snapshot_files",
     ("programs.adapters", "programs.node"): "halt_server shared_watches",
     ("programs.adapters", "programs.replica"): "cluster_report external_etcd",
     ("programs.adapters", "programs.store"): "embedded_storage",
     ("programs.clock", "controls.clock"): "control history member sockets stepping wiring",
+    ("programs.network", "launcher.private_network"): "egress forwarder forwarding_plan",
+    ("programs.node", "controls"): "journal lagging_informer",
+    ("programs.node", "node.network"): "kernel_services",
+    ("programs.node", "proxy.recorded_view"): "last_view view_record",
+    ("programs.preview", "tools.harness"): "copies",
+    ("programs.preview", "tools.preview"): "server sources stand_ins",
+    ("programs.store", "controls"): "injected_bugs",
     ("proxy.routes", "proxy.gateway"): "gateway_activation:activation",
     ("simulate", f"{_API}.storage"): "memory_storage",
     ("simulate", "node.hollow"): (
         "hollow_nodes hollow_runtime pod_commands pod_rules runtime:memory_runtime"
     ),
-    ("simulate", "simulate.checkers"): "histories linearizability revision_order store_model",
-    ("simulate", "simulate.store"): "disk disk_content network snapshot_stream",
-    ("testing", "judging"): "commands keeper other_clusters",
+    ("simulate", "tools.simulate.checkers"): "histories linearizability revision_order store_model",
+    ("simulate", "tools.simulate.store"): "disk disk_content network snapshot_stream",
+    ("testing", "tools.harness"): (
+        "access clock cluster clusters default_cluster handle manifests objects operators pods "
+        "port_forward previews reports served_kinds webhooks"
+    ),
+    ("testing", "tools.judging"): "commands keeper other_clusters",
 }
 """(old package, new package) -> the modules that moved, as `name` or `old_name:new_name`."""
 
@@ -183,3 +198,11 @@ MOVED = {
     for module in modules.split()
 }
 """Old module path -> current module path."""
+_INSIDE_TOOLS = tuple(f"podling.{package}." for package in _TOOLS.split())
+
+
+def current_path(name: str) -> str:
+    """Return the path that a module has today, which is `name` unless it has moved."""
+    if name not in MOVED and name.startswith(_INSIDE_TOOLS):
+        return _path("tools", name.removeprefix("podling."))
+    return MOVED.get(name, name)

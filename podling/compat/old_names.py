@@ -22,8 +22,12 @@ NAMES: Mapping[str, Mapping[str, str]] = {
     "podling.aiokit.ids": {"system_dice": "podling.aiokit.ids:system_rng"},
     "podling.kube.client": {name: f"podling.kube.client.client:{name}" for name in _CLIENT},
     "podling.kube.kinds": {name: f"{_DETAILS}:{name}" for name in _KINDS},
-    "podling.launcher.chaos": {"Target": "podling.launcher.chaos.targets:Target"},
-    "podling.launcher.chaos.injector": {"Chaos": "podling.launcher.chaos:Chaos"},
+    "podling.launcher.chaos": {
+        "Chaos": "podling.tools.chaos:Chaos",
+        "Injector": "podling.launcher.chaos.injector:Injector",
+        "Target": "podling.launcher.chaos.targets:Target",
+    },
+    "podling.launcher.chaos.injector": {"Chaos": "podling.tools.chaos:Chaos"},
     "podling.launcher.local_cluster": {"Wanted": "podling.cluster.cluster_spec:ClusterSpec"},
     "podling.programs.in_memory": {"run": "podling.programs.in_memory.process:run"},
     "podling.programs.node": {"run": "podling.programs.node.process:run"},
@@ -39,7 +43,7 @@ KEYWORDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
         "LocalCluster.up": {"wanted": "spec"},
     },
     "podling.launcher.status": {"NodeState.__init__": {"launcher_pid": "shim_pid"}},
-    "podling.testing.cluster": {
+    "podling.tools.harness.cluster": {
         "TestCluster.__init__": {"dice": "rng"},
         "TestCluster.up": {"wanted": "spec"},
     },

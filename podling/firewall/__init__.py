@@ -1,4 +1,4 @@
-"""Rules about which addresses may connect to which, and the sets of addresses in them. Pure.
+"""The rules for packets that `podling.proxy` computes and `podling.node` puts in force. Pure.
 
-`podling.proxy` compiles NetworkPolicies to these rules, and enforces them with `podling.node`.
+They say which addresses may connect to which, and where the connections to a Service go.
 """

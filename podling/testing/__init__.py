@@ -1,14 +1,14 @@
-"""The clusters, namespaces and operators that the pytest plugin gives to tests.
+"""The public names of the clusters, namespaces and operators that tests use.
 
-`podling explore` and `podling preview` build on it, and tests in other frameworks may use it too.
-The classes below can be imported from here, to annotate fixtures or to catch errors.
+The classes below can be imported from here, to annotate fixtures or to catch errors. The code is in
+`podling.tools.harness`. `podling.compat` makes its modules importable from this package, and the
+stub files here tell type checkers and editors about that.
 """
 
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from podling.judging.commands import CommandError
-    from podling.testing.cluster import (
+    from podling.tools.harness.cluster import (
         ClusterFork,
         ClusterNamespace,
         KubectlError,
@@ -17,8 +17,9 @@ if TYPE_CHECKING:
         UnknownKind,
         WaitError,
     )
-    from podling.testing.clusters import Clusters
-    from podling.testing.operators import Operator, OperatorError
+    from podling.tools.harness.clusters import Clusters
+    from podling.tools.harness.operators import Operator, OperatorError
+    from podling.tools.judging.commands import CommandError
 
 __all__ = [
     "ClusterFork",
@@ -39,6 +40,6 @@ def __getattr__(name: str) -> object:
     """Import them on first use, since commands need only single modules of this package."""
     if name not in __all__:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from podling.testing import cluster, clusters, operators
+    from podling.tools.harness import cluster, clusters, operators
 
     return (vars(cluster) | vars(clusters) | vars(operators))[name]

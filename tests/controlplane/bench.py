@@ -37,9 +37,9 @@ from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta
 from podling.kube.objects.timestamps import format_time, parse_time
-from podling.simulate.api_link import ApiLink
-from podling.simulate.api_server import ADMIN, STANDALONE, MemoryApiServer
-from podling.simulate.event_loop import VirtualTime
+from podling.tools.simulate.api_link import ApiLink
+from podling.tools.simulate.api_server import ADMIN, STANDALONE, MemoryApiServer
+from podling.tools.simulate.event_loop import VirtualTime
 from tests.twin.kubelets import pod_status
 
 EPOCH = parse_time("2030-01-01T00:00:00Z")

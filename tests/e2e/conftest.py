@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from podling.cluster.images import ImageTable
-from podling.testing.cluster import TestCluster
+from podling.tools.harness.cluster import TestCluster
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import fetch
 from tests.steady_loop import pytest_asyncio_loop_factories

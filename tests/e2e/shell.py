@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
-from podling.testing.cluster import ClusterNamespace
+from podling.tools.harness.cluster import ClusterNamespace
 from tests.waiting import eventually
 
 PODLING = Path(sys.executable).with_name("podling")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from podling.cluster.identity.certificates import Subject
-from podling.testing.cluster import ClusterNamespace, KubectlError
+from podling.tools.harness.cluster import ClusterNamespace, KubectlError
 from tests.controlplane.apiserver.admission.dynamic.hooks import rule
 from tests.controlplane.apiserver.server import Certificates
 from tests.e2e.go_programs import go_program

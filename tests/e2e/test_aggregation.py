@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from podling.cluster.images import ImageTable
-from podling.testing.cluster import KubectlError, TestCluster
+from podling.tools.harness.cluster import KubectlError, TestCluster
 from tests.e2e.conftest import install_guestbook
 from tests.e2e.waiting import fetch
 from tests.waiting import eventually

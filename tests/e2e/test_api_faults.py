@@ -9,8 +9,8 @@ import pytest
 from podling.cluster.clients.admin_client import AdminClient, Unreachable
 from podling.cluster.layout import Layout
 from podling.kube.objects.errors import ApiError
-from podling.testing.cluster import TestCluster
-from podling.testing.handle import ClusterHandle, KubectlError
+from podling.tools.harness.cluster import TestCluster
+from podling.tools.harness.handle import ClusterHandle, KubectlError
 from tests.e2e.operators import GREETING, controller_runtime, kopf
 from tests.e2e.shell import Shell
 from tests.waiting import eventually

@@ -13,9 +13,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from podling.controls.clock.history import KEPT_REVISIONS
 from podling.kube.objects.errors import ApiError
-from podling.testing.cluster import TestCluster
-from podling.testing.clusters import Clusters
-from podling.testing.handle import ClusterHandle
+from podling.tools.harness.cluster import TestCluster
+from podling.tools.harness.clusters import Clusters
+from podling.tools.harness.handle import ClusterHandle
 from tests.e2e.shell import Shell
 from tests.e2e.simulated_objects import workload
 from tests.waiting import eventually

@@ -175,8 +175,8 @@ def test_a_fork_server_that_never_answers_is_ended_by_the_pytest_that_started_it
     silent.chmod(0o700)
     code = (
         "import sys\n"
-        "import podling.testing.cluster\n"
-        "podling.testing.cluster.UP_SECONDS = 1\n"
+        "import podling.tools.harness.cluster\n"
+        "podling.tools.harness.cluster.UP_SECONDS = 1\n"
         f"sys.executable = {str(silent)!r}\n"
         "def test_it(podling_cluster): pass\n"
         "def test_again(podling_cluster): pass\n"

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from podling.testing.cluster import TestCluster
+from podling.tools.harness.cluster import TestCluster
 from tests.e2e.shell import PODLING
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(1500)]

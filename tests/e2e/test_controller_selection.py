@@ -3,7 +3,7 @@
 import pytest
 
 from podling.cluster.cluster_spec import ClusterSpec
-from podling.testing.cluster import TestCluster
+from podling.tools.harness.cluster import TestCluster
 from tests.e2e.shell import Shell
 
 pytestmark = pytest.mark.e2e

@@ -17,7 +17,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.cluster.clients.admin_client import AdminClient, Unreachable
 from podling.cluster.identity.certificates import Authority, Subject
 from podling.kube.objects import errors
-from podling.testing.objects import ObjectHelpers
+from podling.tools.harness.objects import ObjectHelpers
 from tests.e2e.shell import PODLING
 from tests.e2e.simulated_objects import config_map, workload
 from tests.ports import free_ports

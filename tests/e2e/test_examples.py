@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 import pytest
 
-from podling.testing.cluster import ClusterNamespace, TestCluster
+from podling.tools.harness.cluster import ClusterNamespace, TestCluster
 from tests.e2e.shell import EXAMPLES, Shell
 from tests.e2e.store_members import ENVIRONMENT, ETCDCTL
 from tests.e2e.waiting import fetch

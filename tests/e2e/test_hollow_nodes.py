@@ -4,7 +4,7 @@ import pytest
 
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.launcher.status import observe
-from podling.testing.cluster import TestCluster
+from podling.tools.harness.cluster import TestCluster
 
 pytestmark = pytest.mark.e2e
 

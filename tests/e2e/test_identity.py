@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.testing.cluster import ClusterNamespace
+from podling.tools.harness.cluster import ClusterNamespace
 from tests import abilities
 
 pytestmark = pytest.mark.e2e

@@ -11,7 +11,7 @@ from podling.cluster.clients.api_client import round_trip
 from podling.cluster.waiting import wait_for
 from podling.kube import kinds
 from podling.kube.objects import errors, meta
-from podling.testing.cluster import KubectlError
+from podling.tools.harness.cluster import KubectlError
 from tests.e2e.simulated_objects import CRD, GREETING, config_map, pod, workload
 from tests.waiting import eventually
 

@@ -11,7 +11,7 @@ import sys
 import pytest
 
 from podling.aiokit.low_ports import listening_port
-from podling.testing.clusters import Clusters
+from podling.tools.harness.clusters import Clusters
 from tests.e2e.shell import PODLING
 from tests.e2e.web_pods import get, web
 from tests.proxy.certificates import secret, self_signed, trusting

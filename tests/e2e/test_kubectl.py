@@ -8,8 +8,8 @@ from collections.abc import Iterator
 import pytest
 
 from podling.cluster.images import ImageTable
-from podling.testing.cluster import ClusterNamespace, KubectlError, TestCluster
-from podling.testing.clusters import Clusters
+from podling.tools.harness.cluster import ClusterNamespace, KubectlError, TestCluster
+from podling.tools.harness.clusters import Clusters
 from tests.e2e.conftest import install_guestbook, service_url
 from tests.e2e.waiting import fetch
 from tests.waiting import eventually

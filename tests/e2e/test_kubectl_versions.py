@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.testing.cluster import ClusterNamespace
+from podling.tools.harness.cluster import ClusterNamespace
 from tests.e2e.go_programs import go_program
 from tests.waiting import eventually
 

@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from podling.testing.clusters import Clusters
+from podling.tools.harness.clusters import Clusters
 from tests.e2e import mesh_pods
 from tests.e2e.mesh_pods import calls
 from tests.e2e.shell import EXAMPLES, Shell

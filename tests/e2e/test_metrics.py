@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from podling.controlplane.store.machine import commands
-from podling.testing.cluster import TestCluster
+from podling.tools.harness.cluster import TestCluster
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e

@@ -15,8 +15,8 @@ from typing import Any
 
 import pytest
 
-from podling.testing.cluster import TestCluster
-from podling.testing.clusters import Clusters
+from podling.tools.harness.cluster import TestCluster
+from podling.tools.harness.clusters import Clusters
 from tests import abilities
 from tests.e2e.echo_pods import CLIENT, ask, echo_pod, service
 from tests.e2e.shell import PODLING

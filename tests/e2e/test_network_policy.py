@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from podling.testing.clusters import Clusters
+from podling.tools.harness.clusters import Clusters
 from tests import abilities
 from tests.e2e.echo_pods import REACH, ask, echo_pod
 from tests.e2e.policy_objects import DNS, HOST_PORT, NO, OBJECTS, PORT, YES, peers

@@ -21,7 +21,7 @@ from podling.kube.client.client import Client
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.runtime.shim.process_files import ProcessFiles
-from podling.testing.cluster import TestCluster
+from podling.tools.harness.cluster import TestCluster
 from tests.e2e.shell import PODLING
 from tests.node.runtime.launched import marked
 from tests.waiting import until

@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from podling.testing.cluster import TestCluster
+from podling.tools.harness.cluster import TestCluster
 from tests.e2e.waiting import Load
 from tests.waiting import eventually
 

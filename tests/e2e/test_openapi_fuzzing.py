@@ -9,7 +9,7 @@ import pytest
 
 from podling.kube import kinds
 from podling.kube.objects import errors
-from podling.testing.cluster import TestCluster
+from podling.tools.harness.cluster import TestCluster
 from tests.controlplane.apiserver.custom_resources.definitions import definition
 from tests.controlplane.apiserver.smallest import smallest
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from podling.judging.commands import CommandError
 from podling.kube.objects import errors, meta
-from podling.testing.operators import Operator, OperatorError
+from podling.tools.harness.operators import Operator, OperatorError
+from podling.tools.judging.commands import CommandError
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e

@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from podling.testing.cluster import ClusterNamespace
+from podling.tools.harness.cluster import ClusterNamespace
 from tests.e2e.operators import GREETING, HERE, controller_runtime, kopf
 from tests.waiting import eventually
 

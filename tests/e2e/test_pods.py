@@ -9,7 +9,7 @@ import pytest
 
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import shim_of
-from podling.testing.cluster import ClusterNamespace
+from podling.tools.harness.cluster import ClusterNamespace
 from tests import abilities, manifests
 from tests.waiting import eventually
 

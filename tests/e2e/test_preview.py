@@ -15,7 +15,7 @@ import yaml
 
 from podling.cluster.images import ImageTable
 from podling.kube import kinds
-from podling.testing import previews
+from podling.tools.harness import previews
 from tests.e2e.previewer import preview
 from tests.e2e.simulated_objects import CRD, GREETING, config_map, workload
 from tests.waiting import eventually

@@ -8,7 +8,7 @@ import threading
 
 import pytest
 
-from podling.judging.outer_pod.sitecustomize import ACCOUNT
+from podling.tools.judging.outer_pod.sitecustomize import ACCOUNT
 from tests import abilities
 from tests.e2e.inner_pytest import inner_pytest
 from tests.e2e.shell import EXAMPLES

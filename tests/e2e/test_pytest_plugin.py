@@ -4,7 +4,7 @@ import pytest
 
 from podling.kube import kinds
 from podling.kube.objects import meta
-from podling.testing.cluster import KubectlError, TestCluster
+from podling.tools.harness.cluster import KubectlError, TestCluster
 from tests.e2e.inner_pytest import inner_pytest
 from tests.waiting import eventually
 

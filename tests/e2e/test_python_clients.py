@@ -14,7 +14,7 @@ from lightkube.models.core_v1 import Container
 from lightkube.resources.apps_v1 import Deployment
 from lightkube.resources.core_v1 import ConfigMap, Pod
 
-from podling.testing.cluster import ClusterNamespace
+from podling.tools.harness.cluster import ClusterNamespace
 from tests.waiting import eventually
 
 pytestmark = [

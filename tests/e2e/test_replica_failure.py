@@ -17,7 +17,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.launcher import status
 from podling.launcher.chaos import ChaosError
-from podling.testing.cluster import KubectlError, TestCluster
+from podling.tools.harness.cluster import KubectlError, TestCluster
 from tests.waiting import eventually, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.podling(fresh=True, replicas=3, nodes=0)]

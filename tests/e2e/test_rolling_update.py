@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.testing.cluster import TestCluster
+from podling.tools.harness.cluster import TestCluster
 from tests.e2e.waiting import Load
 
 pytestmark = [pytest.mark.e2e, pytest.mark.podling(fresh=True, replicas=3, nodes=3)]

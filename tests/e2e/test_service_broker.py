@@ -9,7 +9,7 @@ from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
 
-from podling.testing.cluster import ClusterNamespace, TestCluster
+from podling.tools.harness.cluster import ClusterNamespace, TestCluster
 from tests.e2e.conftest import service_url
 from tests.waiting import eventually
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from podling.testing.cluster import KubectlError, TestCluster
+from podling.tools.harness.cluster import KubectlError, TestCluster
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.podling(fresh=True, replicas=1, nodes=2)]

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.testing.cluster import ClusterNamespace
+from podling.tools.harness.cluster import ClusterNamespace
 from tests.e2e.shell import Kubectl
 from tests.e2e.waiting import fetch
 from tests.ports import free_ports

@@ -4,7 +4,7 @@ members that all have the same."""
 from collections.abc import Sequence
 
 from podling.controlplane.store.key_values import Event
-from podling.simulate.checkers.store_model import Timeline
+from podling.tools.simulate.checkers.store_model import Timeline
 from tests.faults.workload import LEASE_TTL, Leased, Watched
 
 

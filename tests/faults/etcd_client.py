@@ -9,7 +9,7 @@ import grpc.aio
 
 from podling.controlplane.etcdpb import rpc_pb2, rpc_pb2_grpc
 from podling.controlplane.store import requests as rq
-from podling.simulate.checkers.histories import Outcome
+from podling.tools.simulate.checkers.histories import Outcome
 from tests.faults import messages
 
 OPTIONS = (

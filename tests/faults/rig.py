@@ -17,7 +17,7 @@ from types import TracebackType
 import grpc.aio
 
 from podling.controlplane.store.requests import RangeRequest, RangeResponse
-from podling.simulate.checkers.revision_order import RevisionOrder
+from podling.tools.simulate.checkers.revision_order import RevisionOrder
 from tests.faults.checks import check_leases, check_watch
 from tests.faults.etcd_client import EtcdClient, reason
 from tests.faults.members import Member, Members

@@ -4,7 +4,7 @@ import pytest
 
 from podling.controlplane.store.key_values import Event
 from podling.controlplane.store.requests import DeleteRangeRequest, PutRequest
-from podling.simulate.checkers.store_model import Evaluation, Timeline
+from podling.tools.simulate.checkers.store_model import Evaluation, Timeline
 from tests.faults.checks import check_leases, check_watch
 from tests.faults.workload import LEASE_TTL, Leased, Watched
 

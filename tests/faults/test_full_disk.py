@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from podling.controlplane.store.requests import PutRequest
-from podling.simulate.checkers.histories import RecordingClient
+from podling.tools.simulate.checkers.histories import RecordingClient
 from tests.faults.etcd_client import classify
 from tests.faults.members import Member, Members, loopback_places
 from tests.faults.rig import READY_SECONDS, Rig, holds

@@ -8,7 +8,7 @@ import grpc.aio
 import pytest
 
 from podling.controlplane.store.requests import PutRequest, RangeRequest
-from podling.simulate.checkers.histories import RecordingClient
+from podling.tools.simulate.checkers.histories import RecordingClient
 from tests.faults.etcd_client import EtcdClient, classify
 from tests.faults.members import Member, Members
 from tests.faults.namespaces import Networks, why_not

@@ -16,7 +16,7 @@ from podling.controlplane.store.requests import (
     RangeRequest,
     TxnRequest,
 )
-from podling.simulate.checkers.histories import Outcome
+from podling.tools.simulate.checkers.histories import Outcome
 from tests.e2e.go_programs import go_program
 from tests.faults.members import Members
 from tests.faults.namespaces import Networks, why_not

@@ -28,7 +28,7 @@ from podling.controlplane.store.requests import (
     TxnRequest,
     WatchCreateRequest,
 )
-from podling.simulate.checkers.histories import Recorder, RecordingClient
+from podling.tools.simulate.checkers.histories import Recorder, RecordingClient
 from tests.faults.etcd_client import EtcdClient, classify
 from tests.waiting import until
 

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from podling.kube.client.client import Client
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.steady_loop import pytest_asyncio_loop_factories
 
 __all__ = ["pytest_asyncio_loop_factories"]

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSession
 from podling.cluster.state import cluster_file
-from podling.simulate.checkers import linearizability
-from podling.simulate.checkers.histories import Recorder
+from podling.tools.simulate.checkers import linearizability
+from podling.tools.simulate.checkers.histories import Recorder
 from tests.machines.lan import Machine
 from tests.waiting import eventually
 

@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from podling.conformance.containers import AGNHOST
+from podling.tools.conformance.containers import AGNHOST
 from tests.machines.lan import ROOTLESS, Lan
 from tests.node.images import made_images
 

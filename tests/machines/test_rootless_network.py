@@ -48,7 +48,7 @@ print("status", urllib.request.urlopen(request, timeout=10).status)
 TEST_CLUSTER = """
 import asyncio
 from podling.kube import kinds
-from podling.testing.clusters import Clusters
+from podling.tools.harness.clusters import Clusters
 
 async def show(cluster):
     async with cluster.client() as client:

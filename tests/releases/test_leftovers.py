@@ -9,11 +9,11 @@ from podling.cluster import ownership
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file, faults
-from podling.drill import scenario
 from podling.node.runtime.official_images.catalogue import IMAGES
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from podling.node.runtime.shim.isolation import credentials
 from podling.node.substitute_log import SubstituteLog
+from podling.tools.drill import scenario
 from tests.releases.record import HERE
 
 

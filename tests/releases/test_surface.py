@@ -9,7 +9,8 @@ import pytest
 from click.testing import CliRunner
 
 from podling.cli.main import main
-from podling.compat.import_hook import CHANGED, MOVED
+from podling.compat.import_hook import CHANGED
+from podling.compat.moved_modules import MOVED
 from podling.launcher.errors import LauncherError
 from tests.releases import RELEASES, surface
 
@@ -183,3 +184,19 @@ def test_every_old_module_path_leads_to_todays_module():
 def test_a_chaos_target_takes_its_old_arguments():
     target = importlib.import_module("podling.launcher.chaos").Target("node-1", ("a",), "node-1")
     assert (target.description, target.processes, target.node) == ("node-1", ("a",), "node-1")
+
+
+def test_the_modules_of_a_tool_have_moved_with_it():
+    for module in "drill.scenario", "explore.reporting.results":
+        old = importlib.import_module(f"podling.{module}")
+        assert old is importlib.import_module(f"podling.tools.{module}")
+    with pytest.raises(ModuleNotFoundError):
+        importlib.import_module("podling.drill.missing")
+
+
+def test_type_checkers_find_the_public_modules_that_are_aliases():
+    modules = {name.partition(":")[0] for name in surface.public_names()} & MOVED.keys()
+    assert "podling.testing.cluster" in modules
+    for module in modules:
+        stub = Path(__file__).parents[2] / f"{module.replace('.', '/')}.pyi"
+        assert stub.read_text().startswith(f"from {MOVED[module]} import *")

@@ -14,7 +14,7 @@ from podling.kube.client import discovery, kubeconfig
 from podling.kube.client.client import JSON, MERGE_PATCH, Client
 from podling.kube.client.http_transport import HttpTransportConfig
 from podling.kube.client.transport import HttpRequest
-from podling.testing.clusters import Clusters
+from podling.tools.harness.clusters import Clusters
 from tests import referee
 from tests.waiting import until
 

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from podling.simulate.cluster.world import World, WorldConfig
+from podling.tools.simulate.cluster.world import World, WorldConfig
 from tests.twin import generator, sides
 from tests.twin.stage import Cluster, Stage
 

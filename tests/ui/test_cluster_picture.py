@@ -5,9 +5,9 @@ from functools import partial
 from podling.cluster.state import faults
 from podling.cluster.state.faults import Fault
 from podling.kube.objects import meta
-from podling.ui.views.cluster import node_board
-from podling.ui.views.cluster.consensus import ELECTION_SECONDS, Consensus
-from podling.ui.views.cluster.node_board import UNSCHEDULED, NodeBoard
+from podling.tools.ui.views.cluster import node_board
+from podling.tools.ui.views.cluster.consensus import ELECTION_SECONDS, Consensus
+from podling.tools.ui.views.cluster.node_board import UNSCHEDULED, NodeBoard
 from tests import manifests
 
 NAMES = ["a", "b", "c"]

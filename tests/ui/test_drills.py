@@ -5,7 +5,7 @@ import contextlib
 import pytest
 from playwright.sync_api import expect
 
-from podling.ui.export_of_test import Recording
+from podling.tools.ui.export_of_test import Recording
 from tests.ui.browser import opened, serious_violations
 
 pytestmark = [pytest.mark.slow, pytest.mark.e2e]

@@ -9,8 +9,8 @@ from contextlib import closing
 import pytest
 
 from podling.cluster.errors import LauncherError
-from podling.ui import export
-from podling.ui.export_of_test import Recording
+from podling.tools.ui import export
+from podling.tools.ui.export_of_test import Recording
 from tests.e2e.inner_pytest import inner_pytest
 from tests.e2e.shell import PODLING
 

@@ -7,8 +7,8 @@ import pytest
 
 from podling.kube.client import kubeconfig
 from podling.kube.client.transport import TransportError
-from podling.ui import session
-from podling.ui.views import all_endpoints, traffic
+from podling.tools.ui import session
+from podling.tools.ui.views import all_endpoints, traffic
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

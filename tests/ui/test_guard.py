@@ -8,8 +8,8 @@ import pytest
 from yarl import URL
 
 from podling.kube.client.kubeconfig import Kubeconfig
-from podling.ui import server, session
-from podling.ui.redaction import redacted
+from podling.tools.ui import server, session
+from podling.tools.ui.redaction import redacted
 from tests import abilities
 from tests.ports import free_ports
 

@@ -2,11 +2,11 @@
 
 import pickle
 
-from podling.ui import export
-from podling.ui.views.timeline import history as limits
-from podling.ui.views.timeline.following import Follower
-from podling.ui.views.timeline.history import History
-from podling.ui.views.timeline.summaries import difference
+from podling.tools.ui import export
+from podling.tools.ui.views.timeline import history as limits
+from podling.tools.ui.views.timeline.following import Follower
+from podling.tools.ui.views.timeline.history import History
+from podling.tools.ui.views.timeline.summaries import difference
 
 
 def state(kind, name, owner=None, api="v1", **content):

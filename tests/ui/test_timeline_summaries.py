@@ -1,7 +1,7 @@
 import pytest
 
 from podling.controls.activity import changes
-from podling.ui.views.timeline import summaries
+from podling.tools.ui.views.timeline import summaries
 
 
 def status(ready, reason, restarts):

@@ -13,9 +13,9 @@ from podling.proxy.traffic import (
     Edge,
     TrafficCounts,
 )
-from podling.ui.views.traffic import sources
-from podling.ui.views.traffic.picture import ENDPOINTS_MAX, Facts, picture
-from podling.ui.views.traffic.rates import Rate, Rates, Reading
+from podling.tools.ui.views.traffic import sources
+from podling.tools.ui.views.traffic.picture import ENDPOINTS_MAX, Facts, picture
+from podling.tools.ui.views.traffic.rates import Rate, Rates, Reading
 from tests.proxy.ingress.objects import ingress
 
 WEB = "default/web"

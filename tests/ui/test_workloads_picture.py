@@ -1,9 +1,9 @@
 """How the tree becomes rows."""
 
-from podling.ui.views.workloads.owner_summary import State
-from podling.ui.views.workloads.picture import CHILDREN, PAGE, ROWS_MAX, Selection, picture
-from podling.ui.views.workloads.pod_summary import RUNNING, Summary
-from podling.ui.views.workloads.tree import Item, Owner, Tree
+from podling.tools.ui.views.workloads.owner_summary import State
+from podling.tools.ui.views.workloads.picture import CHILDREN, PAGE, ROWS_MAX, Selection, picture
+from podling.tools.ui.views.workloads.pod_summary import RUNNING, Summary
+from podling.tools.ui.views.workloads.tree import Item, Owner, Tree
 
 CRASHING = Summary("bad", "Crashing", "It exits.")
 APIS = {"Deployment": "apps/v1", "Shop": "example.com/v1"}

@@ -4,8 +4,8 @@ from functools import partial
 
 import pytest
 
-from podling.ui.views.workloads import log_lines, owner_summary
-from podling.ui.views.workloads.pod_summary import summary
+from podling.tools.ui.views.workloads import log_lines, owner_summary
+from podling.tools.ui.views.workloads.pod_summary import summary
 from tests import manifests
 
 unscheduled = partial(manifests.pod, "web", status={})

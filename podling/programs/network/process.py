@@ -7,8 +7,8 @@ from podling.aiokit.components import Shutdown
 from podling.cluster.layout import Layout
 from podling.cluster.network import cluster_network
 from podling.cluster.state.cluster_file import Cluster
-from podling.programs.network.egress import Egress
-from podling.programs.network.forwarder import Forwarder
+from podling.launcher.private_network.egress import Egress
+from podling.launcher.private_network.forwarder import Forwarder
 
 
 def run(layout: Layout, cluster: Cluster, _name: str, _listener: int | None) -> int:

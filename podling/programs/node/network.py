@@ -1,10 +1,9 @@
-"""The networking parts of a node's agent: pod network, service proxy, DNS, links to other
-machines.
-"""
+"""Assembles a node's pod network, service proxy, DNS, and links to other machines."""
 
 import logging
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from ipaddress import IPv4Network
 from pathlib import Path
 
@@ -26,6 +25,8 @@ from podling.cluster.network import cluster_network
 from podling.cluster.state.cluster_file import Cluster, NodeEntry
 from podling.cluster.state.faults import DRILL, LAG
 from podling.controls.fault_watch import FaultWatch
+from podling.controls.journal import Journal
+from podling.controls.lagging_informer import LaggingInformer
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
@@ -35,6 +36,7 @@ from podling.launcher.forking import fork_client
 from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.node.listen_records import ListenRecords
 from podling.node.network.firewall import DNS_PORT, NODE_DNS_PORT, VXLAN_PORT
+from podling.node.network.kernel_services import KernelServices
 from podling.node.network.peers.links import Links
 from podling.node.network.peers.peer_network import Backend, PeerNetwork
 from podling.node.network.peers.routes import Routes
@@ -46,12 +48,7 @@ from podling.node.network.virtual_addresses import LocalRoutes
 from podling.node.runtime.shim.process_table import boot_id
 from podling.node.runtime.shim.sockets import pod_addresses
 from podling.programs.node.api_contact import ApiContact
-from podling.programs.node.api_probes import ApiProbes
 from podling.programs.node.handover import Handover
-from podling.programs.node.journal import Journal
-from podling.programs.node.kernel_services import KernelServices
-from podling.programs.node.lagging_informer import LaggingInformer
-from podling.programs.node.last_view import LastView
 from podling.programs.node.path_server import PathServer
 from podling.programs.node.policies import NodePolicies, WaitForGuard
 from podling.programs.node.policy_context import PolicyContext
@@ -61,11 +58,14 @@ from podling.proxy.failover import Failover
 from podling.proxy.mesh.names import TUNNEL_PORT
 from podling.proxy.mesh.switch import Mesh, MeshSwitch
 from podling.proxy.pods import PodDirectory
+from podling.proxy.recorded_view.last_view import LastView
 from podling.proxy.routes import entrances
 from podling.proxy.routes.node_context import NodeContext
+from podling.proxy.services import kernel_targets
 from podling.proxy.services.announcer import Announcer
+from podling.proxy.services.api_probes import ApiProbes
 from podling.proxy.services.listeners import Callers
-from podling.proxy.services.routing_table import ProxyNode
+from podling.proxy.services.routing_table import ProxyNode, Table
 from podling.proxy.services.service_proxy import ServiceProxy
 from podling.proxy.traffic import TrafficCounts
 
@@ -134,7 +134,6 @@ class NodeNetwork:
             self._sockets.socket_for = self.pods.router.socket_for
             self.pods.range_watchers.append(self._hide_machine)
             self._kernel = KernelServices(
-                self._proxy_node,
                 self.pods,
                 self.traffic,
                 self._report_relayed,
@@ -243,9 +242,13 @@ class NodeNetwork:
             taken=self._sockets.taken,
             api_probe=probes.is_ready,
         )
-        if self._kernel is not None:
-            yield self._kernel
-            callers = replace(callers, offload=self._kernel.follow)
+        if (kernel := self._kernel) is not None:
+
+            def offload(table: Table) -> None:
+                kernel.follow(partial(kernel_targets.targets, table, self._proxy_node))
+
+            yield kernel
+            callers = replace(callers, offload=offload)
         yield ServiceProxy(
             context.node,
             context.informers,

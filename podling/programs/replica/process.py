@@ -14,8 +14,9 @@ from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.cluster.config.timings import PROFILES
+from podling.cluster.identity import tls
 from podling.cluster.identity.roster_watch import RosterWatch
-from podling.cluster.layout import Layout
+from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.machines import roster
 from podling.cluster.network import addresses
 from podling.cluster.state.cluster_file import Cluster, ReplicaEntry, store_of
@@ -28,6 +29,7 @@ from podling.controlplane.apiserver.frontends.grpc.server import (
     GrpcServer,
     GrpcServerConfig,
 )
+from podling.controlplane.apiserver.frontends.shared_addresses import SharedAddresses, is_ready
 from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClient
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
@@ -46,7 +48,6 @@ from podling.programs.replica import (
 )
 from podling.programs.replica.external_etcd import ExternalEtcd
 from podling.programs.replica.managers import Election, Managers, ManagersConfig
-from podling.programs.replica.shared_addresses import SharedAddresses, is_ready
 
 
 def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
@@ -85,7 +86,8 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         ids.system_rng(),
         stop.fail,
     )
-    peers = [partial(is_ready, layout, each.api_url) for each in cluster.stores if each != entry]
+    load_tls = partial(tls.client_context, layout, ADMIN)
+    peers = [partial(is_ready, load_tls, each.api_url) for each in cluster.stores if each != entry]
     parts: list[Component] = [
         faults,
         LoopLag(metrics),

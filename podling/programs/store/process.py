@@ -155,7 +155,7 @@ def _store(
     listener = ListenerConfig(f"unix:{layout.socket(entry.etcd_socket)}", *identity)
     server_type, transport_type = StoreServer, FaultyTransport
     if layout.injected_bug.exists():
-        from podling.programs.store import injected_bugs
+        from podling.controls import injected_bugs
 
         server_type, transport_type = injected_bugs.parts(layout)
     server = server_type(

@@ -7,8 +7,8 @@ from typing import Any
 
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
-from podling.simulate.cluster.user import User
-from podling.simulate.cluster.world import World, WorldConfig
+from podling.tools.simulate.cluster.user import User
+from podling.tools.simulate.cluster.world import World, WorldConfig
 
 CALM = WorldConfig(replicas=1, nodes=1, max_nodes=1, heartbeat=3600)
 

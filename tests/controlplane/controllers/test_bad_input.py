@@ -13,10 +13,10 @@ from podling.kube.kinds import PERSISTENT_VOLUME_CLAIM as CLAIM
 from podling.kube.kinds import POD_DISRUPTION_BUDGET as BUDGET
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.simulate.cluster.machines import MISSING_IMAGE
-from podling.simulate.cluster.scenarios import specs
-from podling.simulate.cluster.scenarios.apps import rolled_out
-from podling.simulate.cluster.user import User
+from podling.tools.simulate.cluster.machines import MISSING_IMAGE
+from podling.tools.simulate.cluster.scenarios import specs
+from podling.tools.simulate.cluster.scenarios.apps import rolled_out
+from podling.tools.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import events, simulated
 
 MINUTES = 60.0

@@ -8,8 +8,8 @@ from podling.controlplane.controllers import fencing
 from podling.kube.kinds import NODE, PERSISTENT_VOLUME_CLAIM, POD, STATEFUL_SET
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
-from podling.simulate.cluster.scenarios import specs
-from podling.simulate.cluster.user import User
+from podling.tools.simulate.cluster.scenarios import specs
+from podling.tools.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import events, simulated
 from tests.twin import objects as a
 

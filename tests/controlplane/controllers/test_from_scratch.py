@@ -7,7 +7,7 @@ revisions of a StatefulSet.
 
 import pytest
 
-from podling.simulate.api_server import TOKEN_KEY
+from podling.tools.simulate.api_server import TOKEN_KEY
 from tests.controlplane.bench import Bench
 from tests.controlplane.walks import (
     add,

@@ -8,7 +8,7 @@ import pytest
 from podling.controlplane.controllers import selection
 from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
 from podling.kube import kinds
-from podling.simulate.api_server import TOKEN_KEY
+from podling.tools.simulate.api_server import TOKEN_KEY
 from tests.controlplane.bench import Bench, on_bench
 from tests.controlplane.controllers.objects import deployment
 from tests.controlplane.controllers.world import CONFIG, running

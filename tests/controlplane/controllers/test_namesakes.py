@@ -3,7 +3,7 @@
 import pytest
 
 from podling.kube.objects import meta
-from podling.simulate.api_server import TOKEN_KEY
+from podling.tools.simulate.api_server import TOKEN_KEY
 from tests.controlplane.bench import Bench, on_bench
 from tests.manifests import an_owner
 from tests.twin import objects as a

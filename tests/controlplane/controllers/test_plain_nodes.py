@@ -13,8 +13,8 @@ from podling.kube.kinds import PERSISTENT_VOLUME as VOLUME
 from podling.kube.kinds import PERSISTENT_VOLUME_CLAIM as CLAIM
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
-from podling.simulate.cluster.scenarios import specs
-from podling.simulate.cluster.user import User
+from podling.tools.simulate.cluster.scenarios import specs
+from podling.tools.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import events, simulated
 
 without_kubelets = simulated(nodes=0, max_nodes=0)

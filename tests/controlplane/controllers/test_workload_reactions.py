@@ -5,8 +5,8 @@ import asyncio
 from podling.kube.kinds import CRON_JOB, JOB, POD, STATEFUL_SET
 from podling.kube.kinds import POD_DISRUPTION_BUDGET as BUDGET
 from podling.kube.objects import meta
-from podling.simulate.cluster.scenarios import specs
-from podling.simulate.cluster.user import User
+from podling.tools.simulate.cluster.scenarios import specs
+from podling.tools.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import events, simulated
 
 WEB = {"labels": {"app": "web"}}

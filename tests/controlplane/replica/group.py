@@ -13,7 +13,7 @@ from podling.controlplane.replica.members.membership import Member, Membership
 from podling.controlplane.replica.replica import Replica
 from podling.controlplane.replica.transport import Transport
 from podling.controlplane.wal.disk import Disk, OsDisk
-from podling.simulate.store.network import MemoryNetwork
+from podling.tools.simulate.store.network import MemoryNetwork
 from tests.controlplane.replica.ledger import Ledger
 from tests.waiting import until
 

@@ -29,9 +29,9 @@ from podling.controlplane.replica.errors import ReplicaError
 from podling.controlplane.replica.members.membership import Member, Membership, configuration_of
 from podling.controlplane.replica.replica import Replica
 from podling.controlplane.wal import snapshot_file
-from podling.simulate.event_loop import Stuck, VirtualTime
-from podling.simulate.store.disk import MemoryDisk
-from podling.simulate.store.network import Delay
+from podling.tools.simulate.event_loop import Stuck, VirtualTime
+from podling.tools.simulate.store.disk import MemoryDisk
+from podling.tools.simulate.store.network import Delay
 from tests.controlplane.replica.ledger import Ledger
 from tests.controlplane.replica.snapshotting.streams import stream
 

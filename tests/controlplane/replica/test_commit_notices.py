@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from podling.controlplane.replica.commit_notices import PATIENCE, CommitNotices
-from podling.simulate.event_loop import VirtualTime
+from podling.tools.simulate.event_loop import VirtualTime
 from tests.controlplane.replica.group import memory_group
 from tests.controlplane.replica.stage import at, now
 from tests.virtual_time import in_virtual_time

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from podling.controlplane.raft.messages import AppendRequest, AppendResponse, Heartbeat, Message
 from podling.controlplane.replica.members.membership import Member
-from podling.simulate.store.network import Delay, MemoryNetwork
+from podling.tools.simulate.store.network import Delay, MemoryNetwork
 from tests.controlplane.replica.group import Group
 
 

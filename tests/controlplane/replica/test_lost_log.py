@@ -9,7 +9,7 @@ import pytest
 from podling.controlplane.raft.messages import Heartbeat
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.wal.errors import DataDirectoryError
-from podling.simulate.store.network import MemoryNetwork
+from podling.tools.simulate.store.network import MemoryNetwork
 from tests.controlplane.replica.contract_transport import Recorder
 from tests.controlplane.replica.group import Group, memory_group
 from tests.waiting import until

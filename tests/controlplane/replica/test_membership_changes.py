@@ -30,7 +30,7 @@ from podling.controlplane.replica.recovery import save_members
 from podling.controlplane.wal.data_dir import DataDir
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.segments import Identity
-from podling.simulate.store.network import MemoryNetwork
+from podling.tools.simulate.store.network import MemoryNetwork
 from tests.controlplane.replica.group import QUICK_ELECTIONS, Group, memory_group
 from tests.waiting import until
 

@@ -6,7 +6,7 @@ import pytest
 import uvloop
 
 from podling.controlplane.replica.proposal_batcher import DELAY_EACH, MAX_DELAY, ProposalBatcher
-from podling.simulate.event_loop import VirtualTime
+from podling.tools.simulate.event_loop import VirtualTime
 
 
 class Line:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from podling.controlplane.raft.messages import Message, ProposeRequest, ReadIndexRequest
 from podling.controlplane.replica.members.membership import Member
-from podling.simulate.store.network import MemoryNetwork
+from podling.tools.simulate.store.network import MemoryNetwork
 from tests.controlplane.replica.group import Group
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from podling.controlplane.replica.ticker import Ticker
-from podling.simulate.event_loop import VirtualTime
+from podling.tools.simulate.event_loop import VirtualTime
 
 
 @pytest.mark.parametrize(

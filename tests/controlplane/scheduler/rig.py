@@ -15,7 +15,7 @@ from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import conditions
 from podling.kube.objects.meta import Object
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.waiting import until
 
 CONFIG = SchedulerConfig(pending=PendingConfig(backoff_first=0.02, backoff_cap=0.05))

@@ -14,9 +14,9 @@ from podling.controlplane.store import auth_requests as auth
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.config import StoreConfig
 from podling.controlplane.store.store_server import StoreServer, StoreServerConfig
-from podling.simulate.api_server import report_death
-from podling.simulate.store.disk import MemoryDisk
-from podling.simulate.store.network import Delay, MemoryNetwork
+from podling.tools.simulate.api_server import report_death
+from podling.tools.simulate.store.disk import MemoryDisk
+from podling.tools.simulate.store.network import Delay, MemoryNetwork
 
 PUT = rq.PutRequest(b"a", b"1")
 READ = rq.RangeRequest(b"a")

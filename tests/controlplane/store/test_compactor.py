@@ -4,7 +4,7 @@ import asyncio
 
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.compactor import Compactor
-from podling.simulate.api_server import report_death
+from podling.tools.simulate.api_server import report_death
 from tests.controlplane.store.etcd.direct import DirectClient
 from tests.controlplane.store.simulated import PUT, cluster
 from tests.virtual_time import in_virtual_time

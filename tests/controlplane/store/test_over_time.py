@@ -13,7 +13,7 @@ from podling.controlplane.store.compactor import Compactor
 from podling.controlplane.store.etcd import lock_queue
 from podling.controlplane.store.etcd.caller import ANONYMOUS, Caller
 from podling.controlplane.store.etcd.callers_store import CallersStore
-from podling.simulate.api_server import report_death
+from podling.tools.simulate.api_server import report_death
 from tests.controlplane.store.etcd.direct import DirectClient, messages, watch
 from tests.controlplane.store.simulated import PUT, READ, TIMEOUT, cluster, require_users
 from tests.virtual_time import in_virtual_time

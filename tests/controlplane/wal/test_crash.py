@@ -19,7 +19,7 @@ from podling.controlplane.wal.data_dir import DataDir
 from podling.controlplane.wal.log_writer import LogWriter
 from podling.controlplane.wal.segments import Identity
 from podling.controlplane.wal.snapshot_file import SnapshotPart
-from podling.simulate.store.disk import MemoryDisk, PowerLost
+from podling.tools.simulate.store.disk import MemoryDisk, PowerLost
 from tests.controlplane.raft.first_start import first_start
 
 ME = Identity(0xC1, 0xA)

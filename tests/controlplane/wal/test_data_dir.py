@@ -20,7 +20,7 @@ from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import Damaged, DataDirectoryError
 from podling.controlplane.wal.segments import Identity
 from podling.controlplane.wal.snapshot_file import SnapshotName, SnapshotPart
-from podling.simulate.store.disk import MemoryDisk
+from podling.tools.simulate.store.disk import MemoryDisk
 from tests.controlplane.raft.first_start import first_start
 from tests.controlplane.wal.open_files import open_files
 

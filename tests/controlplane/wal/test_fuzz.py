@@ -19,7 +19,7 @@ from podling.controlplane.wal.log_reader import LogContents, read_log
 from podling.controlplane.wal.log_writer import LogWriter
 from podling.controlplane.wal.records import RecordKind
 from podling.controlplane.wal.segments import Identity, SegmentHead
-from podling.simulate.store.disk import MemoryDisk
+from podling.tools.simulate.store.disk import MemoryDisk
 from tests.properties import examples
 
 ME = Identity(0xC1, 0xA)

@@ -20,7 +20,7 @@ from podling.controlplane.wal.log_reader import (
 from podling.controlplane.wal.log_writer import LogWriter
 from podling.controlplane.wal.records import RecordKind
 from podling.controlplane.wal.segments import Identity
-from podling.simulate.store.disk import MemoryDisk
+from podling.tools.simulate.store.disk import MemoryDisk
 
 ENTRIES = [Entry(index, index, EntryKind.COMMAND, b"x") for index in (3, 4, 5)]
 

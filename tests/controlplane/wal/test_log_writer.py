@@ -11,7 +11,7 @@ from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.log_reader import read_log
 from podling.controlplane.wal.log_writer import LogWriter
 from podling.controlplane.wal.segments import Identity
-from podling.simulate.store.disk import MemoryDisk
+from podling.tools.simulate.store.disk import MemoryDisk
 from tests.controlplane.wal.open_files import open_files
 
 ME = Identity(0xC1, 0xA)

@@ -8,7 +8,7 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import BATCH, MAX_WAITING, NORMAL, WARNING, EventRecorder
 from podling.kube.objects.meta import Object
-from podling.simulate.api_server import ADMIN, MemoryApiServer
+from podling.tools.simulate.api_server import ADMIN, MemoryApiServer
 from tests import manifests
 from tests.waiting import becomes
 

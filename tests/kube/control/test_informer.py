@@ -15,8 +15,8 @@ from podling.kube.client.transport import HttpRequest, HttpResponse
 from podling.kube.control.informer import Informer, InformerFactory
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.simulate.api_link import ApiLink
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_link import ApiLink
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.contract.api import config_map
 from tests.virtual_time import in_virtual_time
 

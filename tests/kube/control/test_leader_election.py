@@ -13,9 +13,9 @@ from podling.kube.client.client import Client
 from podling.kube.client.transport import HttpRequest, HttpResponse
 from podling.kube.control.informer import InformerFactory
 from podling.kube.control.leader_election import LeaderElectionConfig, LeaderElector
-from podling.simulate.api_link import ApiLink
-from podling.simulate.api_server import MemoryApiServer
-from podling.simulate.event_loop import VirtualTime
+from podling.tools.simulate.api_link import ApiLink
+from podling.tools.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.event_loop import VirtualTime
 from tests.waiting import until
 
 PATIENCE = 30.0

@@ -3,7 +3,7 @@ from random import Random
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.partitioned_informers import PartitionedInformers
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.waiting import until
 
 

@@ -12,7 +12,7 @@ from podling.kube.client.client import Client
 from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.network.pod_network import LoopbackNetwork
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.node.kubelet import certificates as certificate_maker
 from tests.node.kubelet.builders import CIDR
 from tests.node.kubelet.certificates import Certificates

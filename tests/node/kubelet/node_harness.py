@@ -22,7 +22,7 @@ from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.planning.restart_policy import DelayRange
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.node.kubelet.certificates import Certificates
 from tests.waiting import until
 

@@ -30,8 +30,8 @@ from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.parts import KubeletParts
 from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
-from podling.simulate.api_link import ApiLink
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_link import ApiLink
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.virtual_time import in_virtual_time
 
 EPOCH = 1_767_225_600  # 2026-01-01T00:00:00Z

@@ -8,9 +8,10 @@ import pytest
 from podling.aiokit.addresses import client_ports
 from podling.firewall.address_sets import EVERYTHING, AddressSet
 from podling.firewall.packet_rules import Direction, Permit, Ports, Rules
+from podling.firewall.service_targets import Target
 from podling.node.network.packet_filter import NodeFilter
 from podling.node.network.pod_network import BridgeNetwork
-from podling.node.network.service_table import ServiceTable, Target
+from podling.node.network.service_table import ServiceTable
 from tests.node.network import judges
 from tests.node.network.conftest import PODS
 

@@ -12,12 +12,12 @@ from podling.firewall.packet_rules import Direction, Permit, Ports, Rules
 from podling.node.network.fault_tables import FaultTables, FaultyWays
 from podling.node.network.kernel import netlink, nftables
 from podling.node.network.kernel.namespaces import set_sysctls
+from podling.node.network.kernel_services import KernelServices
 from podling.node.network.packet_filter import NodeFilter
 from podling.node.network.pod_network import BridgeNetwork
 from podling.node.network.route_keeper import RouteKeeper
 from podling.node.network.router import Router
 from podling.node.network.service_table import ServiceTable
-from podling.programs.node.kernel_services import KernelServices
 from podling.proxy.failover import Failover
 from podling.proxy.services.listeners import Callers, Listeners
 from podling.proxy.services.routing_table import Endpoint, Frontend, ProxyNode, Route

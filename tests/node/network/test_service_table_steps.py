@@ -9,9 +9,10 @@ from random import Random
 
 import pytest
 
+from podling.firewall.service_targets import Target
 from podling.node.network.kernel.namespaces import Namespace
 from podling.node.network.router import Router
-from podling.node.network.service_table import ServiceTable, Target
+from podling.node.network.service_table import ServiceTable
 
 NETWORK, PODS = IPv4Network("10.44.0.0/16"), IPv4Network("10.44.65.0/24")
 FRONTENDS = [("10.44.0.9", 80, "TCP"), ("10.44.0.9", 80, "UDP"), ("10.44.0.8", 81, "TCP")]

@@ -6,16 +6,16 @@ import sys
 import pytest
 
 UNUSED = {
-    "cli.cluster": "cli.backup programs.replica controls controlplane.scheduler",
+    "cli.cluster": "cli.backup programs.replica controls controlplane.scheduler tools",
     "programs.in_memory.process": (
         "controls.faults.service controls.clock.control controls.snapshots controls.traces "
-        "kube.cel.engine proxy.mesh.controller proxy.gateway.controller simulate "
+        "kube.cel.engine proxy.mesh.controller proxy.gateway.controller tools "
         "controlplane.apiserver.emulation kube.version_table controlplane.controllers.built_in "
         "proxy.ingress.controller controlplane.apiserver.strategies.batch.jobs"
     ),
     "programs.node.process": (
         "node.kubelet.csi.node_csi proxy.policy.enforcer proxy.mesh.node_mesh "
-        "proxy.http_core.exchange controls.table kube.version_table"
+        "proxy.http_core.exchange controls.table kube.version_table tools"
     ),
 }
 

@@ -1,12 +1,13 @@
 """Replicas and nodes ask an API server whether it is ready."""
 
+from functools import partial
+
 import pytest
 from aiohttp import web
 
 from podling.aiokit.links import INTACT
-from podling.cluster.layout import Layout
-from podling.programs.node.api_probes import ApiProbes
-from podling.programs.replica import shared_addresses
+from podling.controlplane.apiserver.frontends import shared_addresses
+from podling.proxy.services.api_probes import ApiProbes
 from tests.controlplane.apiserver.api import PATIENCE
 from tests.controlplane.apiserver.server import HOST, Certificates
 
@@ -20,17 +21,16 @@ async def test_only_a_success_counts(state, tmp_path, monkeypatch):
         return web.Response(status=500 if state == "unready" else 200)
 
     monkeypatch.setattr(shared_addresses, "PROMPT", PATIENCE)
-    layout = Layout(tmp_path)
-    layout.pki.mkdir()
-    keys = Certificates(layout.pki)
-    probes = ApiProbes(keys.client_context("kubelet"), INTACT)
+    keys = Certificates(tmp_path)
+    load_tls = partial(keys.client_context, "kubelet")
+    probes = ApiProbes(load_tls(), INTACT)
     runner = web.ServerRunner(web.Server(handle))
     await runner.setup()
     try:
         await web.TCPSite(runner, HOST, 0, ssl_context=keys.server_context("server")).start()
         port = runner.addresses[0][1]
         is_ready = state == "ready"
-        assert await shared_addresses.is_ready(layout, f"https://{HOST}:{port}") is is_ready
+        assert await shared_addresses.is_ready(load_tls, f"https://{HOST}:{port}") is is_ready
         assert await probes.is_ready((HOST, port), PATIENCE) is is_ready
     finally:
         await probes.stop()

@@ -20,7 +20,7 @@ from podling.kube.control.informer import InformerFactory
 from podling.proxy.dns import dns_server
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
 from podling.proxy.dns.upstream import MachineUpstream, Upstream
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.proxy.changes import Cluster
 from tests.proxy.objects import endpoint, endpoint_slice, service
 

@@ -18,7 +18,7 @@ from podling.proxy.routes.context import USER, RoutesContext
 from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.routes.node_proxy import NodeProxy
 from podling.proxy.services.routing_table import ProxyNode
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.proxy.gateway.cluster import Cluster
 from tests.proxy.services.own_sockets import OwnSockets
 from tests.steady_loop import pytest_asyncio_loop_factories

@@ -1,7 +1,7 @@
 """Ingresses from a node's record, which has no Secrets."""
 
 from podling.kube import kinds
-from podling.programs.node import view_record
+from podling.proxy.recorded_view import view_record
 from tests.proxy.api_line import Line
 from tests.proxy.certificates import secret, self_signed, trusting
 from tests.proxy.ingress.objects import ingress

@@ -4,7 +4,7 @@ import pytest
 
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.ids import random_uuid
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.proxy.mesh.world import World
 from tests.steady_loop import pytest_asyncio_loop_factories
 

@@ -14,7 +14,7 @@ from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.proxy.services.routing_table import Frontend, ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.ports import free_ports
 from tests.proxy.changes import Cluster
 from tests.proxy.objects import endpoint, endpoint_slice, service

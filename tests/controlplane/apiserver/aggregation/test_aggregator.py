@@ -20,7 +20,7 @@ from podling.kube import kinds
 from podling.kube.client import discovery
 from podling.kube.client.client import Client
 from podling.kube.objects import errors
-from podling.simulate.cluster.scenarios.housekeeping import WIDGETS
+from podling.tools.simulate.cluster.scenarios.housekeeping import WIDGETS
 from tests.controlplane.apiserver.aggregation.extension import (
     FLUNDERS,
     GROUP,

@@ -14,7 +14,7 @@ import pytest
 
 from podling.kube.kinds import CUSTOM_RESOURCE_DEFINITION, Kind
 from podling.kube.objects import errors
-from podling.simulate.cluster.world import World
+from podling.tools.simulate.cluster.world import World
 from tests.controlplane.apiserver.custom_resources.definitions import version
 from tests.controlplane.controllers.simulated import CALM
 from tests.controlplane.controllers.world import running

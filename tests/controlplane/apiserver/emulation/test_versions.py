@@ -17,7 +17,7 @@ from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import MASTERS, NODES, User
 from podling.kube import kinds, versions
 from podling.kube.version_table import FEATURES
-from podling.simulate.api_server import STANDALONE, MemoryApiServer
+from podling.tools.simulate.api_server import STANDALONE, MemoryApiServer
 from tests.controlplane.apiserver.api import PODS, Api, MemorySink
 from tests.controlplane.apiserver.emulation import cases
 from tests.controlplane.apiserver.emulation.record import RECORDED

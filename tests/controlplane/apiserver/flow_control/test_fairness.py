@@ -17,7 +17,7 @@ from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, NODES, 
 from podling.kube import kinds
 from podling.kube.objects import conditions
 from podling.kube.objects.meta import Object
-from podling.simulate.event_loop import VirtualTime
+from podling.tools.simulate.event_loop import VirtualTime
 from tests.controlplane.apiserver.api import CONFIG, CONFIG_MAPS, Api, MemorySink, running_api
 from tests.waiting import until
 

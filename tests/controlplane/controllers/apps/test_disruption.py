@@ -14,8 +14,8 @@ from podling.kube.objects import conditions, meta, timestamps
 from podling.kube.objects.errors import TooManyRequests
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import format_time
-from podling.simulate.cluster.scenarios import specs
-from podling.simulate.cluster.user import User
+from podling.tools.simulate.cluster.scenarios import specs
+from podling.tools.simulate.cluster.user import User
 from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.objects import deployment, metadata, pod
 from tests.controlplane.controllers.simulated import simulated

@@ -6,10 +6,10 @@ import pytest
 
 from podling.kube.kinds import DAEMON_SET, DEPLOYMENT, POD, REPLICA_SET, STATEFUL_SET, Kind
 from podling.kube.objects import meta, timestamps
-from podling.simulate.cluster.machines import MISSING_IMAGE
-from podling.simulate.cluster.scenarios import specs
-from podling.simulate.cluster.scenarios.apps import rolled_out
-from podling.simulate.cluster.user import User
+from podling.tools.simulate.cluster.machines import MISSING_IMAGE
+from podling.tools.simulate.cluster.scenarios import specs
+from podling.tools.simulate.cluster.scenarios.apps import rolled_out
+from podling.tools.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import simulated
 
 

@@ -7,8 +7,8 @@ import pytest
 from podling.controlplane.controllers.batch.cronjob import SCHEDULED_AT
 from podling.kube.kinds import CRON_JOB, JOB, NODE, POD
 from podling.kube.objects import meta, timestamps
-from podling.simulate.cluster.scenarios import specs
-from podling.simulate.cluster.user import User
+from podling.tools.simulate.cluster.scenarios import specs
+from podling.tools.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import events, simulated
 
 HOUR = 3600.0

@@ -6,7 +6,7 @@ import pytest
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta
-from podling.simulate.cluster.scenarios.housekeeping import WIDGET, WIDGETS
+from podling.tools.simulate.cluster.scenarios.housekeeping import WIDGET, WIDGETS
 from tests.controlplane.bench import on_bench, refusal
 from tests.controlplane.controllers.world import running
 from tests.twin import objects as a

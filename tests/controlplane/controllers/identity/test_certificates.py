@@ -20,7 +20,7 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import timestamps
 from podling.kube.objects.meta import Object
-from podling.simulate.api_server import ADMIN
+from podling.tools.simulate.api_server import ADMIN
 from tests.controlplane.bench import Bench
 
 KEY = ec.generate_private_key(ec.SECP256R1())

@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.simulate.api_server import TOKEN_KEY
+from podling.tools.simulate.api_server import TOKEN_KEY
 from tests.controlplane.bench import Bench, on_bench
 from tests.controlplane.controllers.world import World
 from tests.twin import objects as a

@@ -15,8 +15,8 @@ from podling.controlplane.controllers.nodes.node_fit import (
 )
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
-from podling.simulate.cluster.scenarios import specs
-from podling.simulate.cluster.user import User
+from podling.tools.simulate.cluster.scenarios import specs
+from podling.tools.simulate.cluster.user import User
 from tests.controlplane.controllers.objects import node, pod
 from tests.controlplane.controllers.simulated import events, simulated
 from tests.manifests import an_owner

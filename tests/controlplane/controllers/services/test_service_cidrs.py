@@ -6,7 +6,7 @@ import pytest
 
 from podling.kube.kinds import SERVICE, SERVICE_CIDR
 from podling.kube.objects import conditions, errors
-from podling.simulate.cluster.user import User
+from podling.tools.simulate.cluster.user import User
 from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.simulated import simulated
 from tests.twin import objects as a

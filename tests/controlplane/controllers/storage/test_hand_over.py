@@ -7,8 +7,8 @@ from podling.kube.kinds import PERSISTENT_VOLUME as VOLUME
 from podling.kube.kinds import PERSISTENT_VOLUME_CLAIM as CLAIM
 from podling.kube.kinds import VOLUME_ATTRIBUTES_CLASS as ATTRIBUTES
 from podling.kube.objects import meta, volumes
-from podling.simulate.cluster.scenarios import specs
-from podling.simulate.cluster.user import User
+from podling.tools.simulate.cluster.scenarios import specs
+from podling.tools.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import events, simulated
 
 DRIVER = "disk.example.com"

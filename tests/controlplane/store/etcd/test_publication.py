@@ -6,7 +6,7 @@ import logging
 import pytest
 
 from podling.controlplane.store.etcd.publication import Publication
-from podling.simulate.api_server import report_death
+from podling.tools.simulate.api_server import report_death
 from tests.controlplane.store.simulated import TIMEOUT, cluster, said
 from tests.virtual_time import in_virtual_time
 

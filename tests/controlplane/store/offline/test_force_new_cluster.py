@@ -15,7 +15,7 @@ from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.store.offline.inspection import inspect
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
-from podling.simulate.store.disk import MemoryDisk, PowerLost
+from podling.tools.simulate.store.disk import MemoryDisk, PowerLost
 from tests.controlplane.store.offline.directories import (
     ME,
     MEMBERS,

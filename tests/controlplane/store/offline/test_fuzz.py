@@ -13,7 +13,7 @@ from podling.controlplane.store.offline.entry_text import describe_entry
 from podling.controlplane.store.offline.inspection import inspect
 from podling.controlplane.wal import records
 from podling.controlplane.wal.records import RecordKind
-from podling.simulate.store.disk import MemoryDisk
+from podling.tools.simulate.store.disk import MemoryDisk
 from tests.controlplane.store.offline.directories import (
     MEMBERS,
     WrittenMember,

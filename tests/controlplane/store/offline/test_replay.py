@@ -10,7 +10,7 @@ from podling.controlplane.store.key_values import KeyValue
 from podling.controlplane.store.machine import snapshots
 from podling.controlplane.store.offline import current_keys, replay, saved_snapshot
 from podling.controlplane.wal.disk import OsDisk
-from podling.simulate.store.disk import MemoryDisk
+from podling.tools.simulate.store.disk import MemoryDisk
 from tests.controlplane.store.offline.directories import (
     THREE,
     WrittenMember,

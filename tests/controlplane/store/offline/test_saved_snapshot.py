@@ -9,7 +9,7 @@ from podling.controlplane.store.offline import saved_snapshot
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.store.offline.saved_snapshot import SnapshotWriter
 from podling.controlplane.wal.disk import OsDisk
-from podling.simulate.store.disk import MemoryDisk
+from podling.tools.simulate.store.disk import MemoryDisk
 from tests.controlplane.store.offline.directories import machine, put
 
 DISK = OsDisk()

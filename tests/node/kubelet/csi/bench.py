@@ -17,7 +17,7 @@ from podling.node.csipb import csi_pb2, registration_pb2
 from podling.node.kubelet.containers.node_facts import NodeFacts
 from podling.node.kubelet.csi.context import CsiContext, CsiTimings
 from podling.node.kubelet.volumes.pod_tokens import PodTokens
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.node.kubelet.builders import pod
 from tests.node.kubelet.registration.api_tap import Tap
 from tests.waiting import becomes, until

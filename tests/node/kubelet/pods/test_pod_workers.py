@@ -13,7 +13,7 @@ from podling.node.kubelet.containers.references import VolumeError
 from podling.node.kubelet.hollow import HollowEvictionManager
 from podling.node.kubelet.planning.pod_view import Eviction, Halt
 from podling.node.kubelet.volumes.claimed_volumes import ClaimedVolumes
-from podling.simulate.api_server import ADMIN
+from podling.tools.simulate.api_server import ADMIN
 from tests.node.kubelet.builders import container_spec, pod
 from tests.node.kubelet.virtual_node import UNAVAILABLE, on_virtual_node
 

@@ -21,7 +21,7 @@ from podling.node.kubelet.containers.references import (
     Reference,
 )
 from podling.node.kubelet.volumes.object_source import ABSENT, Key, ObjectSource, PodObjects
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.node.kubelet.registration.api_tap import Tap
 from tests.node.kubelet.virtual_node import on_virtual_node
 from tests.virtual_time import in_virtual_time

@@ -23,7 +23,7 @@ from podling.node.kubelet.containers.references import (
 )
 from podling.node.kubelet.volumes.key_pairs import clean_chain
 from podling.node.kubelet.volumes.pod_certificates import PodCertificates
-from podling.simulate.api_server import MemoryApiServer
+from podling.tools.simulate.api_server import MemoryApiServer
 from tests.node.kubelet.builders import UID, pod
 from tests.node.kubelet.registration.api_tap import Tap
 

@@ -222,7 +222,7 @@ def traced(environment, name):
 podling.__version__  # It looks for git, and is a part of the server's address.
 os._Environ.__getitem__ = traced
 for module in pkgutil.walk_packages(podling.__path__, "podling."):
-    if not module.name.startswith(("podling.__main__", "podling.conformance")):
+    if not module.name.startswith(("podling.__main__", "podling.tools.conformance")):
         importlib.import_module(module.name)
 """
 

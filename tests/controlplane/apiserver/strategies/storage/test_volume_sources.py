@@ -4,7 +4,7 @@ import pytest
 
 from podling.kube.kinds import PERSISTENT_VOLUME, POD, VOLUME_ATTACHMENT
 from podling.kube.objects.meta import Object
-from podling.simulate.cluster.scenarios.specs import claim
+from podling.tools.simulate.cluster.scenarios.specs import claim
 from tests.controlplane.apiserver.strategies.trying import refusals
 
 IQN = "iqn.2001-04.com.example:a"

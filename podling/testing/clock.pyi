@@ -1,0 +1,1 @@
+from podling.tools.harness.clock import *  # noqa: F403

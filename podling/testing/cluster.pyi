@@ -1,0 +1,1 @@
+from podling.tools.harness.cluster import *  # noqa: F403

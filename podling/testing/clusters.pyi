@@ -1,0 +1,1 @@
+from podling.tools.harness.clusters import *  # noqa: F403

@@ -1,0 +1,1 @@
+from podling.tools.judging.commands import *  # noqa: F403

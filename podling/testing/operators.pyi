@@ -1,0 +1,1 @@
+from podling.tools.harness.operators import *  # noqa: F403

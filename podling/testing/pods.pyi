@@ -1,0 +1,1 @@
+from podling.tools.harness.pods import *  # noqa: F403

@@ -1,0 +1,141 @@
+"""Judges what the clients of `podling chaos run` saw. No I/O."""
+
+import dataclasses
+import itertools
+from collections.abc import Hashable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from podling.tools.simulate.checkers import linearizability
+from podling.tools.simulate.checkers.histories import Operation, Outcome
+
+INITIAL = "initial"
+NAMES_SHOWN = 5
+
+
+class Access(NamedTuple):
+    """A read of a register, a write of a value that is never written again, or a swap."""
+
+    key: str
+    value: str | None = None
+    expected: str | None = None
+    """If set, the write succeeds only if the register has this value."""
+
+    def __str__(self) -> str:
+        condition = "" if self.expected is None else f" if it is {self.expected}"
+        return f"read {self.key}" if self.value is None else f"{self.key} = {self.value}{condition}"
+
+
+class Registers:
+    """The sequential model of independent registers. Each response is the value afterwards."""
+
+    def initial(self) -> Hashable:
+        return INITIAL
+
+    def partition(self, request: Access) -> Hashable:
+        return request.key
+
+    def apply(self, state: str, request: Access) -> tuple[Hashable, Any]:
+        writes = request.value is not None and request.expected in (None, state)
+        after = request.value if writes else state
+        return after, after
+
+    def agrees(self, expected: Any, observed: Any) -> bool:
+        return bool(expected == observed)
+
+
+def check(history: Sequence[Operation]) -> linearizability.Verdict:
+    """Check a history of `Access` requests, in which a refused swap is recorded as failed.
+
+    The search is exponential in the unknown outcomes, of which an outage leaves hundreds. A read
+    without a response explains nothing, and neither does a write whose value nobody saw.
+    """
+    seen = {each.response for each in history} | {each.request.expected for each in history}
+    seen.discard(None)
+    relevant = [op for op in history if op.outcome is Outcome.OK or op.request.value in seen]
+    return linearizability.check(relevant, Registers())
+
+
+@dataclass(frozen=True, slots=True)
+class Traffic:
+    """How one kind of request fared."""
+
+    requests: int
+    failed: int
+    longest_outage: float
+    """The longest time in seconds in which none succeeded, for any client."""
+
+    @classmethod
+    def of(cls, ends: Iterable[tuple[float, bool]], start: float, end: float) -> "Traffic":
+        """`ends` has the time at which each request ended, and whether it succeeded."""
+        results = sorted(ends)
+        times = [start, *(time for time, succeeded in results if succeeded), end]
+        gap = max(later - earlier for earlier, later in itertools.pairwise(times))
+        return cls(len(results), sum(not succeeded for _, succeeded in results), round(gap, 2))
+
+    def __str__(self) -> str:
+        return f"{self.failed} of {self.requests} failed; longest outage {self.longest_outage:.1f}s"
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """The result of a run. It is true if there was no violation."""
+
+    seed: int
+    seconds: float
+    schedule: tuple[str, ...]
+    faults: tuple[str, ...]
+    """What was hit and when, with the roles resolved."""
+    acknowledged_writes: int
+    """The number of objects whose creation was acknowledged."""
+    lost_writes: tuple[str, ...]
+    """The names of those that a replica lacked in the end."""
+    linearizable: bool
+    counterexample: str
+    """The operations that contradict each other, if the history is not linearizable."""
+    writes: Traffic
+    reads: Traffic
+    service: Traffic | None
+    """None if the cluster has no node that runs processes."""
+    recovery_seconds: float | None
+    """The time from the end of the last fault until all was well; None if it never was."""
+    unrecovered: str = ""
+    """What was still wrong when the run gave up waiting."""
+
+    @property
+    def violations(self) -> tuple[str, ...]:
+        """The promises that were broken. Outages and failed requests are not among them."""
+        found = []
+        if lost := self.lost_writes:
+            names = ", ".join(lost[:NAMES_SHOWN])
+            found.append(f"{len(lost)} acknowledged write(s) were lost, such as {names}")
+        if not self.linearizable:
+            found.append(f"the history is {self.counterexample}")
+        if self.recovery_seconds is None:
+            found.append(f"the cluster did not recover: {self.unrecovered}")
+        return tuple(found)
+
+    def __bool__(self) -> bool:
+        return not self.violations
+
+    def to_json(self) -> dict[str, Any]:
+        return dataclasses.asdict(self) | {"passed": bool(self), "violations": self.violations}
+
+    def __str__(self) -> str:
+        recovery = "never" if self.recovery_seconds is None else f"{self.recovery_seconds:.1f}s"
+        rows = {
+            "acknowledged writes lost": f"{len(self.lost_writes)} of {self.acknowledged_writes}",
+            "linearizable": "yes" if self.linearizable else "NO",
+            "API writes": self.writes,
+            "API reads": self.reads,
+            "Service requests": self.service or "none, because no node runs processes",
+            "time to recover": recovery,
+        }
+        result = "passed" if self else "FAILED"
+        return "\n".join(
+            [
+                *(f"{label:<26}{value}" for label, value in rows.items()),
+                *(f"violation: {each}" for each in self.violations),
+                f"{result}; repeat with: --seconds {self.seconds:g} --seed {self.seed}",
+            ]
+        )

@@ -1,0 +1,101 @@
+"""Finds what a URL names, so that no request leaves the cluster. Pure."""
+
+from collections.abc import Iterator, Sequence
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+from urllib.parse import urlsplit
+
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+from podling.tools.drill.scenario import DrillError
+
+
+class Destination(NamedTuple):
+    host: str
+    """The name that requests carry."""
+    address: str
+    """The address to connect to, or the DNS name of a headless Service."""
+    port: int
+
+
+class Door(NamedTuple):
+    """An Ingress, or an HTTPRoute at one listener of a Gateway."""
+
+    name: str
+    hosts: Sequence[str]
+    addresses: Sequence[str]
+    port: int = 0
+    """An Ingress has the usual ports. A URL may name another, by which the machine reaches it."""
+
+
+def of_ingress(ingress: Object) -> Door:
+    hosts = [rule.get("host") or "localhost" for rule in ingress["spec"].get("rules") or [{}]]
+    return Door(meta.name(ingress), hosts, _addresses(ingress))
+
+
+def of_route(route: Object, gateways: Sequence[Object]) -> Iterator[Door]:
+    parents = {
+        meta.join_key(each.get("namespace") or meta.namespace(route), each["name"])
+        for each in route["spec"].get("parentRefs", ())
+    }
+    for gateway in (each for each in gateways if meta.key(each) in parents):
+        listed = gateway.get("status", {}).get("addresses", ())
+        addresses = [each["value"] for each in listed if each.get("type") != "Hostname"]
+        for listener in gateway["spec"]["listeners"]:
+            hosts = route["spec"].get("hostnames") or [listener.get("hostname", "localhost")]
+            yield Door(meta.name(route), hosts, addresses, listener["port"])
+
+
+def find(
+    url: str, namespace: str, domain: str, services: Sequence[Object], doors: Sequence[Door]
+) -> Destination:
+    """Look among the Services of all namespaces and the doors of one. Raises DrillError."""
+    parts = urlsplit(url)
+    host = (parts.hostname or "").removesuffix(".")
+    usual_port = 443 if parts.scheme == "https" else 80
+    services = [each for each in services if each["spec"].get("clusterIP")]
+    for service in services:
+        if found := _of_service(service, host, parts.port or usual_port, namespace, domain):
+            return found
+    for door in doors:
+        is_open = door.port in (0, parts.port or usual_port)
+        if is_open and (found := _of_door(door, host, door.port or usual_port)):
+            return found
+    known = {meta.name(each) for each in services if meta.namespace(each) == namespace}
+    known |= {f"{each.name}:{each.port}" if each.port else each.name for each in doors}
+    raise DrillError(
+        f"{url} names no Service, Ingress or HTTPRoute; the namespace {namespace} has: "
+        f"{', '.join(sorted(known)) or 'none'}"
+    )
+
+
+def _of_service(
+    service: Object, host: str, port: int, namespace: str, domain: str
+) -> Destination | None:
+    address = service["spec"]["clusterIP"]
+    qualified = f"{meta.name(service)}.{meta.namespace(service)}"
+    full = f"{qualified}.svc.{domain}"
+    names = {address, qualified, f"{qualified}.svc", full, *_addresses(service)}
+    if host not in names and f"{host}.{namespace}" != qualified:
+        return None
+    if address == "None":
+        return Destination(host, f"{full}.", port)
+    ports = [str(each["port"]) for each in service["spec"]["ports"]]
+    if str(port) not in ports:
+        raise DrillError(f"the Service {qualified} has no port {port}, only {', '.join(ports)}")
+    return Destination(host, address, port)
+
+
+def _of_door(door: Door, host: str, port: int) -> Destination | None:
+    if host == door.name and host not in door.hosts:
+        host = door.hosts[0].replace("*", "drill")
+    if not any(fnmatchcase(host, each) for each in (*door.hosts, *door.addresses)):
+        return None
+    if not door.addresses:
+        raise DrillError(f"the Ingress or Gateway of {host} has no IP address in its status")
+    return Destination(host, door.addresses[0], port)
+
+
+def _addresses(obj: Object) -> list[str]:
+    entries = obj.get("status", {}).get("loadBalancer", {}).get("ingress") or ()
+    return [each["ip"] for each in entries if each.get("ip")]

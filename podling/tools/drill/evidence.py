@@ -1,0 +1,124 @@
+"""Decides whether a round has tested anything: its fault happened, and pods served it. Pure."""
+
+from collections.abc import Iterable, Iterator
+
+from podling.cluster.state import sightings
+from podling.tools.drill import causes, drills
+from podling.tools.drill.client_script import BUSY_PAGE_SECONDS
+from podling.tools.drill.record import NEVER, Life, Record
+
+LOAD = "load"
+"""Stands for the address of the client pod, and of every caller that is no pod."""
+
+
+def calls(record: Record) -> set[tuple[str, str]]:
+    """Return the addresses of each caller and each pod that it was seen to call."""
+    pods = {each.address for each in record.lives.values() if each.address} | record.pod_addresses
+    found = {(LOAD, each.peer) for each in record.client.connections}
+    found |= {(LOAD, each.peer) for each in record.requests if each.status}
+    for each in record.traffic:
+        caller = each.client.partition(":")[0]
+        if each.kind != sightings.REFUSED:
+            found.add((caller if caller in pods else LOAD, each.address))
+    for life in record.lives.values():
+        for port, peer, _ in life.interior.connections:
+            if peer in pods:  # Otherwise it may be a probe.
+                is_called = port in life.interior.listening
+                found.add((peer, life.address) if is_called else (life.address, peer))
+    return {(caller, called) for caller, called in found if called in pods}
+
+
+def involved(record: Record, first: Iterable[str] | None = None) -> set[str]:
+    """Return the workloads that the load has reached, or calls to the addresses `first`.
+
+    Calls count in both directions, because a worker fetches what was written to its queue.
+    """
+    seen = calls(record)
+    if first is None:
+        first = (called for caller, called in seen if caller == LOAD)
+    reached = set(first)
+    links = [set(each) for each in seen if LOAD not in each]
+    while new := {address for link in links if link & reached for address in link} - reached:
+        reached |= new
+    return {each.workload for each in record.lives.values() if each.address in reached}
+
+
+def entrances(record: Record, source: str) -> set[str]:
+    """Return the addresses that the responses to a URL have come from."""
+    requests = [each for each in record.requests if each.source == source]
+    clients = {f"{record.client_address}:{each.port}" for each in requests}
+    statuses = {each.status for each in requests if each.status}
+    proxied = (e.address for e in record.traffic if e.client in clients or e.status in statuses)
+    return {*proxied, *(each.peer for each in requests)}
+
+
+def is_worker(record: Record, workload: str) -> bool:
+    """Return whether its pods only call others, and so cannot be where values are stored."""
+    own = {each.address for each in record.lives.values() if each.workload == workload}
+    seen = calls(record)
+    is_calling = any(caller in own for caller, _ in seen)
+    return is_calling and not any(called in own for _, called in seen)
+
+
+def is_dependency(record: Record) -> bool:
+    """Return whether the pods of another workload have called those of the drilled one."""
+    owners = {each.address: each.workload for each in record.lives.values()}
+    drilled = record.drill.workload
+    callers = {owners.get(one) for one, called in calls(record) if owners.get(called) == drilled}
+    return bool(callers - {drilled, None})
+
+
+def stops(record: Record, sources: set[str]) -> Iterator[tuple[str, bool]]:
+    """Yield a workload for each slow request to a pod that stopped, and if it tested the stop.
+
+    It did if it outlasted the SIGTERM, or if the server had closed its kept connection by then.
+    """
+    served = [each for each in record.requests if not each.failure]
+    slow = sources - {each.source for each in served if each.end - each.start < BUSY_PAGE_SECONDS}
+    tracer = causes.Tracer(record)
+    latest: dict[int, Life] = {}
+    for each in served:
+        if each.source not in slow or not (endpoint := tracer.endpoint(each)):
+            continue
+        pod = endpoint.pod
+        for time in pod.signals.values():
+            yield pod.workload, each.start < time < each.end - BUSY_PAGE_SECONDS / 2
+        left = latest.get(each.sender, pod)
+        if each.sender and left is not pod and each.end < left.signalled < NEVER:
+            yield left.workload, True
+        latest[each.sender] = pod
+
+
+def survivors(record: Record) -> list[Life]:
+    """Return the pods of the drilled workload from before the fault that were not deleted."""
+    before = record.ready(record.drill.workload, record.began)
+    return [each for each in before if each.deleted == NEVER]
+
+
+def doubt(record: Record) -> str:
+    """Return why a round without findings has not passed, or nothing if it has."""
+    if not record.failures() and not involved(record):
+        return "no request was seen to reach a pod of the application"
+    if record.drill.kind == drills.ROLLOUT and (left := survivors(record)):
+        return f"{left[0].name} was not replaced"
+    return "" if has_changed(record) else "it has changed no pod and no endpoint"
+
+
+def has_changed(record: Record) -> bool:
+    times = (time for each in record.lives.values() for time, _ in each.phases())
+    return record.is_disrupted or any(time > record.began for time in times)
+
+
+def remarks(record: Record) -> Iterator[str]:
+    """Yield what a round that has passed could not show."""
+    workload = record.drill.workload
+    if workload and not record.failures() and workload not in involved(record):
+        yield f"the requests do not seem to depend on {workload}"
+    if record.quiet and record.failures():
+        yield f"requests failed {record.quiet:.0f} s after a restart without traffic"
+    if record.drill.kind in (drills.KILL_NODE, drills.CUT_NODE):
+        own = record.ready(workload, record.began)
+        lost = [each for each in own if each.node == record.node]
+        has_callers = any(map(record.callers, own))
+        if has_callers and not any(c.node != record.node for e in lost for c in record.callers(e)):
+            yield "no pod on another node had a connection open to the lost one"

@@ -1,0 +1,123 @@
+"""Reads a pod's sockets, processes and files from /proc, which needs no program in its image."""
+
+import contextlib
+import itertools
+import os
+import re
+import signal
+import socket
+import stat
+import struct
+from collections.abc import Collection, Iterator, Mapping
+from pathlib import Path
+
+from podling.cluster.layout import Layout
+from podling.kube.objects import pod_state
+from podling.kube.objects.meta import Object
+from podling.node import mount_table
+from podling.node.runtime.shim import process_table
+from podling.node.runtime.shim.process_files import ProcessFiles, StateError
+from podling.node.runtime.shim.protocol import ProcessRecord
+from podling.tools.drill.record import Connection, Interior
+
+ENTRIES_MAX = 200
+"""The search for written files visits this many directories of a mount, and files of each."""
+_KERNEL = re.compile(r"/(proc|sys|dev(?!/shm))(/|$)")
+_UPPER_LAYER = re.compile(rb"^\S+ \S+ \S+ / .* - overlay .*upperdir=([^,]+)")
+SHELLS = ("sh", "ash", "bash", "dash", "zsh")
+_ESTABLISHED, _LISTEN = "01", "0A"
+_SOCKET = re.compile(r"(\w{8}):(\w{4}) \w*?(\w{8}):\w{4} (\w\w) ")
+"""An IPv6 socket has an IPv4 address in its last eight digits."""
+
+
+def inspect(layout: Layout, pod: Object) -> Interior:
+    """Return what can be read of a pod, which is nothing if it has ended."""
+    found = Interior()
+    address = pod["status"].get("podIP", "")
+    for name, process in _containers(layout, pod).items():
+        with contextlib.suppress(OSError):
+            if not found.listening:
+                _read_sockets(process.pid, address, found)
+        for shell in _deaf_shells(process.pid):
+            found.shells[name] = shell
+    return found
+
+
+def written(
+    layout: Layout, pod: Object, claims: Mapping[str, Collection[str]]
+) -> dict[str, list[str]]:
+    """Return the files that each container has written outside its claims' paths, newest first."""
+    found = {}
+    for name, process in _containers(layout, pod).items():
+        if process.has_namespace:
+            with contextlib.suppress(OSError):
+                files = sorted(set(_files(process.pid, claims[name])), reverse=True)
+                found[name] = [path for time, path in files if time > process.started_at]
+    return found
+
+
+def _containers(layout: Layout, pod: Object) -> dict[str, ProcessRecord]:
+    names = {
+        each.get("containerID", "").partition("://")[2]: each["name"]
+        for each in pod["status"].get("containerStatuses", ())
+    }
+    try:
+        processes = ProcessFiles(layout.shim_state(pod_state.node_name(pod))).load()
+    except (OSError, StateError):  # A record was removed just then.
+        return {}
+    return {names[each.id]: each for each in processes if each.id in names}
+
+
+def _files(pid: int, claims: Collection[str]) -> Iterator[tuple[int, str]]:
+    """Yield the time and path of the files in a container's writable mounts."""
+    lines = Path(f"/proc/{pid}/mountinfo").read_bytes().splitlines()
+    mounts = {mount_table.parse(line).point: line for line in lines}
+    for point, line in mounts.items():
+        is_claim = point in map(os.path.normpath, claims)
+        if is_claim or _KERNEL.match(point) or line.split()[5].startswith(b"ro"):
+            continue
+        upper = _UPPER_LAYER.search(line)
+        top = os.fsdecode(upper[1]) if upper else f"/proc/{pid}/root{point}"
+        for directory, below, names in itertools.islice(os.walk(top), ENTRIES_MAX):
+            inside = Path(point, os.path.relpath(directory, top))
+            below[:] = [each for each in below if str(inside / each) not in mounts]
+            for name in names[:ENTRIES_MAX]:
+                with contextlib.suppress(OSError):
+                    status = Path(directory, name).lstat()
+                    is_data = stat.S_ISREG(status.st_mode) and status.st_size
+                    if is_data and str(inside / name) not in mounts:
+                        yield status.st_mtime_ns, str(inside / name)
+
+
+def _read_sockets(pid: int, address: str, found: Interior) -> None:
+    for table in Path(f"/proc/{pid}/net").glob("tcp*"):
+        for local, port, remote, state in _SOCKET.findall(table.read_text()):
+            is_own = _address(local) == address
+            # On the loopback network, the table also has the sockets of the machine.
+            if state == _LISTEN and (is_own or not address.startswith("127.")):
+                found.listening.add(int(port, 16))
+            elif is_own:
+                is_open = state == _ESTABLISHED
+                found.connections.add(Connection(int(port, 16), _address(remote), is_open))
+
+
+def _address(digits: str) -> str:
+    return socket.inet_ntoa(struct.pack("=I", int(digits, 16)))
+
+
+def _deaf_shells(first: int) -> Iterator[tuple[list[str], list[str]]]:
+    """Yield the commands of each shell without a trap for SIGTERM, and of a child that has one."""
+    for pid in (first, *process_table.descendants(first)):
+        with contextlib.suppress(OSError):
+            if Path(_command(pid)[0]).name in SHELLS and not _catches_sigterm(pid):
+                for child in filter(_catches_sigterm, process_table.children(pid)):
+                    yield _command(pid), _command(child)
+
+
+def _command(pid: int) -> list[str]:
+    return Path(f"/proc/{pid}/cmdline").read_text(errors="replace").rstrip("\0").split("\0")
+
+
+def _catches_sigterm(pid: int) -> bool:
+    mask = Path(f"/proc/{pid}/status").read_bytes().partition(b"SigCgt:")[2].split()[0]
+    return bool(int(mask, 16) >> (signal.SIGTERM - 1) & 1)

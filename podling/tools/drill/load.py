@@ -1,0 +1,226 @@
+"""The steady requests during one round, and the ways to wait for the application under them."""
+
+import contextlib
+import itertools
+import os
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from urllib.parse import urlsplit
+
+from podling.cluster.layout import Layout
+from podling.cluster.waiting import Deadline
+from podling.kube.objects import meta
+from podling.launcher.chaos.injector import Injector
+from podling.tools.drill import evidence, findings, inspector, url_requests
+from podling.tools.drill.client import Client
+from podling.tools.drill.command_loops import CHECK, READ, WRITE, CommandLoop, Ledger, Shell
+from podling.tools.drill.drill_faults import CLIENT_LABEL, DrillFaults
+from podling.tools.drill.observer import Observer
+from podling.tools.drill.pod_logs import PodLogs
+from podling.tools.drill.record import NEVER, Record, Request
+from podling.tools.drill.scenario import DrillError, Scenario
+from podling.tools.judging.commands import Command
+
+CALM_SECONDS = 1.0
+"""How long all requests must succeed before the application counts as working."""
+CATCH_UP_SECONDS = 10.0
+"""How long an application that looks healthy may take to answer."""
+COMMANDS_PER_SECOND = 10.0
+
+
+class FailsWithoutFault(DrillError):
+    """Requests keep failing before the round's fault."""
+
+
+@dataclass(frozen=True, slots=True)
+class RunContext:
+    """What lasts from the first drill to the last."""
+
+    scenario: Scenario
+    layout: Layout
+    observer: Observer
+    faults: DrillFaults
+    injector: Injector
+    shell: Shell
+    ledger: Ledger
+    clock: Callable[[], float]
+    paces: dict[str, tuple[float, int]] = field(default_factory=dict)
+    """For each source of requests, the rate and the number of busy connections, once known."""
+
+
+class Load:
+    """Keeps a record up to date during each wait. Its methods raise DrillError and OutOfTime."""
+
+    def __init__(self, context: RunContext, record: Record) -> None:
+        self._context = context
+        self._scenario = scenario = context.scenario
+        self._observer = context.observer
+        self._record = record
+        self._client = Client(self._observer, scenario, context.paces, record.requests.append)
+        self._loop = CommandLoop(context.shell, scenario.request_timeout, self._note, context.clock)
+        self._sources = [each.source for each in scenario.requests()]
+        self.logs = PodLogs(context.layout)
+
+    @contextlib.contextmanager
+    def applied(self) -> Iterator[None]:
+        """Send requests during the block, which begins when they succeed.
+
+        In a quiet round, they are sent only from `end_quiet` on.
+        """
+        with contextlib.ExitStack() as stack:
+            stack.callback(self.logs.close)
+            stack.callback(self._client.stop)
+            stack.callback(self._loop.stop)
+            self.logs.open(self._observer.pods, os.SEEK_END)
+            if self._record.quiet:  # The requests of the round before must come to an end.
+                self.wait(lambda: False, 2 * CALM_SECONDS)
+            else:
+                self._start()
+                self._warm_up()
+            self._survey()
+            yield
+
+    def end_quiet(self) -> None:
+        """When all pods have been Ready for the quiet time, send each source's first request."""
+        if self.wait_while_moving(lambda: not self._observer.trouble()):
+            self.wait(lambda: False, self._record.quiet)
+        self._start()
+        self.wait(lambda: {e.source for e in self._record.requests} == set(self._sources), NEVER)
+
+    def _start(self) -> None:
+        scenario = self._scenario
+        if scenario.url or scenario.in_pod:
+            nodes = [each for each in self._observer.ready_nodes() if each != self._record.node]
+            if not nodes:
+                raise DrillError("no node is Ready for the client pod; see: podling status")
+            self._client.start(nodes[0])
+        if scenario.check:
+            self._repeat(CHECK, itertools.repeat(scenario.check))
+        if scenario.write:
+            self._repeat(WRITE, iter(self._context.ledger))
+
+    def wait(self, condition: Callable[[], object], seconds: float) -> bool:
+        def is_met() -> object:
+            seen = self._context.faults.sightings()
+            self._observer.look()
+            self._record.see_pods(self._observer.pods, self._context.clock())
+            self._record.see_workloads(self._observer.workloads.values())
+            self._record.see_nodes(seen)
+            self._inspect_lingering()
+            self.logs.open(self._observer.pods)
+            if problem := self._client.problem or self._loop.problem:
+                raise DrillError(problem)
+            return condition()
+
+        return self._observer.wait(is_met, seconds)
+
+    def wait_while_moving(self, condition: Callable[[], object]) -> bool:
+        """Give up only when no pod has become Ready or has ended for the length of the timeout."""
+
+        def is_stalled() -> bool:
+            last = max(start, self._record.last_progress())
+            graces = (
+                p["metadata"].get("deletionGracePeriodSeconds", 0) for p in self._observer.pods
+            )
+            return self._record.now - last > self._scenario.timeout + max(graces, default=0)
+
+        start = self._record.now
+        self.wait(lambda: condition() or is_stalled(), NEVER)
+        return not is_stalled()
+
+    def is_calm(self) -> bool:
+        """Return whether requests succeed since the proxies have heard of each pod's readiness."""
+        return self.has_been_calm(self._record.last_change())
+
+    def has_been_calm(self, since: float, seconds: float = CALM_SECONDS) -> bool:
+        return self._record.calm(self._sources, since) >= seconds
+
+    def finish(self, command: Command) -> str:
+        """Wait for a command, and return its error. Raises DrillError if it hangs."""
+        with command:
+            if not self.wait(lambda: command.status is not None, self._scenario.timeout):
+                error = self._context.shell.error(command)
+                raise DrillError(f"{command.log.name} hangs, or needs a longer --timeout: {error}")
+            return self._context.shell.error(command)
+
+    def lost_values(self) -> dict[int, float]:
+        """End the commands, and return each newly lost value with the time of its writing.
+
+        A queue may have a backlog, so the time to recover begins anew whenever a value appears.
+        """
+        self._loop.stop()
+        ledger = self._context.ledger
+        shell = self._context.shell
+        deadline = Deadline(self._record.recovery)
+        fewest = NEVER
+        while self._scenario.read:
+            is_last = not deadline.remaining
+            error = self.finish(shell.start(READ, self._client.placed(self._scenario.read)))
+            missing = ledger.missing(shell.logs / READ)
+            if not (error or missing):
+                break
+            self._record.has_backlog = True
+            if not error and len(missing) < fewest:
+                fewest = len(missing)
+                deadline = Deadline(self._record.recovery)
+            elif is_last and error:
+                raise DrillError(f"{READ} failed with {error}")
+            elif is_last:
+                return {number: ledger.acknowledged.pop(number) for number in missing}
+        return {}
+
+    def _repeat(self, name: str, texts: Iterator[str]) -> None:
+        wanted = url_requests.per_second(self._scenario.rate) or COMMANDS_PER_SECOND
+        rate, _ = self._context.paces.setdefault(name, (wanted, 0))
+        self._sources.append(name)
+        self._loop.start(name, map(self._client.placed, texts), 1 / rate)
+
+    def _warm_up(self) -> None:
+        """An application that fails now and then by itself must not get findings for that."""
+        record = self._record
+
+        def works() -> bool:
+            firsts = {each.source: each.start for each in reversed(record.requests)}
+            seconds = CATCH_UP_SECONDS / 2 if record.failures() else CALM_SECONDS
+            return self.has_been_calm(max(firsts.values(), default=NEVER), seconds)
+
+        def keeps_failing() -> bool:
+            failures = record.failures()
+            return bool(failures) and failures[-1].end > failures[0].start + CATCH_UP_SECONDS
+
+        self.wait(lambda: works() or keeps_failing(), NEVER)
+        if keeps_failing():
+            seen = "; ".join(findings.errors(record.failures()))
+            raise FailsWithoutFault(f"requests fail without any fault: {seen}")
+        for failure in record.failures():
+            record.requests.remove(failure)
+
+    def _survey(self) -> None:
+        record = self._record
+        self._observer.survey(record)
+        for pod in self._observer.pods:
+            if CLIENT_LABEL in meta.labels(pod):
+                record.client_address = pod["status"].get("podIP", "")
+                record.client = inspector.inspect(self._context.layout, pod)
+            elif life := record.lives.get(meta.uid(pod)):
+                life.interior = inspector.inspect(self._context.layout, pod)
+                if self._scenario.write:
+                    life.written = inspector.written(self._context.layout, pod, life.claim_mounts())
+        for each in self._scenario.requests():
+            if each.method == "GET" and not (each.header or each.expect_status):
+                first = evidence.entrances(record, each.source)
+                served = (one.workload for one in record.lives.values() if one.address in first)
+                record.paths |= dict.fromkeys(served, urlsplit(each.url).path or "/")
+
+    def _inspect_lingering(self) -> None:
+        """Look once into each pod that still runs a second after its last SIGTERM."""
+        for pod in self._observer.pods:
+            life = self._record.lives.get(meta.uid(pod))
+            if life is None or life.later or life.signals.keys() <= life.exits.keys():
+                continue
+            if self._record.now > max(life.signals.values()) + CALM_SECONDS:
+                life.later = inspector.inspect(self._context.layout, pod)
+
+    def _note(self, request: Request) -> None:
+        self._context.ledger.note(request)
+        self._record.requests.append(request)

@@ -1,0 +1,303 @@
+"""What was observed in one round of a drill. Times are in seconds since the Unix epoch. Pure."""
+
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from podling.cluster.state import sightings
+from podling.cluster.state.sightings import Sighting
+from podling.kube.objects import meta, pod_state
+from podling.kube.objects.meta import Object
+from podling.tools.drill import workloads
+from podling.tools.drill.drills import CRASH, Drill
+
+REFUSED, BROKEN, TIMEOUT, ERROR = "refused", "broken", "timeout", "error"
+NEVER = math.inf
+
+
+class Request(NamedTuple):
+    """An HTTP request, or one run of `--check` or `--write`."""
+
+    source: str
+    start: float
+    end: float
+    settled: float
+    """All requests of its source that began until this time have ended."""
+    failure: str = ""
+    """One of the four kinds above, or empty for a success."""
+    error: str = ""
+    peer: str = ""
+    port: int = 0
+    """The client's port, by which a proxy's record tells the endpoint."""
+    may_have_crossed: bool = False
+    """Whether it may only have crossed the closing of an idle connection, on a busy machine."""
+    status: int = 0
+    sender: int = 0
+    """Identifies a sender that keeps its connection until the server closes it."""
+
+
+class Connection(NamedTuple):
+    """A TCP connection of a pod. The kernel also lists some that have closed in the last minute."""
+
+    own_port: int
+    peer: str
+    is_open: bool
+
+
+@dataclass(slots=True)
+class Interior:
+    """What was inside a pod at one time."""
+
+    listening: set[int] = field(default_factory=set)
+    connections: set[Connection] = field(default_factory=set)
+    shells: dict[str, tuple[list[str], list[str]]] = field(default_factory=dict)
+    """For a container, the commands of a shell and of the server from which it keeps SIGTERM."""
+
+    @property
+    def clients(self) -> set[str]:
+        return {e.peer for e in self.connections if e.is_open and e.own_port in self.listening}
+
+
+@dataclass(slots=True)
+class Life:
+    """A pod's history. Its times are `NEVER` until they have come."""
+
+    name: str
+    workload: str
+    created: float
+    node: str = ""
+    address: str = ""
+    restarts: int = 0
+    claims: frozenset[str] = frozenset()
+    readiness: list[tuple[float, bool]] = field(default_factory=list)
+    """Each change before its deletion."""
+    deleted: float = NEVER
+    signals: dict[str, float] = field(default_factory=dict)
+    """When each container got SIGTERM."""
+    kills: dict[str, float] = field(default_factory=dict)
+    """When the grace period of a container ran out."""
+    exits: dict[str, float] = field(default_factory=dict)
+    unclean: set[str] = field(default_factory=set)
+    """The containers whose exit code was not 0."""
+    restarted: float = NEVER
+    probed_out: str = ""
+    """A container that the kubelet has stopped in a living pod, as it does for a failed probe."""
+    gone: float = NEVER
+    spec: Object = field(default_factory=dict)
+    interior: Interior = field(default_factory=Interior)
+    """As it was just before the fault."""
+    later: Interior | None = None
+    """As it was while the pod lingered after its SIGTERM."""
+    written: dict[str, list[str]] = field(default_factory=dict)
+    """The files that each container had written outside claims before the fault, newest first."""
+
+    @property
+    def containers(self) -> list[str]:
+        """The names of those that are no native sidecars. By custom, the first is the main one."""
+        return [each["name"] for each in self.spec.get("containers", ())] or list(self.signals)
+
+    @property
+    def has_closed_port(self) -> bool:
+        """Whether it has stopped listening on SIGTERM, and so has a handler."""
+        return self.later is not None and self.later.listening < self.interior.listening
+
+    @property
+    def signalled(self) -> float:
+        return min(self.signals.values(), default=NEVER)
+
+    @property
+    def leaving(self) -> float:
+        """The best estimate of its deletion, which a look may find only after the signal."""
+        return min(self.deleted, self.signalled)
+
+    @property
+    def first_ready(self) -> float:
+        return next((time for time, is_ready in self.readiness if is_ready), NEVER)
+
+    def ready_since(self, time: float) -> float:
+        """Return since when it had been Ready at that time, or `NEVER` if it was not."""
+        since, is_ready = max((c for c in self.readiness if c[0] <= time), default=(0, False))
+        return since if is_ready and time < self.deleted else NEVER
+
+    def claim_mounts(self) -> dict[str, dict[str, str]]:
+        """Return for each container the names of the claims that it mounts, by path."""
+        sources = {e["name"]: e.get("persistentVolumeClaim") for e in self.spec.get("volumes", ())}
+        sidecars = [each for each in self.spec.get("initContainers", ()) if "restartPolicy" in each]
+        return {
+            container["name"]: {
+                mount["mountPath"]: source["claimName"]
+                for mount in container.get("volumeMounts", ())
+                if (source := sources.get(mount["name"]))
+            }
+            for container in (*self.spec.get("containers", ()), *sidecars)
+        }
+
+    def phases(self) -> list[tuple[float, str]]:
+        middle = [(time, "ready" if is_ready else "unready") for time, is_ready in self.readiness]
+        end = [(self.leaving, "terminating"), (self.signalled, "signalled"), (self.gone, "gone")]
+        return [each for each in ((self.created, "starting"), *middle, *end) if each[0] != NEVER]
+
+
+@dataclass(slots=True)
+class Record:
+    drill: Drill
+    lag: float
+    recovery: float
+    """How long requests may fail after a crash or the loss of a node."""
+    start: float
+    node: str = ""
+    """The node that is hit, if any."""
+    fault: str = ""
+    began: float = NEVER
+    ended: float = NEVER
+    """When the fault began and ended."""
+    judged_until: float = NEVER
+    """When the drill began to restart pods in search of a cause."""
+    now: float = 0.0
+    """The time of the latest look at the pods."""
+    lives: dict[str, Life] = field(default_factory=dict)
+    requests: list[Request] = field(default_factory=list)
+    traffic: list[Sighting] = field(default_factory=list)
+    client_address: str = ""
+    serving: set[str] = field(default_factory=set)
+    """The workloads that are behind a Service."""
+    client: Interior = field(default_factory=Interior)
+    pod_addresses: set[str] = field(default_factory=set)
+    """Those of all namespaces, except the client's."""
+    controllers: dict[str, Object] = field(default_factory=dict)
+    budgets: list[Object] = field(default_factory=list)
+    autoscalers: dict[str, str] = field(default_factory=dict)
+    ports: dict[str, int] = field(default_factory=dict)
+    paths: dict[str, str] = field(default_factory=dict)
+    """For a workload: its autoscaler's name, its only port, and a path that it serves to anyone."""
+    resets: dict[str, tuple[int, int]] = field(default_factory=dict)
+    """From and to how many replicas a manifest has lowered a workload that has an autoscaler."""
+    is_disrupted: bool = False
+    """Whether the fault has happened, even if no pod has come, gone or been unready."""
+    is_restart_undone: bool = False
+    """Whether the drill had to delete the pods, because their rollout has left them in place."""
+    changes: list[str] = field(default_factory=list)
+    """What a command has changed besides the workloads, such as `Secret db: password`."""
+    has_backlog: bool = False
+    """Whether written values took time to appear."""
+    quiet: float = 0.0
+    """If set, no request is sent until all pods have been Ready again for this many seconds."""
+
+    def see_workloads(self, seen: Iterable[workloads.Workload]) -> None:
+        for each in seen:
+            if each.obj is not None:
+                before = self.controllers.get(each.name, each.obj)["spec"].get("replicas", 0)
+                if each.replicas < before and each.name in self.autoscalers and not each.is_scaled:
+                    self.resets[each.name] = before, each.replicas
+                self.controllers[each.name] = each.obj
+
+    def see_pods(self, pods: Iterable[Object], now: float) -> None:
+        self.now = now
+        present = {meta.uid(pod): pod for pod in pods if workloads.owner(pod)}
+        for uid, pod in present.items():
+            life = self.lives.setdefault(uid, Life(meta.name(pod), workloads.owner(pod), now))
+            life.node = pod_state.node_name(pod)
+            life.address = pod["status"].get("podIP") or life.address
+            if now > self.began and pod_state.restarts(pod) > life.restarts:
+                self.is_disrupted = True
+                life.restarted = min(life.restarted, now)
+            life.restarts = pod_state.restarts(pod)
+            life.spec = pod["spec"]
+            sources = (each.get("persistentVolumeClaim") for each in pod["spec"].get("volumes", ()))
+            life.claims = frozenset(each["claimName"] for each in sources if each)
+            if not pod_state.is_active(pod):
+                life.deleted = min(life.deleted, now)
+            elif pod_state.is_ready(pod) != (life.ready_since(now) != NEVER):
+                life.readiness.append((now, pod_state.is_ready(pod)))
+        for uid in self.lives.keys() - present.keys():
+            life = self.lives[uid]
+            life.deleted = min(life.deleted, now)
+            life.gone = min(life.gone, now)
+
+    def see_nodes(self, seen: Iterable[Sighting]) -> None:
+        """Add what the nodes had seen before the latest look at the pods."""
+        for each in seen:
+            life = self.lives.get(each.uid)
+            if not each.uid:
+                self.traffic.append(each)
+            elif life is not None and each.kind == sightings.ENTERED:
+                self.traffic.append(each._replace(address=life.address))
+            elif life is None:
+                continue
+            elif life.deleted == NEVER:
+                life.probed_out = each.container
+            elif each.kind == sightings.SIGTERM:
+                life.signals.setdefault(each.container, each.time)
+            elif each.container in life.signals:
+                life.exits[each.container] = each.time
+                if each.status:
+                    life.unclean.add(each.container)
+                if each.kind == sightings.KILLED:
+                    life.kills[each.container] = each.time
+
+    def casualties(self) -> list[Life]:
+        """Return the pods whose containers have restarted although the fault spared them."""
+        is_crash = self.drill.kind == CRASH
+        return [
+            each
+            for each in self.lives.values()
+            if each.restarted < self.judged_until
+            and (each.probed_out or each.created < self.began)
+            and each.node != self.node
+            and not (is_crash and each.workload == self.drill.workload)
+        ]
+
+    def callers(self, pod: Life) -> list[Life]:
+        """Return the pods of other workloads that had a connection to it just before the fault."""
+        clients = pod.interior.clients
+        others = (each for each in self.lives.values() if each.workload != pod.workload)
+        return [each for each in others if each.address in clients and each.created < self.began]
+
+    def failures(self, since: float = 0.0) -> list[Request]:
+        return [each for each in self.requests if each.failure and each.start >= since]
+
+    def calm(self, sources: Sequence[str], since: float) -> float:
+        """Return for how long, after `since`, all requests are known to have succeeded."""
+        requests = list(self.requests)  # Other threads add to it.
+        settled = {each.source: each.settled for each in requests}
+        troubled = max([since, *(each.start for each in requests if each.failure)])
+        return min(settled.get(source, 0.0) for source in sources) - troubled
+
+    def last_change(self) -> float:
+        """Return when the fault or a pod last changed, counting the time until proxies hear it."""
+        times = [self.began, self.ended]
+        for life in self.lives.values():
+            times += [time + self.lag for time, _ in life.readiness]
+            times += [life.deleted + self.lag, life.gone]
+        return max(time for time in times if time != NEVER)
+
+    def last_progress(self) -> float:
+        """Return when a pod last became Ready for the first time, or ended."""
+        times = [time for each in self.lives.values() for time in (each.first_ready, each.gone)]
+        return max((time for time in times if time != NEVER), default=0.0)
+
+    def hit(self) -> set[str]:
+        """Return the workloads that the fault has hit."""
+        return {self.drill.workload} - {""} | {
+            each.workload
+            for each in self.lives.values()
+            if each.created > self.began or (self.node and each.node == self.node)
+        }
+
+    def ready(self, workload: str, time: float) -> list[Life]:
+        own = (each for each in self.lives.values() if each.workload == workload)
+        return [each for each in own if each.ready_since(time) != NEVER]
+
+    def gaps(self, workload: str) -> list[tuple[float, float]]:
+        """Return the spans in which a workload that had Ready pods had none."""
+        changes = {time for life in self.lives.values() for time, _ in life.readiness}
+        changes |= {life.deleted for life in self.lives.values()} - {NEVER}
+        edges: list[float] = []
+        if self.ready(workload, self.began):
+            for time in sorted(each for each in changes if each > self.began):
+                is_in_gap = len(edges) % 2 == 1
+                if bool(self.ready(workload, time)) == is_in_gap:
+                    edges.append(time)
+        spans = zip(edges[::2], [*edges[1::2], self.now], strict=False)
+        return [(start, end) for start, end in spans if start <= self.judged_until]

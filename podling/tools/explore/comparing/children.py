@@ -1,0 +1,103 @@
+"""What an operator has made for one object, and what a second object must not do to that. Pure."""
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from podling.kube.objects.comparison import dotted
+from podling.tools.explore.observing import excuses
+from podling.tools.explore.observing.fields import READY, Fields, Key, Path, is_built_in
+from podling.tools.explore.observing.states import CLAIM, STORES, Difference, Objects, Place
+
+DATA = (*STORES, "PersistentVolume", "VolumeSnapshot", "Namespace")
+"""An operator may keep these after a deletion, since they could not be made again."""
+_EDITED = (
+    r"spec\.replicas",
+    r"spec\.(.*\.)?containers\[[^]]*\]\.image",
+    r"data\..*|spec\.selector\.(?!match).*|spec\.rules\[0\]\.host|subjects\[[^]]*\]\.name"
+    r"|rules\[0\]\.verbs|spec\.(minAvailable|maxUnavailable|maxReplicas)",
+)
+"""The first field that matches each is changed. Except for `replicas`, none has a default."""
+
+
+def is_restorable(key: Key, values: Fields) -> bool:
+    """Return whether it would do no harm to make a child again, unlike data or finished work."""
+    is_finished = values.get(("status", "phase")) == "Succeeded"
+    is_unique = key.kind in (CLAIM, "PersistentVolume", "Namespace", "Job")
+    return not (is_finished or is_unique or excuses.is_revision(key, values))
+
+
+def edited(key: Key, values: Fields, owner: Fields) -> Iterator[Path]:
+    """Yield a few fields that the operator has set, and that the API lets others change."""
+    counts = [value for path, value in owner.items() if path[0] == "spec" and type(value) is int]
+    for pattern in _EDITED if is_built_in(key.group) else (r"spec\.[^.\[]*",):
+        path = next((each for each in values if re.fullmatch(pattern, dotted(each))), None)
+        # Replicas that the object does not ask for may be left to an autoscaler.
+        if path and (path[-1] != "replicas" or values[path] in counts):
+            yield path
+
+
+def is_made_for(owner: Key, key: Key, values: Fields) -> bool:
+    """Return whether a child names its object. Otherwise, all such objects may share it."""
+    name = re.compile(rf"(?<![a-z0-9]){re.escape(owner.name)}(?![a-z0-9])")
+    return any(name.search(str(each)) for each in (key.name, *values.values()))
+
+
+def census(children: Mapping[Key, Fields]) -> Counter[str]:
+    """Count children in terms that do not depend on their names."""
+    counts: Counter[str] = Counter()
+    for key, values in children.items():
+        counts[key.kind] += 1
+        counts[f"Ready pod of a {key.kind}"] += sum(values.get(each, 0) for each in READY)
+    return counts
+
+
+def taken(before: Mapping[Key, Fields], now: Objects, first: Key, second: Key) -> list[Difference]:
+    """Return the first object's children that are gone, or that name the second in its place."""
+    found = []
+    for key, values in before.items():
+        after = now.get(key)
+        if after is None:
+            found.append(Difference(Place(key, ()), "missing", has_existed=True))
+            continue
+        if key.kind.endswith("RoleBinding") and set(_subjects(values)) - set(_subjects(after)):
+            place = Place(key, ("subjects",))
+            found.append(Difference(place, "different", _subjects(values), _subjects(after)))
+            continue
+        for path, old in values.items():
+            new = after.get(path)
+            renamed = str(old).replace(first.name, second.name)
+            moved = str(old).replace(first.namespace, second.namespace)
+            is_owner = path[:2] == ("metadata", "ownerReferences") and path[-1] in ("name", "uid")
+            # Two items of one name are both numbered, and so a field may only seem to be gone.
+            is_replaced = old not in after.values() and (is_owner or new in (renamed, moved))
+            if new != old and is_replaced:
+                found.append(Difference(Place(key, path), "different", old, new))
+    return found
+
+
+def _subjects(binding: Fields) -> list[str]:
+    items = {path[:2] for path in binding if path[0] == "subjects"}
+    parts = ([binding.get((*at, each)) for each in ("kind", "namespace", "name")] for at in items)
+    return sorted("/".join(filter(None, each)) for each in parts)
+
+
+def selectors(children: Mapping[Key, Fields]) -> dict[tuple[str, str], Key]:
+    """Return the Services by their namespaces and selectors."""
+    found = {}
+    for key, values in children.items():
+        labels = sorted(str(each) for each in values.items() if each[0][:2] == ("spec", "selector"))
+        if key.kind == "Service" and labels:
+            found[key.namespace, str(labels)] = key
+    return found
+
+
+def with_other_names(value: Any, names: set[str]) -> Any:
+    """Return a spec in which the children that it names, or whose names it begins, have others."""
+    if isinstance(value, dict):
+        return {name: with_other_names(each, names) for name, each in value.items()}
+    if isinstance(value, list):
+        return [with_other_names(each, names) for each in value]
+    is_name = isinstance(value, str) and any(f"{each}-".startswith(f"{value}-") for each in names)
+    return f"{value}-2" if is_name else value

@@ -1,0 +1,31 @@
+"""The part of a JSON report from which a later exploration continues."""
+
+from pathlib import Path
+from typing import Literal
+
+import msgspec
+
+from podling.tools.explore.errors import ExploreError
+
+
+class Continuation(msgspec.Struct, frozen=True):
+    """IDs of schedules. Nothing passes because of them, since the operator may have changed."""
+
+    version: Literal[1] = 1
+    tried: tuple[str, ...] = ()
+    """The one that was tried longest ago is first."""
+    failed: tuple[str, ...] = ()
+
+
+class _Report(msgspec.Struct):
+    continuation: Continuation
+
+
+def load(path: Path) -> Continuation:
+    """Raises ExploreError and OSError."""
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=_Report).continuation
+    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+        raise ExploreError(
+            f"{path} is not a JSON report that this Podling can continue: {error}"
+        ) from None

@@ -1,0 +1,37 @@
+"""How long an operator may be silent before that means something. Pure."""
+
+from podling.tools.explore.scenario import Scenario
+
+PATIENCE_MIN, PATIENCE_MAX = 10.0, 90.0
+TAKEOVER_MAX = 180.0
+MARGIN = 1.5
+
+
+class Patience:
+    """What all runs of an exploration learn together. Their threads only assign to it."""
+
+    def __init__(self, scenario: Scenario) -> None:
+        self._given = scenario.patience
+        self.least = scenario.patience or max(PATIENCE_MIN, 2 * scenario.settle)
+        """`seconds` for an operator that is in no back-off."""
+        self.back_offs: list[float] = []
+        """How long the operator has taken to repeat writes that failed."""
+        self.awaited: dict[object, float] = {}
+        """How long each run has been waiting for such a repeat. It may yet come."""
+        self.takeover = 0.0
+        """How long a restarted operator waits for the lock of its predecessor."""
+        self.knows_takeover = False
+
+    @property
+    def seconds(self) -> float:
+        """The time without a change after which a wrong state is final."""
+        longest = max([0.0, *self.back_offs, *list(self.awaited.values())])
+        return self._given or max(self.least, min(PATIENCE_MAX, MARGIN * longest))
+
+    def in_step(self, longest_pause: float, *, awaits_repeat: bool) -> float:
+        """Return `seconds`, or more if the operator has paused in this step or owes a write."""
+        own = PATIENCE_MAX if awaits_repeat else MARGIN * longest_pause
+        return self._given or max(self.seconds, own)
+
+    def assume_the_longest(self) -> None:
+        self.back_offs.append(PATIENCE_MAX)

@@ -1,0 +1,263 @@
+"""Runs the steps: to observe the operator, to time its lock, to try a fault, and as a control."""
+
+from collections.abc import Callable
+
+from podling.tools.explore.comparing.baseline import Baseline, Observation
+from podling.tools.explore.comparing.expectations import Expectations
+from podling.tools.explore.comparing.problems import Problem, parting
+from podling.tools.explore.errors import Exited, Skipped, Stuck
+from podling.tools.explore.observing.fields import Key, is_built_in
+from podling.tools.explore.observing.ignoring import Ignored
+from podling.tools.explore.observing.states import Difference
+from podling.tools.explore.planning import schedules
+from podling.tools.explore.planning.patience import PATIENCE_MAX, TAKEOVER_MAX
+from podling.tools.explore.planning.schedules import Fault, Schedule, Write
+from podling.tools.explore.running.run import Run, StepState
+from podling.tools.explore.running.supervised import OperatorState
+from podling.tools.explore.trying import complaints, injection
+
+BRIEF_SECONDS = 0.3
+"""How long the expected state must last in the steps before the fault."""
+AFTERMATH_SECONDS = 1.0
+"""How long it must last in the steps after the fault."""
+
+
+def observe(run: Run, shift: int) -> list[Observation]:
+    """Run all steps without faults. Raises what `Run.wait` raises."""
+    seen = []
+    journal = run.journal
+    run.record()
+    for step in range(len(run.scenario.steps) + 1):
+        # Rules take revisions too. An operator that copies resource versions must not find the
+        # same ones in each of these runs, or they would be expected under a fault.
+        for _ in range(shift):
+            run.cluster.faults.drop_watch(user="nobody").remove()
+        journal.history.mark()
+        run.begin(step)
+        run.wait(run.has_settled)
+        seen.append(_observation(run))
+    return seen
+
+
+def _observation(run: Run) -> Observation:
+    journal = run.journal
+    requests = run.requests()
+    own = {each.revision for each in requests}
+    given = (obj for revision, obj in journal.creations.items() if revision not in own)
+    return Observation(
+        journal.snapshot.copy(),
+        requests,
+        journal.touched,
+        run.step_seconds,
+        journal.history.copy(),
+        complaints.shown(run),
+        set(journal.signals),
+        set(map(str, complaints.refusals(run))),
+        [each for each in given if not is_built_in(Key.of(each).group)],
+    )
+
+
+class Comparison:
+    """Judges one run against the baseline."""
+
+    def __init__(self, run: Run, baseline: Baseline) -> None:
+        self._run = run
+        self._baseline = baseline
+        self._expectations = Expectations(baseline)
+        self._failed: Write | None = None
+        """The write that a fault has failed, until the operator repeats it."""
+        self._after_fault: list[Write] = []
+        """The writes of the step that has had the fault."""
+        self._compared: tuple[tuple[int, int], list[Difference]] | None = None
+        run.usual_seconds = baseline.seconds
+        run.seconds_max += 2 * (run.scenario.patience or PATIENCE_MAX)
+
+    def attempt(self, schedule: Schedule) -> Problem | None:
+        """Try a schedule. Raises Skipped, also if the run goes wrong before the fault."""
+        run = self._run
+        run.record()
+        revision = self._reach_fault(schedule)
+        self._expectations = Expectations(self._baseline, schedule)
+        self._compared = None
+        if schedule.fault in (Fault.ERROR, Fault.CONFLICT):
+            self._failed = schedule.write
+        problem = self._go_on(schedule, revision)
+        if run.scenario.trials:
+            try:
+                usual = set[str]().union(*self._baseline.refusals)
+                complaints.require_rights(run, usual, lambda _: problem is None)
+            except Stuck as refused:
+                return Problem(run.step, stuck=refused, origins=refused.origins)
+        if problem:
+            writes = self._baseline.writes[schedule.step]
+            problem.reaction, problem.origins = parting(schedule, writes, self._after_fault)
+        return problem
+
+    def _go_on(self, schedule: Schedule, revision: int) -> Problem | None:
+        run = self._run
+        try:
+            injection.inject(run, schedule, revision)
+            problem = self._judge(run.scenario.settle)
+        except Stuck as stuck:
+            problem = self._problem(stuck)
+        finally:
+            run.patience.awaited.pop(self, None)
+        self._after_fault = list(self._writes())
+        self._failed = None
+        last = run.step if schedule.misses_two_steps else len(run.scenario.steps)
+        while not problem and run.step < last:
+            run.begin(run.step + 1)
+            problem = self._judge(min(AFTERMATH_SECONDS, run.scenario.settle))
+        return problem
+
+    def control(self, step: int) -> Problem | None:
+        """Run without a fault, but wait at a step as long as for a finding. Raises Skipped."""
+        run = self._run
+        self.pass_steps(range(step))
+        run.begin(step)
+        try:
+            # A heartbeat may keep the cluster from ever being idle for that long.
+            run.wait(lambda: run.is_step_done and run.pace.stalled >= run.patience.seconds)
+        except Stuck as stuck:
+            return self._problem(stuck)
+        if problem := self._judge(BRIEF_SECONDS):
+            self._baseline.add_races(step, problem.differences)
+        return problem
+
+    def time_takeover(self, clock: Callable[[], float]) -> float | None:
+        """Return how long a restarted operator ignores a step, or None if it does so for good.
+
+        That reveals a lock of any kind, also one outside the cluster. Raises Skipped and Stuck.
+        """
+        run = self._run
+        own, *later = self._baseline.writes
+        locks = {write._replace(nth=0) for write in own}
+        work = [[each for each in made if each._replace(nth=0) not in locks] for made in later]
+        step = next((number for number, made in enumerate(work, 1) if made), 0)
+        if not step:
+            return 0.0
+        self.pass_steps(range(step))
+        run.record()
+        run.has_fault = True
+        run.crash()
+        run.restart()
+        run.wait(lambda: run.supervised.state in (OperatorState.TAKING_OVER, OperatorState.UP))
+        run.supervised.state = OperatorState.UP
+        began = clock()
+
+        def has_reacted() -> bool:
+            return any(write.matches(each) for each in run.requests() for write in work[step - 1])
+
+        run.wait(lambda: run.is_resting(BRIEF_SECONDS))
+        run.begin(step)
+        run.wait(lambda: has_reacted() or run.pace.elapsed > TAKEOVER_MAX)
+        if not has_reacted():
+            return None
+        is_prompt = run.pace.elapsed < run.usual_seconds[step] + run.scenario.settle
+        return 0.0 if is_prompt else clock() - began + run.scenario.settle
+
+    def compare_writes(self) -> tuple[list[str], list[str]]:
+        """Return the writes of this step that only this run has made, and those that it has not."""
+        actual, usual = (
+            dict.fromkeys(str(write._replace(nth=1)) for write in each)
+            for each in (self._writes(), self._baseline.writes[self._run.step])
+        )
+        extra = [each for each in actual if each not in usual]
+        return extra, [each for each in usual if each not in actual]
+
+    def _writes(self) -> dict[Write, int]:
+        """Return the operator's writes in this step, each with its revision."""
+        requests = self._run.requests()
+        masking = self._baseline.names.masking(self._run.journal.snapshot)
+        made = schedules.writes(requests, masking)
+        return {write: each.revision for write, each in zip(made, requests, strict=True)}
+
+    def _reach_fault(self, schedule: Schedule) -> int:
+        """Run up to the fault. For an old view, return the revision that it is to show."""
+        revision = 0
+        if schedule.fault is Fault.OLD_VIEW and schedule.write:
+            self.pass_steps(range(schedule.step + 1))
+            if schedule.write not in (made := self._writes()):
+                raise Skipped("the operator did not make the write in this run", is_chance=True)
+            revision = made[schedule.write] - 1
+            self.pass_steps(range(schedule.step + 1, schedule.last_step + 1))
+        else:
+            self.pass_steps(range(schedule.step + 1 if schedule.is_at_rest else schedule.step))
+        return revision
+
+    def pass_steps(self, steps: range) -> None:
+        """Run steps that have no fault. Raises Skipped if one differs all the same."""
+        for step in steps:
+            self._run.begin(step)
+            if problem := self._judge(BRIEF_SECONDS):
+                if not problem.stuck:  # What a run that broke off lacks must still be compared.
+                    self._baseline.add_races(step, problem.differences)
+                what = problem.stuck.summary if problem.stuck else "the run differs"
+                is_exit = isinstance(problem.stuck, Exited)
+                log = f" (its log ends with: {self._run.log(1)[:200]})" if is_exit else ""
+                raise Skipped(f"{what} before the fault{log}", is_chance=True)
+
+    def _judge(self, seconds: float) -> Problem | None:
+        """Wait until the expected state has lasted for `seconds`, or patience is at an end."""
+        run = self._run
+
+        def is_over() -> bool:
+            self._time_back_off()
+            return (run.is_resting(seconds) and self._is_final()) or self._gives_up()
+
+        try:
+            run.wait(is_over)
+            if not self._is_final() and run.retry_failed_step():
+                run.wait(is_over)
+        except Stuck as stuck:
+            return self._problem(stuck)
+        if not run.is_step_done:
+            return self._problem(run.hanging())
+        if self._differences():
+            return self._problem(run.failure)
+        run.journal.history.mark()
+        return None
+
+    def _is_final(self) -> bool:
+        """Return whether the state is right. No wait brings back what was replaced on the way."""
+        return all(each.change == "replaced" for each in self._differences())
+
+    def _time_back_off(self) -> None:
+        run = self._run
+        if self._failed is None:
+            return
+        is_news = not run.pace.idle or self not in run.patience.awaited
+        if is_news and sum(map(self._failed.matches, run.requests())) >= self._failed.nth:
+            run.patience.back_offs.append(run.pace.longest_pause)
+            run.patience.awaited.pop(self, None)
+            self._failed = None
+        else:
+            run.patience.awaited[self] = run.pace.idle
+
+    def _gives_up(self) -> bool:
+        run = self._run
+        pace = run.pace
+        if not (run.is_step_done or run.step_state is StepState.RUNNING):
+            return False
+        if run.supervised.is_coming_up:
+            return False  # It has until the step's timeout.
+        patience = run.patience.in_step(pace.longest_pause, awaits_repeat=bool(self._failed))
+        if not run.is_step_done:
+            patience += 2 * run.usual_seconds[run.step]
+        return pace.idle >= patience or (pace.stalled >= 2 * patience and not self._is_final())
+
+    def _problem(self, stuck: Stuck | None) -> Problem:
+        run = self._run
+        problem = Problem(run.step, self._differences(), stuck, run.pace.idle, bool(self._failed))
+        if stuck or not self._is_final():
+            problem.patience = max(run.patience.seconds, run.pace.idle)
+        return problem
+
+    def _differences(self) -> list[Difference]:
+        run = self._run
+        version = run.step, run.pace.changes
+        if self._compared is None or self._compared[0] != version:
+            found = self._expectations.unmet(run.step, run.journal.snapshot, run.journal.history)
+            ignored = Ignored(run.scenario.ignore)
+            self._compared = version, [each for each in found if not ignored.has_place(*each.place)]
+        return self._compared[1]

@@ -1,0 +1,88 @@
+"""What the views of one `podling ui` share: its clients and caches of the cluster."""
+
+import contextlib
+from collections.abc import AsyncIterator, Mapping
+from dataclasses import dataclass
+from functools import partial
+from random import Random
+
+from podling.aiokit import ids
+from podling.aiokit.tasks import TaskSet
+from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.cluster.state import cluster_file
+from podling.kube.client import kubeconfig
+from podling.kube.client.client import Client
+from podling.kube.client.kubeconfig import Kubeconfig
+from podling.kube.client.transport import Transport
+from podling.kube.control.informer import InformerFactory
+from podling.tools.ui import failover
+
+USER_AGENT = "podling-ui"
+REQUEST_SECONDS = 5.0
+"""Short, so that a replica that is paused or cut off is soon passed over."""
+PAGE_SIZE, LIST_SECONDS = 10_000, 20.0
+"""A list's first page comes from a cache, but the later ones of a busy kind come from the store."""
+
+
+@dataclass(frozen=True, slots=True)
+class Session:
+    """One user's view of one cluster. Every request carries that user's own credentials."""
+
+    config: Kubeconfig
+    client: Client
+    """Fails over between the replicas."""
+    replicas: Mapping[str, Client]
+    """A client of each replica alone, by name. Where they are unknown, it is just `client`."""
+    informers: InformerFactory
+    """Already started. An informer watches from the moment at which it is first asked for."""
+    tasks: TaskSet
+    """Background work, which ends with the session."""
+    rng: Random
+    layout: Layout | None
+    """The cluster's directory, if it is on this machine."""
+
+
+def replica_urls(layout: Layout) -> dict[str, str]:
+    """Return the URL of each replica's API server, by its name."""
+    cluster = cluster_file.load(layout.cluster_file)
+    replicas = roster.all_replicas(layout, cluster)
+    return {each.name: cluster.reachable(each).api_url for each in replicas}
+
+
+def own_layout(config: Kubeconfig, layout: Layout) -> Layout | None:
+    """Return `layout` if it holds the cluster that `config` leads to."""
+    if not layout.cluster_file.exists():
+        return None
+    cluster = cluster_file.load(layout.cluster_file)
+    urls = {cluster.api_url, *replica_urls(layout).values()}
+    is_same = config.server in urls and config.ca == layout.certificate("ca").read_bytes()
+    return layout if is_same else None
+
+
+@contextlib.asynccontextmanager
+async def opened(config: Kubeconfig, layout: Layout | None) -> AsyncIterator[Session]:
+    """Yield a session without waiting for the cluster, which may be down."""
+    urls = {"server": config.server}
+    if layout is not None:
+        urls = replica_urls(layout)
+    async with contextlib.AsyncExitStack() as stack:
+
+        def connect(*endpoints: str) -> Transport:
+            transport = kubeconfig.transport(config, endpoints)
+            stack.push_async_callback(transport.close)
+            return transport
+
+        client = partial(Client, user_agent=USER_AGENT, request_timeout=REQUEST_SECONDS)
+        each_alone = {name: client(connect(url)) for name, url in urls.items()}
+        shared, rng = connect(*urls.values()), ids.system_rng()
+        any_one = client(shared)
+        lister = client(shared, request_timeout=LIST_SECONDS, page_size=PAGE_SIZE)
+        informers = InformerFactory(lister, rng)
+        await informers.start()
+        stack.push_async_callback(informers.stop)
+        tasks = await stack.enter_async_context(TaskSet("ui"))
+        tasks.keep(
+            partial(failover.stay_with_majority, any_one, each_alone.values()), name="failover"
+        )
+        yield Session(config, any_one, each_alone, informers, tasks, rng, layout)

@@ -1,0 +1,228 @@
+"""Puts the reports of all replicas together into one picture, and tells what happened. Pure."""
+
+import itertools
+from collections import deque
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Final
+
+from podling.cluster.state import faults
+from podling.cluster.state.cluster_file import member_of, store_of
+from podling.cluster.state.faults import Fault
+from podling.tools.ui.views.cluster import injuries
+from podling.tools.ui.views.cluster.log_writes import LogWrites, is_routine
+
+Json = dict[str, Any]
+
+SILENT_SECONDS: Final = 2.0
+"""A replica whose last report is older than this does not respond."""
+ELECTION_SECONDS: Final = 8.0
+"""If no election succeeds in this time, the replicas cannot reach each other."""
+STORY_MAX: Final = 50
+MESSAGES_MAX: Final = 256
+
+
+class Consensus:
+    """What is known of Raft. Each `now` is in seconds since the Unix epoch."""
+
+    def __init__(self, traced: Iterable[str]) -> None:
+        """`traced` are the replicas from which reports are expected."""
+        self._traced = frozenset(traced)
+        self._reports: dict[str, Json] = {}
+        self._heard: dict[str, float] = {}
+        self._faults: Sequence[Fault] = ()
+        self._duties: Mapping[str, str] = {}
+        self._serials = itertools.count(1)
+        self._story: deque[Json] = deque(maxlen=STORY_MAX)
+        self._messages: deque[Json] = deque(maxlen=MESSAGES_MAX)
+        self._writes = LogWrites()
+        self._leader_term = 0
+        self._campaigns: dict[str, tuple[str, int]] = {}
+        self._led = 0.0
+        """When a leader was last known."""
+        self._quorum = ""
+
+    @property
+    def has_reports(self) -> bool:
+        return bool(self._reports)
+
+    def begin(self, now: float) -> None:
+        """Start to watch, perhaps after a gap in which anything may have happened."""
+        self._led = now
+        self._heard = dict.fromkeys(self._traced, now)
+        self._reports.clear()
+        self._messages.clear()
+
+    def tell(self, tone: str, text: str, now: float) -> None:
+        self._story.appendleft({"id": next(self._serials), "at": now, "tone": tone, "text": text})
+
+    def reported(self, report: Json, now: float) -> None:
+        name, before = report["name"], self._reports.get(report["name"])
+        was_away = before is not None and not self._responds(name, now)
+        self._reports[name], self._heard[name] = report, now
+        self._writes.note(report["log"])
+        if was_away:
+            self.tell("good", f"{name} is back.", now)
+        for state in (*report["changes"], report):
+            self._tell_change(name, before, state, now)
+            before = state
+        for each in report["messages"]:
+            ends = name, each["peer"]
+            if each["direction"] == "received":
+                if each["peer"] in self._traced:  # It tells what it sends itself.
+                    continue
+                ends = ends[::-1]
+            self._messages.append(
+                each | {"id": next(self._serials), "from": ends[0], "to": ends[1]}
+            )
+
+    def lost(self, name: str) -> None:
+        """Note that the trace of a replica broke."""
+        self._heard.pop(name, None)
+
+    def note_faults(self, in_force: Sequence[Fault], now: float) -> None:
+        for fault in in_force:
+            if fault not in self._faults:
+                self.tell("bad", injuries.sentence(fault), now)
+        healed = {each.target for each in self._faults if each not in in_force}
+        for name in sorted(healed - {each.target for each in in_force}):
+            self.tell("good", injuries.ending(name), now)
+        self._faults = in_force
+
+    def note_duties(self, holders: Mapping[str, str], now: float) -> None:
+        """`holders` has the replica that leads the scheduler, and that of the controllers."""
+        for duty, holder in holders.items():
+            if holder and self._duties.get(duty, holder) != holder:
+                self.tell("busy", f"{holder} took over the {duty}.", now)
+        self._duties = holders
+
+    def picture(self, after: int, now: float) -> Json:
+        """Return all that the page draws, with the messages whose IDs are above `after`."""
+        newest = max(self._reports.values(), key=lambda each: each["log"]["last"], default=None)
+        voters = newest["voters"] if newest else sorted(self._traced)
+        names = sorted({*voters, *self._traced, *self._reports})
+        leader = self._leader(now)
+        return {
+            "quorum": self._judge(voters, leader, now),
+            "replicas": [self._replica(name, leader, now) for name in names],
+            "links": [self._link(*ends) for ends in itertools.combinations(names, 2)],
+            "messages": [
+                each
+                | {"lost": self._is_halted(each["to"]) or self._is_cut(each["from"], each["to"])}
+                for each in self._messages
+                if each["id"] > after
+            ],
+            "writes": self._writes.newest_first(),
+            "story": list(self._story),
+        }
+
+    def _tell_change(self, name: str, before: Json | None, state: Json, now: float) -> None:
+        role, term = state["role"], state["term"]
+        if role == "leader" and term > self._leader_term:
+            self._leader_term = term
+            did = "won the election of term" if before else "leads in term"
+            self.tell("good", f"{name} {did} {term}.", now)
+        elif role != "leader" and before and before["role"] == "leader":
+            why = (
+                "it learned of a later term" if term > before["term"] else "no majority answers it"
+            )
+            self.tell("warning", f"{name} stepped down: {why}.", now)
+        if role.endswith("candidate") and self._campaigns.get(name) != (role, term):
+            self._campaigns[name] = role, term
+            text = f"{name} asks for votes in term {term}."
+            if role == "pre-candidate":
+                text = f"{name} hears no leader, and asks whether it could win."
+            self.tell("busy", text, now)
+        elif state["leader"]:
+            self._campaigns.pop(name, None)
+
+    def _responds(self, name: str, now: float) -> bool:
+        return name in self._heard and now - self._heard[name] < SILENT_SECONDS
+
+    def _is_halted(self, name: str) -> bool:
+        """Return whether its store is known to be killed or paused."""
+        halts = (each for each in self._faults if each.kind in (faults.KILL, faults.PAUSE))
+        return any(store_of(name) in each.processes for each in halts)
+
+    def _is_cut(self, source: str, destination: str) -> bool:
+        effect = faults.effect(self._faults, source, destination)
+        return effect is not None and effect[1] >= 1
+
+    def _live(self, now: float) -> dict[str, Json]:
+        return {
+            name: report
+            for name, report in self._reports.items()
+            if self._responds(name, now) and not self._is_halted(name)
+        }
+
+    def _leader(self, now: float) -> str:
+        """Return the leader of the latest term, unless it is known to lead no more."""
+        live = self._live(now)
+        for report in sorted(live.values(), key=lambda each: -each["term"]):
+            name: str = report["leader"]
+            if name and not self._is_halted(name) and live.get(name, report)["leader"] == name:
+                return name
+        return ""
+
+    def _judge(self, voters: Sequence[str], leader: str, now: float) -> Json:
+        """Say whether the cluster can write, and tell when that changes."""
+        live, majority = self._live(now), len(voters) // 2 + 1
+        able = [name for name in voters if not self._is_halted(name)]
+        if not leader:
+            able = [n for n in able if self._responds(n, now) or n not in self._traced]
+        together = max(
+            (sum(not (self._is_cut(a, b) or self._is_cut(b, a)) for b in able) for a in able),
+            default=0,
+        )
+        if leader or not live:
+            self._led = now
+        if not live and not any(map(self._is_halted, voters)):
+            is_early = not self._reports and any(self._responds(n, now) for n in self._traced)
+            state = "connecting" if is_early or not (self._traced or self._reports) else "down"
+        elif together < majority or now - self._led > ELECTION_SECONDS:
+            state = "lost"
+        else:
+            state = "held" if leader else "electing"
+        if state == "lost" != self._quorum:
+            self.tell("bad", "The quorum is lost: nothing can be written.", now)
+        elif state == "held" and self._quorum == "lost":
+            self.tell("good", "The quorum is back: writes are committed again.", now)
+        if state in ("lost", "held"):
+            self._quorum = state
+        return {"state": state, "leader": leader, "voters": len(voters), "majority": majority}
+
+    def _replica(self, name: str, leader: str, now: float) -> Json:
+        report, live = self._reports.get(name, {}), self._live(now)
+        hurt = injuries.of(name, self._faults)
+        if name in live:
+            role = report["role"]
+        elif halt := {injuries.KILLED, injuries.PAUSED}.intersection(hurt):
+            role = min(halt).lower()
+        elif name in self._traced and not self._responds(name, now):
+            role = "silent"
+        else:
+            role = "unknown"
+        return {
+            "name": name,
+            "role": role,
+            "term": report.get("term"),
+            "log": _marked(report["log"]) if report else None,
+            "progress": live.get(leader, {}).get("followers", {}).get(name),
+            "faults": hurt,
+            "duties": [d for d, holder in self._duties.items() if member_of(holder) == name],
+        }
+
+    def _link(self, one: str, other: str) -> Json:
+        ways = (faults.effect(self._faults, one, other), faults.effect(self._faults, other, one))
+        cuts = self._is_cut(one, other) + self._is_cut(other, one)
+        delay = max((way[0] for way in ways if way), default=0.0)
+        state, label = "whole", ""
+        if cuts:
+            state, label = "cut", "cut" if cuts > 1 else "cut one way"
+        elif any(ways):
+            state, label = "slow", f"+{delay * 1000:g} ms" if delay else "lossy"
+        return {"ends": [one, other], "state": state, "label": label}
+
+
+def _marked(log: Json) -> Json:
+    """Add which entries at the end of a log stand out from the cluster's own heartbeats."""
+    return log | {"notable": [not is_routine(each) for each in log.get("subjects", ())]}

@@ -1,9 +1,0 @@
-"""The view Traffic: from routes and callers to Services to pods, with rates and errors."""
-
-from podling.ui.endpoints import Endpoints
-from podling.ui.session import Session
-from podling.ui.views.traffic.feed import TrafficFeed
-
-
-def endpoints(session: Session) -> Endpoints:
-    return Endpoints(feeds={"traffic": TrafficFeed(session).follow})

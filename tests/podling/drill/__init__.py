@@ -1,1 +1,0 @@
-"""Tests of `podling.drill` that need no cluster. The others are in tests/e2e."""

@@ -1,1 +1,0 @@
-"""Tests of `podling.preview` that need no cluster. The others are in tests/e2e."""

@@ -1,0 +1,1 @@
+"""Tests of `podling.proxy.recorded_view`."""
