@@ -1,4 +1,4 @@
-"""Writes down for a drill what the proxies and the kubelet of a node see in its namespace."""
+"""Records, for a drill, what a node's proxies and kubelet observe in the drill's namespace."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,7 +18,7 @@ class Journal:
     path: Path
     clock: WallClock
     namespace: str = ""
-    """It is empty while there is no drill."""
+    """The namespace of the running drill, or an empty string."""
 
     def now(self) -> float:
         return self.clock()

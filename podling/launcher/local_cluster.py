@@ -187,7 +187,7 @@ class LocalCluster:
                     f"the cluster runs {old.code}: restarting it with {podling.__version__}; {pods}"
                 )
                 if old.restarts_pods:
-                    self._stop_pods_and_agents(None)
+                    self._stop_pods_and_nodes(None)
                 self._stop_in_order(old.restart)
                 self.stop([fork_client.NAME])
         return True
@@ -239,7 +239,7 @@ class LocalCluster:
         with self.one_at_a_time(Deadline(DOWN_SECONDS, self._say), any_owner=True):
             supervision.stop(self.layout)
             if graceful:
-                self._stop_pods_and_agents(grace_period)
+                self._stop_pods_and_nodes(grace_period)
             self._stop_in_order(self.running())
             self.stop([fork_client.NAME])
             self._sweep()
@@ -288,17 +288,15 @@ class LocalCluster:
         with self.one_at_a_time(deadline):
             names = self.load().process_names
             if pods:
-                self._stop_pods_and_agents(None)
+                self._stop_pods_and_nodes(None)
                 deadline = Deadline(timeout, self._say)  # Grace periods may be longer than it.
             self._stop_in_order([n for n in names if pods or not n.endswith(SHIM_SUFFIX)])
             if new_code:
                 self.stop([fork_client.NAME])
         self.up(ClusterSpec(), deadline.remaining)
 
-    def _stop_pods_and_agents(self, grace_period: int | None) -> None:
-        """Stop the pods, then the node agents. Agents must end before their shims, or they restart
-        pods.
-        """
+    def _stop_pods_and_nodes(self, grace_period: int | None) -> None:
+        """Stop the pods, then the node processes, which would restart pods after a shim's end."""
         with self._pods.stopped(grace_period):
             nodes = [name for name in self.running() if is_node_process(name)]
             self.stop([name for name in nodes if not name.endswith(SHIM_SUFFIX)])
@@ -412,7 +410,7 @@ class LocalCluster:
     def _stop_orphans(self, cluster: Cluster) -> None:
         """Stop the processes that a new fork server could not adopt.
 
-        Without pidfds that is all of them. The agents of nodes that share a machine are always
+        Without pidfds that is all of them. The processes of nodes that share a machine are always
         among them, because only their fork server knew the order of their sockets.
         """
         if cluster.machine is None:

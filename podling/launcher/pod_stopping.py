@@ -1,6 +1,6 @@
-"""Asks the node agents to stop their pods gracefully before any other process is stopped.
+"""Asks the node processes to stop their pods gracefully before any other process is stopped.
 
-`podling.programs.node.halt_server` describes the protocol. If an agent does not take part, for
+`podling.programs.node.halt_server` describes the protocol. If a node does not take part, for
 example because it is of an older release, its shim stops the pods and gives them 5 seconds.
 """
 
@@ -24,9 +24,9 @@ from podling.node.runtime.shim.process_files import StateError
 
 VERSION = 1
 START_SECONDS = 10.0
-"""Seconds that a starting agent may take before it listens."""
+"""Seconds that a starting node process may take before it listens."""
 SILENCE_SECONDS = 15.0
-"""Seconds without a report after which an agent counts as stuck. It reports once a second."""
+"""Seconds without a report after which a node process counts as stuck. It reports once a second."""
 MARGIN_SECONDS = 15.0
 """Seconds added to a grace period, for a hook that used it up and for SIGKILL to take effect."""
 NAMED_PODS = 3
@@ -37,8 +37,8 @@ def socket_name(node: str) -> str:
 
 
 @dataclass(slots=True)
-class _Agent:
-    """The connection to one node agent, and its latest report."""
+class _NodeProcess:
+    """The connection to one node process, and its latest report."""
 
     node: str
     connection: socket.socket
@@ -66,20 +66,20 @@ class PodStopping:
         nodes = [shim.removesuffix(SHIM_SUFFIX) for shim in shims if self._resume(shim)]
         request = json.dumps({"version": VERSION, "grace": grace}).encode() + b"\n"
         with contextlib.ExitStack() as stack:
-            agents = []
+            processes = []
             self._resume_pods(nodes)
             for node in nodes:
                 try:
-                    agents.append(_Agent(node, stack.enter_context(self._connect(node))))
+                    processes.append(_NodeProcess(node, stack.enter_context(self._connect(node))))
                 except (LauncherError, OSError) as error:
                     self._give_up(node, str(error))
-            for agent in agents:
-                agent.silence = Deadline(SILENCE_SECONDS)
+            for process in processes:
+                process.silence = Deadline(SILENCE_SECONDS)
                 with contextlib.suppress(OSError):  # Reading reports it.
-                    agent.connection.sendall(request)
+                    process.connection.sendall(request)
             self._graces = {}
             Deadline(math.inf, self._say).wait_for(
-                lambda: self._follow(agents), lambda: self._describe(agents)
+                lambda: self._follow(processes), lambda: self._describe(processes)
             )
             yield
 
@@ -127,41 +127,41 @@ class PodStopping:
 
         return wait_for(attempt, START_SECONDS, lambda: "its node process")
 
-    def _follow(self, agents: list[_Agent]) -> bool:
-        """Read pending reports and drop the agents that are done. Return whether all are done."""
-        for agent in list(agents):
+    def _follow(self, processes: list[_NodeProcess]) -> bool:
+        """Read pending reports and drop the nodes that are done. Return whether all are done."""
+        for process in list(processes):
             try:
-                self._read(agent)
-                if agent.pods == {}:
-                    agents.remove(agent)
-                elif not agent.silence.remaining:
+                self._read(process)
+                if process.pods == {}:
+                    processes.remove(process)
+                elif not process.silence.remaining:
                     raise LauncherError("its node process does not answer")
-                elif agent.pods and not any(self._graces[pod].remaining for pod in agent.pods):
+                elif process.pods and not any(self._graces[pod].remaining for pod in process.pods):
                     raise LauncherError("they still run after their grace periods")
             except (LauncherError, OSError) as error:
-                self._give_up(agent.node, str(error))
-                agents.remove(agent)
-        return not agents
+                self._give_up(process.node, str(error))
+                processes.remove(process)
+        return not processes
 
-    def _read(self, agent: _Agent) -> None:
+    def _read(self, process: _NodeProcess) -> None:
         poller = select.poll()
-        poller.register(agent.connection, select.POLLIN)
+        poller.register(process.connection, select.POLLIN)
         if not poller.poll(0):
             return
-        data = agent.connection.recv(1 << 20)
+        data = process.connection.recv(1 << 20)
         if not data:
             raise LauncherError("its node process closed the connection")
-        *lines, agent.unread = (agent.unread + data).split(b"\n")
+        *lines, process.unread = (process.unread + data).split(b"\n")
         if lines:
             pods: dict[str, int] = json.loads(lines[-1])["pods"]
             if pods and not self._graces:
                 self._say("stopping the pods")
             for pod, grace in pods.items():
                 self._graces.setdefault(pod, Deadline(grace + MARGIN_SECONDS))
-            agent.pods, agent.silence = pods, Deadline(SILENCE_SECONDS)
+            process.pods, process.silence = pods, Deadline(SILENCE_SECONDS)
 
-    def _describe(self, agents: list[_Agent]) -> str:
-        pods = sorted(pod for agent in list(agents) for pod in agent.pods or ())
+    def _describe(self, processes: list[_NodeProcess]) -> str:
+        pods = sorted(pod for process in list(processes) for pod in process.pods or ())
         if not pods:
             return "the nodes to stop their pods"
         left = max(0.0, *(self._graces[pod].remaining - MARGIN_SECONDS for pod in pods))

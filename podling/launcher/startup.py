@@ -134,9 +134,7 @@ class Startup:
         return process_logs.refused_registration(self._layout, node) or "it has not registered"
 
     def _register_again(self, deleted: Sequence[str]) -> None:
-        """Restart the agents of deleted Nodes so that they register again. Their pods keep
-        running.
-        """
+        """Restart the processes of deleted Nodes, so that they register again. Pods continue."""
         for name in deleted:
             if name not in self._started:
                 self._say(f"{name} was deleted from the cluster: its kubelet registers it again")

@@ -196,7 +196,7 @@ class Rig:
         watches = [watched.take(answer.revision) for watched in workload.watched]
         events = [event for watched in watches for event in watched.events]
         first = self.order.timeline.revision + 1
-        verdict = self.order.judge(history, events)
+        verdict = self.order.check(history, events)
         assert verdict, str(verdict)
         for watched in watches:
             check_watch(watched, self.order.timeline, first)

@@ -118,7 +118,7 @@ class Targets:
         if target in {each.name for each in cluster.replicas}:
             return replica(target, target)
         if target in {node.name for node in cluster.nodes}:
-            # The agent first, lest it sees its shim die and says so.
+            # The node process comes first, so that it cannot report the death of its shim.
             return Target(target, (target, shim_of(target)), node=target, name=target)
         if target in (HOLLOW_NODES, AGENT, *names(cluster)) and target in cluster.process_names:
             return Target(target, (target,), name=target)

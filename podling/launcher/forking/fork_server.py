@@ -9,7 +9,7 @@ restarts a process that crashed (`restarts`); one that was killed stays down unt
 its start.
 
 Protocol: one request a connection, a line of JSON each way. Requests with a `node` come from its
-agent (`shared_listeners`), which sends two unbound sockets along with `listen`.
+process (`shared_listeners`), which sends two unbound sockets along with `listen`.
 
     {"op": "start", "name": "replica-1"}                  {"pid": 4711}
     {"op": "listen", "node": "node-1", "at": [...]}       {} and a listening socket
@@ -268,11 +268,11 @@ class ForkServer:
         return None
 
     def _check_nodes(self) -> None:
-        """Find the node agents that are paused or dying. SIGCHLD announces stops and resumes."""
-        agents = {name: pid for pid, name in self._children.items() if name in self._lent.nodes}
-        states = portable.process_states(list(agents.values())) if agents else {}
+        """Find the node processes that are paused or dying. SIGCHLD announces stops and resumes."""
+        pids = {name: pid for pid, name in self._children.items() if name in self._lent.nodes}
+        states = portable.process_states(list(pids.values())) if pids else {}
         self._lent.set_halted(
-            {name for name, pid in agents.items() if states.get(pid) == "T" or not self._runs(name)}
+            {name for name, pid in pids.items() if states.get(pid) == "T" or not self._runs(name)}
         )
 
     def _ensure_credentials(self, connection: socket.socket) -> None:

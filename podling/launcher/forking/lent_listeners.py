@@ -77,7 +77,7 @@ class LentListeners:
     def __init__(self) -> None:
         self._groups: dict[Frontend, _Group] = {}
         self.nodes: dict[str, Node] = {}
-        """A node stays here after its agent has ended, because its pods may still run."""
+        """A node stays here after its process has ended, because its pods may still run."""
         self._halted: set[str] = set()
 
     def lend(
@@ -104,7 +104,7 @@ class LentListeners:
             group.turn_away(node)
 
     def report(self, node: str, said: dict[str, Any]) -> None:
-        """Take a node's report. A new agent names no networks until it has learned its pod CIDR."""
+        """Record a node's report. It has no networks until the node has learned its pod CIDR."""
         networks = tuple(map(IPv4Network, said["networks"]))
         self.nodes[node] = Node(
             networks or self.nodes.get(node, Node()).networks,
@@ -114,7 +114,7 @@ class LentListeners:
         self._steer(*self._groups)
 
     def set_halted(self, nodes: set[str]) -> None:
-        """Name the nodes whose agents are paused or dying, and so cannot say that they are away."""
+        """Record the nodes that are paused or dying, which they cannot report themselves."""
         if nodes != self._halted:
             for node in nodes - self._halted:
                 self.nodes[node] = replace(self.nodes[node], contact=Contact.LOST)

@@ -14,7 +14,7 @@ class Contact(IntEnum):
     """How current a node's view of the API is likely to be. Higher is better."""
 
     AWAY = 0
-    """Its agent is ending or paused, and serves nobody."""
+    """Its node process is ending or paused, and serves nobody."""
     CUT_OFF = 1
     """It has no link to any replica, so other nodes may know more even if the API is down now."""
     LOST = 2

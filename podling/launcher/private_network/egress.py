@@ -18,7 +18,7 @@ RESTART_SECONDS = 1.0
 
 
 class Egress:
-    """The component that keeps the network helper running. `machine` is a thread outside."""
+    """Keeps the network helper running. `machine` is a thread in the host's network namespace."""
 
     name = "network-helper"
 

@@ -77,7 +77,7 @@ class Forwarder:
     def _machine_listener(self, forward: Forward) -> socket.socket:
         address, _, port, protocol = forward
         port = self._ports.moved.actual(address, low_ports.listening_port(port), protocol)
-        # Nobody asked for a port that the kernel has chosen.
+        # Ephemeral ports were not chosen by a user.
         taken = TakenPorts() if port in addresses.client_ports() else self._taken
         with taken.trying(address, port, protocol):
             return addresses.listen(address, port, protocol)
@@ -111,7 +111,7 @@ class _Listeners:
         self.failed: set[Forward] = set()
 
     def other_servers(self) -> set[Server]:
-        """Return what else listens on this side, which must be that of the calling thread."""
+        """Return the other listeners on this side. Call it from this side's network namespace."""
         own = {(each.address, port, each.protocol) for each, (port, _) in self._open.items()}
         return {found[:3] for found in listening_sockets.listening()} - own
 

@@ -1,6 +1,6 @@
-"""The socket on which `podling down` asks a node's agent to stop its pods.
+"""The socket on which `podling down` asks a node process to stop its pods.
 
-The client sends one line of JSON, `{"version": 1, "grace": SECONDS or null}`. The agent responds
+The client sends one line of JSON, `{"version": 1, "grace": SECONDS or null}`. The node responds
 with a line `{"pods": {"NAMESPACE/NAME": GRACE_SECONDS}}` whenever the set of running pods changes,
 and at least once a second, until the set is empty. The node starts no containers only while the
 connection is open, so an interrupted `down` leaves a working node.

@@ -1,6 +1,4 @@
-"""The agent process of one node: runtime, kubelet, service proxy and DNS. Its shim runs
-separately.
-"""
+"""The process of one node: runtime, kubelet, service proxy and DNS. Its shim is separate."""
 
 import os
 import sys
@@ -59,7 +57,7 @@ LEASE_RENEWALS = 4
 
 
 def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
-    """Run the agent of node `name` until shutdown; pods are left running."""
+    """Run the node `name` until shutdown; pods are left running."""
     log_limits.limit_repeats()
     _migrate_pod_logs(layout.data(name))
     return components.run_process(_serve(layout, cluster, cluster.node(name)))

@@ -1,4 +1,4 @@
-"""The shim of one node, which owns the processes of its pods and outlives the agent."""
+"""The shim of one node, which owns the processes of its pods and outlives the node process."""
 
 import contextlib
 import math

@@ -126,7 +126,7 @@ def check_scale(kube: Client, path: str) -> None:
     """Check get, update and patch of the scale subresource of a workload with one replica."""
     scale = kube.get(f"{path}/scale")
     assert (scale["spec"]["replicas"], scale["status"]["replicas"]) == (1, 1)
-    del scale["metadata"]["resourceVersion"]  # whatever happened since
+    del scale["metadata"]["resourceVersion"]  # an unconditional update
     scale["spec"]["replicas"] = 2
     assert kube.update(f"{path}/scale", scale)["spec"]["replicas"] == 2
     assert kube.get(path)["spec"]["replicas"] == 2

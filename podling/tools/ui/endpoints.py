@@ -61,7 +61,7 @@ def action_handler(action: Action) -> Handler:
 
 
 def feed_handler(feed: Feed) -> Handler:
-    """Feeds are WebSockets, because a browser allows only six other connections to one server."""
+    """Serve a feed as a WebSocket, since browsers allow only six HTTP connections per server."""
     room = asyncio.Semaphore(FEEDS_MAX)
 
     async def handle(request: web.Request) -> web.StreamResponse:
@@ -84,7 +84,7 @@ async def _send(
     socket: web.WebSocketResponse,
     acknowledged: asyncio.Event,
 ) -> None:
-    """A browser queues messages without limit, so each waits for the one before to be handled."""
+    """Send each message after the page has handled the last, since its queue has no limit."""
     with contextlib.suppress(ConnectionError):
         try:
             async with contextlib.aclosing(messages):

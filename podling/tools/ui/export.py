@@ -20,7 +20,7 @@ from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.tools.ui import session
-from podling.tools.ui.views.timeline.following import Follower, Shown, explained
+from podling.tools.ui.views.timeline.following import Follower, Shown, error_message
 
 PAGE: Final = Path(__file__).with_name("page")
 ENTRY: Final = PAGE / "views/timeline/exported.js"
@@ -39,7 +39,7 @@ _EXPORT: Final = re.compile(r"^export ((?:async )?(?:function|const|class) (\w+)
 
 
 class _Download(Follower):
-    """Only saves the records. Working on them meanwhile would make the connection time out."""
+    """Saves the records without processing them, which would make the connection time out."""
 
     def __init__(self, opened: session.Session, after: int, file: IO[bytes]) -> None:
         super().__init__(opened, after)
@@ -70,7 +70,7 @@ async def write(
         data = content(await _read(config, layout, after, shown), title)
         if drills is not None:
             data["drills"] = drills["drills"]
-            data["state"]["busy"] = []  # That a drill keeps changing objects is no warning.
+            data["state"]["busy"] = []  # Repeated changes are normal in a drill.
         with output_files.writing(path) as file:
             file.write(document(data))
     except (LauncherError, OSError):
@@ -144,7 +144,7 @@ async def _read_writes(follower: Follower, clients: list[Client]) -> None:
             try:
                 await follower.read_writes(client, follow=False)
             except ApiError as error:
-                problem = explained(error)
+                problem = error_message(error)
             except TransportError as error:
                 problem = f"The writes could not be read ({error}). See: podling status"
             if follower.is_current:
@@ -153,13 +153,13 @@ async def _read_writes(follower: Follower, clients: list[Client]) -> None:
 
 
 async def _read_writers(follower: Follower, client: Client) -> None:
-    """A replica has its writers only while somebody else follows them, such as an open page."""
+    """Read who made each write. Replicas record that only while a client, such as a page, asks."""
     with contextlib.suppress(ApiError, TransportError):
         await follower.read_writers(client, follow=False)
 
 
 def _embedded(data: object) -> bytes:
-    """Without a `<`, nothing in a script element can end it or begin a comment."""
+    """Encode the data for a script element, without any `<` that could end the element."""
     return orjson.dumps(data).replace(b"<", rb"\u003c")
 
 

@@ -17,7 +17,7 @@ from podling.tools.ui.views.timeline.following import WRITERS, Shown
 
 SECONDS: Final = 5.0
 NEVER: Final = (1 << 62) - 1
-"""A subscriber of the records after this revision is sent none, and so need not read."""
+"""A revision that is never reached. A subscription from it turns recording on, but stays silent."""
 NAME_MAX: Final = 120
 
 
@@ -57,7 +57,7 @@ class Recording:
             shown=shown,
             drills=drills,
         )
-        with ThreadPoolExecutor(1) as thread:  # This one may have an event loop.
+        with ThreadPoolExecutor(1) as thread:  # This thread may be running an event loop.
             thread.submit(asyncio.run, work).result()
         return path
 

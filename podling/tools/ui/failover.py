@@ -1,4 +1,4 @@
-"""Moves a client off a replica that is cut off, whose watches stay open but have no news."""
+"""Moves a client off a partitioned replica, whose watches stay open but deliver no events."""
 
 import asyncio
 import contextlib
@@ -13,7 +13,7 @@ INTERVAL = 2.0
 
 
 async def stay_with_majority(client: Client, replicas: Collection[Client]) -> None:
-    """If no replica is ready, the client stays where it is."""
+    """Keep the client on a replica that has a quorum, if there is one."""
     while len(replicas) > 1:
         await asyncio.sleep(INTERVAL)
         if not await is_ready(client) and any(await asyncio.gather(*map(is_ready, replicas))):

@@ -10,11 +10,11 @@ from podling.tools.ui.session import Session
 
 INTERVAL: Final = 1.0
 FAILURES: Final = 2
-"""The rounds in a row in which no replica is ready. One may fall into an election."""
+"""Consecutive checks without a ready replica before the page warns. One may hit an election."""
 
 
 async def feed(session: Session, _: Parameters) -> AsyncGenerator[object, None]:
-    """Replicas without a quorum answer from their caches, so no view notices that by itself."""
+    """Yield the cluster's health. Other feeds miss a lost quorum, because caches still answer."""
     failures = 0
     while True:
         ready = await asyncio.gather(*map(failover.is_ready, session.replicas.values()))

@@ -19,7 +19,7 @@ async def probe(client: Client, kind: Kind, namespace: str = "") -> None:
 
 
 async def first_failure(client: Client, kind: Kind, namespace: str = "") -> Exception:
-    """Probe until two probes in a row fail. One does while the client changes its replica."""
+    """Probe until two probes in a row fail. A single failure is normal during a failover."""
     failures = 0
     while True:
         await asyncio.sleep(INTERVAL / (1 + 2 * failures))
@@ -31,6 +31,6 @@ async def first_failure(client: Client, kind: Kind, namespace: str = "") -> Exce
                 return error
 
 
-def explained(error: Exception) -> TransportError:
+def error_for_page(error: Exception) -> TransportError:
     advice = "`podling status` tells whether it runs"
     return TransportError(f"The cluster cannot be read; {advice}. The error is: {error}")

@@ -12,9 +12,9 @@ def redacted(obj: Object) -> Object:
     """
     if (obj.get("apiVersion"), obj.get("kind")) != ("v1", "Secret"):
         return obj
-    metadata = _hidden(obj.get("metadata") or {}, "annotations")
-    return _hidden(obj, "data", "stringData") | {"metadata": metadata}
+    metadata = _masked_fields(obj.get("metadata") or {}, "annotations")
+    return _masked_fields(obj, "data", "stringData") | {"metadata": metadata}
 
 
-def _hidden(obj: Object, *fields: str) -> Object:
+def _masked_fields(obj: Object, *fields: str) -> Object:
     return obj | {name: dict.fromkeys(obj[name], HIDDEN) for name in fields if obj.get(name)}

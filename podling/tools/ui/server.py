@@ -71,7 +71,7 @@ def _add_views(router: web.UrlDispatcher, root: str, session: Session, *, read_o
 
 
 def _add_files(router: web.UrlDispatcher, root: str) -> None:
-    """Each file has a route of its own, so no request can name any other file."""
+    """Add a route for each file of the page, so that no request can name any other file."""
 
     def add(name: str, file: Path) -> None:
         content, media_type = file.read_bytes(), MEDIA_TYPES[file.suffix]

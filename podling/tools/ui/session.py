@@ -33,7 +33,7 @@ class Session:
     client: Client
     """Fails over between the replicas."""
     replicas: Mapping[str, Client]
-    """A client of each replica alone, by name. Where they are unknown, it is just `client`."""
+    """One client per replica, by name. If the replicas are unknown, it holds only `client`."""
     informers: InformerFactory
     """Already started. An informer watches from the moment at which it is first asked for."""
     tasks: TaskSet

@@ -199,7 +199,7 @@ def test_update_and_delete(kube: Client, namespace: str) -> None:
     )
     kube.create(quotas(namespace), quota("a", first))
     assert kube.get(path)["spec"]["hard"] == first
-    kube.update(path, quota("a", second))  # without a resourceVersion: whatever happened since
+    kube.update(path, quota("a", second))  # an unconditional update
     assert kube.get(path)["spec"]["hard"] == second
     kube.delete(path)
     assert not kube.exists(path)

@@ -128,7 +128,7 @@ def test_lifecycle(kube: Client, namespace: str) -> None:
 
     updated = workload("web", labels={"run": namespace}, replicas=2)
     updated["metadata"]["labels"] = {"run": namespace, "step": "updated"}
-    kube.update(path, updated)  # without a resourceVersion: whatever happened since
+    kube.update(path, updated)  # an unconditional update
     complete(kube, namespace, 2)
 
     status = {

@@ -54,7 +54,7 @@ def check_revisions(
     watches received, in any order. `timeline` is the store's content before the history began, and
     is advanced to its content at the end.
     """
-    return RevisionOrder(timeline).judge(history, events)
+    return RevisionOrder(timeline).check(history, events)
 
 
 class RevisionOrder:
@@ -68,7 +68,7 @@ class RevisionOrder:
         self.timeline = Timeline() if timeline is None else timeline
         self._pending = list[Operation]()
 
-    def judge(self, history: Sequence[Operation], events: Iterable[Event] = ()) -> Verdict:
+    def check(self, history: Sequence[Operation], events: Iterable[Event] = ()) -> Verdict:
         """Check the next part of the history. Do not call this again after a violation."""
         judged = self._pending + [
             each
@@ -220,7 +220,7 @@ class _Replay:
         stack = [self._options(self._first + 1)]
         while stack:
             revision = self._first + len(stack)
-            self._timeline.take_back(revision - 1)
+            self._timeline.roll_back(revision - 1)
             while len(self._chosen) >= len(stack):
                 self._unknown.placed.discard(id(self._chosen.pop()))
             option = next(stack[-1], None)

@@ -89,17 +89,17 @@ class Evaluation:
         if isinstance(request, PutRequest):
             return self._put(request)
         if isinstance(request, DeleteRangeRequest):
-            deleted = self._delete(self._living(request.key, request.range_end))
+            deleted = self._delete(self._existing(request.key, request.range_end))
             kept = deleted if request.prev_kv else ()
             return DeleteRangeResponse(self.revision, len(deleted), kept)
         if isinstance(request, TxnRequest):
             return self._txn(request)
         if isinstance(request, LeaseRevokeRequest):
-            self._delete([kv for kv in self._living(b"\0", NO_END) if kv.lease == request.id])
+            self._delete([kv for kv in self._existing(b"\0", NO_END) if kv.lease == request.id])
             return LeaseRevokeResponse(self.revision)
         raise TypeError(f"the model does not support this request: {request}")
 
-    def _living(self, key: bytes, range_end: bytes, revision: int = 0) -> list[KeyValue]:
+    def _existing(self, key: bytes, range_end: bytes, revision: int = 0) -> list[KeyValue]:
         if revision > self._records.revision:
             raise _Refused
         if revision:
@@ -111,7 +111,7 @@ class Evaluation:
         return [kv for _, kv in sorted(found.items()) if kv.version]
 
     def _range(self, request: RangeRequest) -> RangeResponse:
-        found = self._living(request.key, request.range_end, request.revision)
+        found = self._existing(request.key, request.range_end, request.revision)
         if request.count_only:
             return RangeResponse(self.revision, (), False, len(found))
         kvs = [
@@ -135,7 +135,7 @@ class Evaluation:
         return RangeResponse(self.revision, kvs, more, len(found))
 
     def _put(self, request: PutRequest) -> PutResponse:
-        previous = next(iter(self._living(request.key, b"")), None)
+        previous = next(iter(self._existing(request.key, b"")), None)
         if previous is None and (request.ignore_value or request.ignore_lease):
             raise _Refused
         old = previous or _ABSENT
@@ -281,7 +281,7 @@ class Timeline:
         for kv in changes.values():
             self._append(kv)
 
-    def take_back(self, revision: int) -> None:
+    def roll_back(self, revision: int) -> None:
         """Roll back every change after `revision`."""
         while self.revision > revision:
             for key in self._at.pop(self.revision):

@@ -91,7 +91,7 @@ class World:
             finally:
                 violation, length = self.trace.violation, len(self.trace.lines)
                 self.time.close()
-                del self.trace.lines[length:]  # what abandoned tasks say is no part of the run
+                del self.trace.lines[length:]  # Abandoned tasks may still log.
         if violation is not None:
             raise violation
         main.result()
@@ -110,7 +110,7 @@ class World:
         for _ in range(config.nodes):
             name = await machines.create_instance(autoscaled=False)
             await user.until_condition(kinds.NODE, name, "Ready")
-        await asyncio.sleep(1)  # for taints to go, and the objects of each namespace to come
+        await asyncio.sleep(1)  # Let the controllers remove taints and fill the namespaces.
         await scenario(user)
 
     def _dependencies(self, machines: Machines, volumes: Path) -> ReplicaDependencies:

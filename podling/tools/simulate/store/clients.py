@@ -94,7 +94,7 @@ class Clients:
         if not member.up or member.loop is None or member.server is None:
             raise Unavailable(f"{member.name} is not up")
         answer: asyncio.Future[Any] = self.loop.create_future()
-        give = _lose if self._rng.random() < self.lost_answers else self._giver(answer)
+        give = _lose if self._rng.random() < self.lost_answers else self._responder(answer)
         member.loop.create_task(_serve(member.server, call, give), name="serve")
         member.on_end.append(lambda: give(None, Lost("connection reset")))
         try:
@@ -119,7 +119,7 @@ class Clients:
         if not member.up or loop is None or server is None:
             raise Unavailable(f"{member.name} is not up")
         ended: asyncio.Future[Any] = self.loop.create_future()
-        give = self._giver(ended)
+        give = self._responder(ended)
         arrival = 0.0
 
         def emit(item: Any) -> None:
@@ -146,7 +146,7 @@ class Clients:
         since = self._permissions.changes
         self._trace.note("ask", f"{client} {member.name} {request} {who.user}")
         try:
-            response = await self.invoke(member, lambda server: _carry_out(server, request, who))
+            response = await self.invoke(member, lambda server: _execute(server, request, who))
         except NOT_KNOWN as error:
             self.recorder.unknown(number, repr(error))
             self._trace.note("unknown", f"{client} {error!r}")
@@ -191,7 +191,9 @@ class Clients:
                     f"{request} was answered {response}, but at that revision there was {there}",
                 )
 
-    def _giver(self, answer: "asyncio.Future[Any]") -> Callable[[Any, BaseException | None], None]:
+    def _responder(
+        self, answer: "asyncio.Future[Any]"
+    ) -> Callable[[Any, BaseException | None], None]:
         """Return a function that delivers a result to `answer` after the link's latency."""
 
         def settle(result: Any, error: BaseException | None) -> None:
@@ -214,7 +216,7 @@ def _lose(result: Any, error: BaseException | None) -> None:
     """Drop a response, so that the client never receives it."""
 
 
-async def _carry_out(server: SimulatedServer, request: Any, who: Login) -> Any:
+async def _execute(server: SimulatedServer, request: Any, who: Login) -> Any:
     """Authenticate `who` and execute `request`. Runs on the member's event loop."""
     user = await identify(server, who)
     return await CALLS[type(request)](server.store, request, user)

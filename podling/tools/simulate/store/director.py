@@ -60,9 +60,9 @@ class Director:
         gc.disable()
         try:
             direction = world.loop.create_task(self._direct(), name="direct")
-            world.time.run_until(lambda: direction.done(), self._look)
+            world.time.run_until(lambda: direction.done(), self._check_invariants)
             direction.result()
-            self._judge()
+            self._check_history()
         except Violation:
             pass
         except Stuck as error:
@@ -99,7 +99,7 @@ class Director:
         await settle(world)
         await stop(world)
 
-    def _judge(self) -> None:
+    def _check_history(self) -> None:
         """Check that the clients' history is linearizable."""
         world = self._world
         events = [event for at in world.history.events.values() for event in at]
@@ -107,13 +107,13 @@ class Director:
         if not verdict:
             world.trace.fail("linearizable", str(verdict))
 
-    def _look(self, loop: VirtualLoop) -> None:
+    def _check_invariants(self, loop: VirtualLoop) -> None:
         """Check the invariants. Called after each callback."""
         world, member = self._world, self._by_loop.get(loop.name)
         if member is not None and member.loop is loop and member.server is not None:
             node = member.server.replica.node
             if node is not None:
-                world.raft.look(member.number, node.raft)
+                world.raft.check(member.number, node.raft)
                 if world.history.waits_to_settle(member.number):
                     world.history.settle(member.number, node.raft.log.snapshot.index)
             if member.disk.is_cut:

@@ -71,11 +71,11 @@ class MemoryDisk:
         self._locked: set[Path] = set()
         self._workers: list[LoopWorker] = []
 
-    # What goes wrong.
+    # Fault injection.
 
     def crash(self) -> None:
         """Simulate a power loss: keep what was durable and a random part of the rest."""
-        self._end_life()
+        self._end_process()
         for _, changes in self._journal:
             if self.rng.random() < 0.5:
                 _change(self._durable_names, changes)
@@ -86,7 +86,7 @@ class MemoryDisk:
 
     def kill(self) -> None:
         """Simulate the death of the process only. Everything written stays in the page cache."""
-        self._end_life()
+        self._end_process()
 
     def cut_after(self, steps: int | None) -> None:
         """Cut the power after `steps` more disk operations. None cancels a pending cut.
@@ -130,7 +130,7 @@ class MemoryDisk:
         for content in {*self._names.values(), *self._durable_names.values()}:
             content.mend()
 
-    def _end_life(self) -> None:
+    def _end_process(self) -> None:
         """Drop the dead process's open files, locks and workers. A running job may partly
         complete.
         """
@@ -213,7 +213,7 @@ class MemoryDisk:
         self._workers.append(worker)
         return worker
 
-    # For the parts below.
+    # Used by the files and workers below.
 
     def step(self, life: int | None = None) -> None:
         """Count one disk operation. Raises PowerLost if the power is cut or the file's process has

@@ -43,8 +43,8 @@ def generate(seed: int, steps: int, *, floods: bool = True) -> Schedule:
     """
     rng = random.Random(f"{seed}/schedule")
     settings = _settings(rng)
-    maker = _Maker(rng, settings)
-    return Schedule(seed, settings, tuple(maker.events(steps, WAVE if floods else steps)))
+    generator = _Generator(rng, settings)
+    return Schedule(seed, settings, tuple(generator.events(steps, WAVE if floods else steps)))
 
 
 def _settings(rng: random.Random) -> Settings:
@@ -63,7 +63,7 @@ def _settings(rng: random.Random) -> Settings:
     )
 
 
-class _Maker:
+class _Generator:
     """Generates the random events of one schedule."""
 
     def __init__(self, rng: random.Random, settings: Settings) -> None:
@@ -386,48 +386,48 @@ class _Maker:
 
 Made = list[tuple[float, str, Details]]
 #: By name: the weight of a kind of event, and the function that generates it.
-Table = Mapping[str, tuple[float, Callable[[_Maker], Made]]]
+Table = Mapping[str, tuple[float, Callable[[_Generator], Made]]]
 
 WORK: Table = {
-    "put": (10, _Maker.put),
-    "get": (8, _Maker.get),
-    "peek": (2, _Maker.peek),
-    "read_all": (1, _Maker.read_all),
-    "delete": (2, _Maker.delete),
-    "swap": (4, _Maker.swap),
-    "put_both": (2, _Maker.put_both),
-    "compact": (0.7, _Maker.compact),
-    "lease": (1.5, _Maker.lease),
-    "revoke": (0.4, _Maker.revoke),
-    "watch": (1, _Maker.watch),
+    "put": (10, _Generator.put),
+    "get": (8, _Generator.get),
+    "peek": (2, _Generator.peek),
+    "read_all": (1, _Generator.read_all),
+    "delete": (2, _Generator.delete),
+    "swap": (4, _Generator.swap),
+    "put_both": (2, _Generator.put_both),
+    "compact": (0.7, _Generator.compact),
+    "lease": (1.5, _Generator.lease),
+    "revoke": (0.4, _Generator.revoke),
+    "watch": (1, _Generator.watch),
 }
 ADMINISTRATION: Table = {
-    "change_users": (4, _Maker.change_users),
-    "log_in": (3, _Maker.log_in),
+    "change_users": (4, _Generator.change_users),
+    "log_in": (3, _Generator.log_in),
 }
-RELIEF: Table = {"disarm": (1, _Maker.disarm)}
+RELIEF: Table = {"disarm": (1, _Generator.disarm)}
 FAULTS: Table = {
-    "crash": (4, _Maker.crash),
-    "crash_leader": (3, _Maker.crash_leader),
-    "crash_all": (0.5, _Maker.crash_all),
-    "cut_power": (3, _Maker.cut_power),
-    "stop": (1, _Maker.stop),
-    "pause": (3, _Maker.pause),
-    "starve": (2, _Maker.starve),
-    "drift": (1, _Maker.drift),
-    "isolate": (3, _Maker.isolate),
-    "partition": (3, _Maker.partition),
-    "cut": (2, _Maker.cut),
-    "trouble": (2, _Maker.trouble),
-    "slow_way": (1, _Maker.slow_way),
-    "lose_answers": (1, _Maker.lose_answers),
-    "slow_disk": (1, _Maker.slow_disk),
-    "fail_sync": (1, _Maker.fail_sync),
-    "fill_disk": (1, _Maker.fill_disk),
-    "flip_bit": (1.5, _Maker.flip_bit),
-    "transfer": (2, _Maker.transfer),
-    "add": (2, _Maker.add),
-    "remove": (1.5, _Maker.remove),
-    "replace": (1, _Maker.replace),
-    "move": (0.5, _Maker.move),
+    "crash": (4, _Generator.crash),
+    "crash_leader": (3, _Generator.crash_leader),
+    "crash_all": (0.5, _Generator.crash_all),
+    "cut_power": (3, _Generator.cut_power),
+    "stop": (1, _Generator.stop),
+    "pause": (3, _Generator.pause),
+    "starve": (2, _Generator.starve),
+    "drift": (1, _Generator.drift),
+    "isolate": (3, _Generator.isolate),
+    "partition": (3, _Generator.partition),
+    "cut": (2, _Generator.cut),
+    "trouble": (2, _Generator.trouble),
+    "slow_way": (1, _Generator.slow_way),
+    "lose_answers": (1, _Generator.lose_answers),
+    "slow_disk": (1, _Generator.slow_disk),
+    "fail_sync": (1, _Generator.fail_sync),
+    "fill_disk": (1, _Generator.fill_disk),
+    "flip_bit": (1.5, _Generator.flip_bit),
+    "transfer": (2, _Generator.transfer),
+    "add": (2, _Generator.add),
+    "remove": (1.5, _Generator.remove),
+    "replace": (1, _Generator.replace),
+    "move": (0.5, _Generator.move),
 }

@@ -23,7 +23,7 @@ class RaftInvariants:
         self._stable: dict[int, tuple[int, int]] = {}
         """Index and term of the last entry that each member considered durable."""
 
-    def look(self, member: int, raft: Raft) -> None:
+    def check(self, member: int, raft: Raft) -> None:
         """Check the invariants after a member has run a callback."""
         log = raft.log
         now = (raft.role, raft.term, log.committed, log.last_index, log.last_term, log.first_index)

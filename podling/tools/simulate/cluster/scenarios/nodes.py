@@ -66,7 +66,7 @@ async def preemption(user: User) -> None:
 
     Also check that a pod loses its DisruptionTarget condition if it is not deleted afterwards.
     """
-    await user.machines.create_instance(autoscaled=False)  # the last that there may be
+    await user.machines.create_instance(autoscaled=False)  # Now no more can be added.
     await user.create(kinds.PRIORITY_CLASS, "high", value=1000)
     low = specs.workload("low", replicas=8, template=specs.template("low", cpu="2"))
     await user.create(kinds.REPLICA_SET, "low", low)
@@ -84,7 +84,7 @@ async def preemption(user: User) -> None:
 
 async def devices(user: User) -> None:
     """Check that two pods take turns using the only available device."""
-    await user.machines.create_instance(autoscaled=False)  # the last that there may be
+    await user.machines.create_instance(autoscaled=False)  # Now no more can be added.
     pool = {"name": "node-1", "generation": 1, "resourceSliceCount": 1}
     offer = {"driver": "gpu.example.com", "nodeName": "node-1", "devices": [{"name": "gpu"}]}
     wanted = {"devices": {"requests": [{"name": "gpu", "exactly": {"deviceClassName": "gpu"}}]}}

@@ -1,4 +1,4 @@
-"""Puts the reports of all replicas together into one picture, and tells what happened. Pure."""
+"""Merges the replicas' Raft reports into one state, and describes its changes. Pure."""
 
 import itertools
 from collections import deque
@@ -8,7 +8,7 @@ from typing import Any, Final
 from podling.cluster.state import faults
 from podling.cluster.state.cluster_file import member_of, store_of
 from podling.cluster.state.faults import Fault
-from podling.tools.ui.views.cluster import injuries
+from podling.tools.ui.views.cluster import fault_labels
 from podling.tools.ui.views.cluster.log_writes import LogWrites, is_routine
 
 Json = dict[str, Any]
@@ -68,7 +68,7 @@ class Consensus:
         for each in report["messages"]:
             ends = name, each["peer"]
             if each["direction"] == "received":
-                if each["peer"] in self._traced:  # It tells what it sends itself.
+                if each["peer"] in self._traced:  # That replica reports its own messages.
                     continue
                 ends = ends[::-1]
             self._messages.append(
@@ -82,14 +82,14 @@ class Consensus:
     def note_faults(self, in_force: Sequence[Fault], now: float) -> None:
         for fault in in_force:
             if fault not in self._faults:
-                self.tell("bad", injuries.sentence(fault), now)
+                self.tell("bad", fault_labels.sentence(fault), now)
         healed = {each.target for each in self._faults if each not in in_force}
         for name in sorted(healed - {each.target for each in in_force}):
-            self.tell("good", injuries.ending(name), now)
+            self.tell("good", fault_labels.ending(name), now)
         self._faults = in_force
 
     def note_duties(self, holders: Mapping[str, str], now: float) -> None:
-        """`holders` has the replica that leads the scheduler, and that of the controllers."""
+        """Record `holders`, the leading replicas of the scheduler and of the controllers."""
         for duty, holder in holders.items():
             if holder and self._duties.get(duty, holder) != holder:
                 self.tell("busy", f"{holder} took over the {duty}.", now)
@@ -102,7 +102,7 @@ class Consensus:
         names = sorted({*voters, *self._traced, *self._reports})
         leader = self._leader(now)
         return {
-            "quorum": self._judge(voters, leader, now),
+            "quorum": self._availability(voters, leader, now),
             "replicas": [self._replica(name, leader, now) for name in names],
             "links": [self._link(*ends) for ends in itertools.combinations(names, 2)],
             "messages": [
@@ -163,8 +163,8 @@ class Consensus:
                 return name
         return ""
 
-    def _judge(self, voters: Sequence[str], leader: str, now: float) -> Json:
-        """Say whether the cluster can write, and tell when that changes."""
+    def _availability(self, voters: Sequence[str], leader: str, now: float) -> Json:
+        """Determine whether the cluster can write, and announce it if that has changed."""
         live, majority = self._live(now), len(voters) // 2 + 1
         able = [name for name in voters if not self._is_halted(name)]
         if not leader:
@@ -192,10 +192,10 @@ class Consensus:
 
     def _replica(self, name: str, leader: str, now: float) -> Json:
         report, live = self._reports.get(name, {}), self._live(now)
-        hurt = injuries.of(name, self._faults)
+        hurt = fault_labels.of(name, self._faults)
         if name in live:
             role = report["role"]
-        elif halt := {injuries.KILLED, injuries.PAUSED}.intersection(hurt):
+        elif halt := {fault_labels.KILLED, fault_labels.PAUSED}.intersection(hurt):
             role = min(halt).lower()
         elif name in self._traced and not self._responds(name, now):
             role = "silent"
@@ -205,7 +205,7 @@ class Consensus:
             "name": name,
             "role": role,
             "term": report.get("term"),
-            "log": _marked(report["log"]) if report else None,
+            "log": _with_marks(report["log"]) if report else None,
             "progress": live.get(leader, {}).get("followers", {}).get(name),
             "faults": hurt,
             "duties": [d for d, holder in self._duties.items() if member_of(holder) == name],
@@ -223,6 +223,6 @@ class Consensus:
         return {"ends": [one, other], "state": state, "label": label}
 
 
-def _marked(log: Json) -> Json:
-    """Add which entries at the end of a log stand out from the cluster's own heartbeats."""
+def _with_marks(log: Json) -> Json:
+    """Add a mark to each entry at the end of a log that is not a routine heartbeat."""
     return log | {"notable": [not is_routine(each) for each in log.get("subjects", ())]}

@@ -20,7 +20,7 @@ from podling.tools.ui.endpoints import Action
 
 
 class Controls:
-    """Has neither faults nor actions for a cluster that is elsewhere, or in memory."""
+    """The faults and fault buttons of a local cluster. Remote and in-memory clusters have none."""
 
     def __init__(self, layout: Layout | None, rng: Random) -> None:
         self._rng = rng

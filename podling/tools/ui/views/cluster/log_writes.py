@@ -1,4 +1,4 @@
-"""Remembers the entries of the log that are no heartbeats, and what became of them. Pure."""
+"""Tracks whether Raft log entries, other than heartbeats, were committed or lost. Pure."""
 
 from typing import Any, Final
 
@@ -13,7 +13,7 @@ ROUTINE: Final = (
     "Lease",
     "Compaction",
 )
-"""The beginnings of the subjects of entries that the cluster keeps writing by itself."""
+"""Subject prefixes of the log entries that an idle cluster writes."""
 
 
 def is_routine(subject: str) -> bool:
@@ -30,7 +30,7 @@ class LogWrites:
         """By index and term."""
 
     def note(self, log: Json) -> None:
-        """Take the end of one replica's log. A replica of an earlier release has no subjects."""
+        """Record the last entries of one replica's log. Earlier releases report no subjects."""
         first = log["last"] - len(log["terms"]) + 1
         terms = dict(enumerate(log["terms"], first))
         for index, subject in enumerate(log.get("subjects", ()), first):
@@ -41,14 +41,14 @@ class LogWrites:
             del self._writes[key]
         for (index, term), write in self._writes.items():
             if write["state"] == "open" and index <= log["commit"]:
-                write["state"] = _fate(term, index, terms) or "open"
+                write["state"] = _outcome(term, index, terms) or "open"
 
     def newest_first(self) -> list[Json]:
         return [self._writes[key] for key in sorted(self._writes, reverse=True)]
 
 
-def _fate(term: int, index: int, terms: dict[int, int]) -> str:
-    """Judge an entry by a log that is committed at its index; "" if the log's end cannot tell."""
+def _outcome(term: int, index: int, terms: dict[int, int]) -> str:
+    """Return an entry's outcome according to a log that has committed its index, or ""."""
     if index in terms:
         return "committed" if terms[index] == term else "lost"
     # The leader of a term never drops an entry that it has made, so a later one proves this one.

@@ -68,7 +68,9 @@ class NodeBoard:
     def order(self) -> list[str]:
         """Return the names, real nodes first. It is the same list until one comes or goes."""
         if self._order is None:
-            self._order = sorted(self.nodes, key=lambda n: (self.nodes[n].hollow, _natural(n)))
+            self._order = sorted(
+                self.nodes, key=lambda n: (self.nodes[n].hollow, _natural_sort_key(n))
+            )
         return self._order
 
     def changed(self, since: int) -> set[str]:
@@ -110,6 +112,6 @@ def _node(node: Object) -> Node:
     return Node(tone, label, HOLLOW_LABEL in meta.labels(node), cpu, memory)
 
 
-def _natural(name: str) -> str:
+def _natural_sort_key(name: str) -> str:
     """Sorts `node-2` before `node-10`."""
     return re.sub(r"\d+", lambda digits: digits[0].zfill(10), name)

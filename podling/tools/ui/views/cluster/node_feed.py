@@ -16,7 +16,7 @@ from podling.kube.objects.errors import ApiError
 from podling.tools.ui import probing
 from podling.tools.ui.endpoints import Parameters
 from podling.tools.ui.session import Session
-from podling.tools.ui.views.cluster import injuries
+from podling.tools.ui.views.cluster import fault_labels
 from podling.tools.ui.views.cluster.controls import Controls
 from podling.tools.ui.views.cluster.node_board import UNSCHEDULED, Json, NodeBoard
 
@@ -71,7 +71,7 @@ class NodeFeed:
                     )
                     cards[name] = card | {
                         "usage": usage.get(name),
-                        "faults": injuries.of(name, faults) if name else [],
+                        "faults": fault_labels.of(name, faults) if name else [],
                         "target": name in self._controls.targets,
                     }
                 is_outdated = version != board.version or has_pods != self._pods.synced
@@ -88,7 +88,7 @@ class NodeFeed:
                         "hasPods": has_pods,
                     }
                 await asyncio.sleep(INTERVAL)
-            raise probing.explained(failure.result())
+            raise probing.error_for_page(failure.result())
 
     async def _wait_for_nodes(self) -> None:
         """Raises ApiError or TransportError if the nodes or the pods cannot be listed."""
@@ -96,7 +96,7 @@ class NodeFeed:
             try:
                 await asyncio.gather(*(probing.probe(self._client, each) for each in (NODE, POD)))
             except TransportError as error:
-                raise probing.explained(error) from error
+                raise probing.error_for_page(error) from error
             with contextlib.suppress(TimeoutError):
                 return await asyncio.wait_for(self._nodes.wait_synced(), USAGE_SECONDS)
 

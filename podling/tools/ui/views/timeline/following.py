@@ -20,7 +20,7 @@ WRITES, WRITERS = "/podling/v1/writes", "/podling/v1/writers"
 REVISIONS_MAX: Final = 12_000
 """How far back the timeline begins, at most."""
 SILENCE_SECONDS: Final = 4.0
-"""A healthy stream says something every second."""
+"""Seconds of silence after which a stream is broken. A healthy one sends a record every second."""
 RETRY_SECONDS: Final = 0.5
 REFUSED_SECONDS: Final = 10.0
 NOT_ALLOWED: Final = (
@@ -63,7 +63,7 @@ async def records(client: Client, path: str, **query: object) -> AsyncGenerator[
             await asyncio.sleep(0)  # A long history must not hold up the other views.
 
 
-def explained(error: Exception) -> str:
+def error_message(error: Exception) -> str:
     if isinstance(error, errors.Forbidden):
         return NOT_ALLOWED
     if isinstance(error, ApiError) and error.code == errors.NotFound.CODE:
@@ -106,7 +106,7 @@ class Follower:
             except (ApiError, TransportError) as error:
                 failures = failures + 1 if before is self._news else 1
                 if failures >= len(replicas):
-                    self.problem = explained(error)
+                    self.problem = error_message(error)
                     self.announce()
             if not 0 < failures < len(replicas):
                 await asyncio.sleep(RETRY_SECONDS)
@@ -117,7 +117,7 @@ class Follower:
             try:
                 await self.read_writers(client, follow=True)
             except (ApiError, TransportError) as error:  # `follow_writes` tells the user.
-                is_refusal = explained(error) in (NOT_ALLOWED, NOT_OFFERED)
+                is_refusal = error_message(error) in (NOT_ALLOWED, NOT_OFFERED)
                 seconds = REFUSED_SECONDS if is_refusal else seconds
             await asyncio.sleep(seconds)
 

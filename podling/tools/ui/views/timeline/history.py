@@ -19,7 +19,7 @@ from podling.tools.ui.views.timeline import inference, summaries
 
 WRITES_MAX, BYTES_MAX = 10_000, 48 << 20
 ROUTINE_MAX, ROUTINE_BYTES_MAX = 2_000, 8 << 20
-"""Heartbeats and Events have room of their own, so that they displace nothing else."""
+"""Separate limits for heartbeats and Events, so that they do not evict other writes."""
 EARLY_WRITERS_MAX: Final = 20_000
 BUSY_WINDOW: Final = 60.0
 BUSY_WRITES, BUSY_SECONDS = 30, 10
@@ -27,13 +27,13 @@ BUSY_WRITES, BUSY_SECONDS = 30, 10
 different seconds.
 """
 BUSY_ROUNDS: Final = 5
-"""So do objects of one name or `generateName` that are made anew this often within the window."""
+"""A name or `generateName` also counts as busy if it is recreated this often within the window."""
 BUSY_SHOWN: Final = 5
 
 
 @dataclass(slots=True)
 class Write:
-    """One write. `row` is what the page gets of it: see `Row` in `page/views/timeline/rows.js`."""
+    """One write. `row` is the part sent to the page: see `Row` in `page/views/timeline/rows.js`."""
 
     row: Object
     states: bytes

@@ -25,7 +25,7 @@ def owner_of(obj: Object) -> str:
 
 
 def changes_intent(old: Object | None, new: Object | None, paths: Sequence[Path]) -> bool:
-    """Whether a write says what should be, rather than reporting what is."""
+    """Return whether a write changes the desired state, as opposed to the status."""
     return not old or not new or any(_is_intent(path) for path in paths)
 
 
@@ -47,7 +47,7 @@ _NOTHING: Final = _Latest()
 
 
 class Inference:
-    """Is shown each write in order, and names the revision that has probably led to it."""
+    """Processes writes in order, and infers the revision that probably caused each."""
 
     def __init__(self) -> None:
         self._objects: OrderedDict[str, _Latest] = OrderedDict()

@@ -90,7 +90,7 @@ class TrafficFeed:
             try:
                 await probing.probe(self._session.client, kinds.SERVICE)
             except TransportError as error:
-                raise probing.explained(error) from error
+                raise probing.error_for_page(error) from error
             objects = self._objects
             await objects.follow_routes()
             with contextlib.suppress(TimeoutError):
@@ -128,7 +128,7 @@ def _all(informer: Informer) -> list[Object]:
 
 
 def _addresses(pod: Object) -> list[str]:
-    """A pod on the node's network shares its address, and a finished pod has given its own up."""
+    """Return a pod's own IP addresses. Finished and `hostNetwork` pods have none."""
     if pod_state.is_finished(pod) or pod["spec"].get("hostNetwork"):
         return []
     return [each["ip"] for each in (pod.get("status") or {}).get("podIPs") or ()]

@@ -77,7 +77,7 @@ def _service(facts: Facts, key: str, routes: Mapping[Source, list[str]]) -> Json
             leaving[edge.other][edge.unit].add(rate)
     callers = [
         source._asdict()
-        | {"detail": ", ".join(dict.fromkeys(routes.get(source, ()))), "rates": _shown(rates)}
+        | {"detail": ", ".join(dict.fromkeys(routes.get(source, ()))), "rates": _rates_json(rates)}
         for source, rates in arriving.items()
     ]
     endpoints = _endpoints(facts, key, leaving)
@@ -89,16 +89,16 @@ def _service(facts: Facts, key: str, routes: Mapping[Source, list[str]]) -> Json
         "detail": _ports(service) if service else "",
         "isMeasured": bool(routes) or _is_proxied(service),
         "problem": _problem(service, endpoints),
-        "rates": _shown(whole),
-        "sources": _notable(callers, SOURCES_MAX),
+        "rates": _rates_json(whole),
+        "sources": _top_rows(callers, SOURCES_MAX),
         "moreSources": max(0, len(callers) - SOURCES_MAX),
-        "endpoints": _notable(endpoints, ENDPOINTS_MAX),
+        "endpoints": _top_rows(endpoints, ENDPOINTS_MAX),
         "moreEndpoints": max(0, len(endpoints) - ENDPOINTS_MAX),
     }
 
 
 def _endpoints(facts: Facts, key: str, leaving: Mapping[str, _ByUnit]) -> list[Json]:
-    """A pod is listed once, although each of its ports or IP families may be in another slice."""
+    """Return each endpoint once, even if its ports or IP families are in several slices."""
     found: dict[str, Json] = {}
     for each in (one for slice_ in facts.slices_of(key) for one in slice_.get("endpoints") or ()):
         address, target = each["addresses"][0], each.get("targetRef") or {}
@@ -113,15 +113,15 @@ def _endpoints(facts: Facts, key: str, leaving: Mapping[str, _ByUnit]) -> list[J
             "name": target["name"] if is_pod else address,
             "detail": f"by {', '.join(nodes)}" if nodes else each.get("nodeName", ""),
             "state": "ejected" if nodes else state,
-            "rates": _shown(leaving.get(address, {})),
+            "rates": _rates_json(leaving.get(address, {})),
         }
         if shown["name"] not in found or shown["rates"]:
             found[shown["name"]] = shown
     return list(found.values())
 
 
-def _notable(rows: list[Json], most: int) -> list[Json]:
-    """Keep the troubled and the busiest, in an order that does not change with the rates."""
+def _top_rows(rows: list[Json], most: int) -> list[Json]:
+    """Return the failing and the busiest entries, in an order that does not depend on rates."""
 
     def rank(row: Json) -> tuple[bool, bool, float]:
         failing = any(each["failed"] for each in row["rates"])
@@ -134,7 +134,7 @@ def _by_unit() -> _ByUnit:
     return defaultdict(Rate)
 
 
-def _shown(rates: Mapping[str, Rate]) -> list[Json]:
+def _rates_json(rates: Mapping[str, Rate]) -> list[Json]:
     return [
         {"unit": unit, "total": round(rates[unit].total, 2), "failed": round(rates[unit].failed, 2)}
         for unit in sorted(rates, key=lambda unit: unit != REQUESTS)
@@ -150,7 +150,7 @@ def _ports(service: Object) -> str:
 
 
 def _is_proxied(service: Object | None) -> bool:
-    """Callers of a headless or ExternalName Service connect straight to what DNS returns."""
+    """Return False for headless and ExternalName Services, whose clients bypass the proxy."""
     return service is None or service["spec"].get("clusterIP", "") not in ("", "None")
 
 

@@ -38,7 +38,7 @@ class Target(NamedTuple):
 
 
 async def target_of(client: Client, parameters: Parameters) -> Target:
-    """Raises ValueError, ApiError or TransportError."""
+    """Return the object that a link names. Raises ValueError, ApiError or TransportError."""
     api, kind, namespace, name = (parameters.get(key, "") for key in ("api", "kind", "ns", "name"))
     # Without a proper name the path would be that of a list, whose Secrets are not redacted.
     if name in ("", ".", "..") or namespace in (".", "..") or "/" in name + namespace:
@@ -82,7 +82,7 @@ async def feed(client: Client, parameters: Parameters) -> AsyncGenerator[object,
                 events = listed.items
             except ApiError as error:
                 problem = str(error)
-            if (latest := described(target, obj, events) | {"eventsProblem": problem}) != sent:
+            if (latest := panel_content(target, obj, events) | {"eventsProblem": problem}) != sent:
                 yield (sent := latest)
             await asyncio.sleep(FRAME_SECONDS)
             await changed.wait()
@@ -102,7 +102,7 @@ async def _notice(
         changed.set()
 
 
-def described(target: Target, obj: Object | None, events: list[Object]) -> Object:
+def panel_content(target: Target, obj: Object | None, events: list[Object]) -> Object:
     """Return what the panel shows. `events` may include those of earlier objects of that name."""
     if obj is not None:
         own = (None, "", meta.uid(obj), target.name)  # Kubelets give a Node's name as its UID.

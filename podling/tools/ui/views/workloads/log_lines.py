@@ -32,14 +32,14 @@ class Lines:
         """Return the time, if there is one, and the text of each line that is now complete."""
         *complete, begun = (self._begun + piece).split(b"\n")
         self._begun = begun[: LINE_MAX + 1]
-        return [_parsed(line) for line in complete]
+        return [_split_timestamp(line) for line in complete]
 
     def end(self) -> list[tuple[str, str]]:
         """Return the last line, if it has no newline."""
         return self.feed(b"\n") if self._begun else []
 
 
-def _parsed(line: bytes) -> tuple[str, str]:
+def _split_timestamp(line: bytes) -> tuple[str, str]:
     text = line[:LINE_MAX].decode(errors="replace") + "…" * (len(line) > LINE_MAX)
     text = _TERMINAL_CODES.sub("", text)
     if stamp := _STAMP.match(text):

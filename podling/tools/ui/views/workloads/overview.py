@@ -32,7 +32,7 @@ async def feed(
         yield {"forbidden": str(error)}
         return
     except TransportError as error:
-        raise probing.explained(error) from error
+        raise probing.error_for_page(error) from error
     scope = watcher.pods.source.namespace
     async with TaskSet("workloads") as tasks:
         failure = tasks.spawn(probing.first_failure(session.client, POD, scope), name="probe")
@@ -46,4 +46,4 @@ async def feed(
                     yield (sent := latest)
             await asyncio.sleep(FRAME_SECONDS if sent else LOADING_SECONDS)
         watcher.is_in_doubt = True
-        raise probing.explained(failure.result())
+        raise probing.error_for_page(failure.result())

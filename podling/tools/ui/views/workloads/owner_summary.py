@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
 from podling.tools.ui.views.workloads import pod_summary
-from podling.tools.ui.views.workloads.pod_summary import Summary, explained
+from podling.tools.ui.views.workloads.pod_summary import Summary, with_cause
 
 REVISION: Final = "deployment.kubernetes.io/revision"
 UNKNOWN: Final = Summary("idle", "")
@@ -34,22 +34,26 @@ def state(obj: Object, warning: Object | None = None) -> State:
         return State(pod_summary.summary(obj, warning.get("message", "")))
     if meta.is_deleting(obj):
         finalizers = ", ".join(meta.finalizers(obj))
-        return State(Summary("busy", "Terminating", explained("Its deletion waits", finalizers)))
+        return State(Summary("busy", "Terminating", with_cause("Its deletion waits", finalizers)))
     reader = _READERS.get((api, kind))
     if reader is None:
         return State(_by_conventions(obj))
     found = reader(obj, obj.get("spec") or {}, obj.get("status") or {})
     refusal = _true(obj, "ReplicaFailure")
-    if warning.get("reason") == "FailedCreate" and found.summary.tone == "busy" and _lacks(obj):
+    if (
+        warning.get("reason") == "FailedCreate"
+        and found.summary.tone == "busy"
+        and _lacks_pods(obj)
+    ):
         refusal = warning
     if refusal:
-        sentence = explained("Its pods cannot be created", refusal.get("message"))
+        sentence = with_cause("Its pods cannot be created", refusal.get("message"))
         return State(Summary("bad", "Blocked", sentence), found.progress)
     return found
 
 
 def explains(event: Object) -> bool:
-    """Whether the Event may tell what no status does. The scheduler's soon become outdated."""
+    """Return whether an Event may add to the status. Scheduler Events go stale too quickly."""
     return event.get("type") == "Warning" and event.get("reason") != "FailedScheduling"
 
 
@@ -60,7 +64,7 @@ def last_seen(event: Object) -> str:
     return str(seen or meta.metadata(event).get("creationTimestamp", ""))
 
 
-def _lacks(obj: Object) -> bool:
+def _lacks_pods(obj: Object) -> bool:
     """Whether an owner whose status cannot record a refusal has fewer pods than it wants."""
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     counts = {
@@ -79,14 +83,14 @@ def _true(obj: Object, name: str) -> Mapping[str, object] | None:
     return conditions.of(obj, name) if conditions.status_of(obj, name) == "True" else None
 
 
-def _scaled(wanted: int, ready: int) -> State:
+def _scale_state(wanted: int, ready: int) -> State:
     if not wanted and not ready:
         return State(Summary("idle", "Scaled to zero"))
     summary = Summary("good", "Ready") if ready == wanted else Summary("busy", "Scaling")
     return State(summary, Progress(ready, wanted, f"{ready} of {wanted} ready"))
 
 
-def _rolling(wanted: int, updated: int, ready: int, label: str = "Rolling out") -> State:
+def _rollout_state(wanted: int, updated: int, ready: int, label: str = "Rolling out") -> State:
     text = f"{updated} of {wanted} updated, {ready} ready"
     return State(Summary("busy", label), Progress(updated, wanted, text))
 
@@ -95,7 +99,7 @@ def _deployment(obj: Object, spec: Object, status: Object) -> State:
     wanted, ready = spec.get("replicas", 1), status.get("readyReplicas", 0)
     updated = status.get("updatedReplicas", 0)
     is_rolling = status.get("replicas", 0) > updated
-    found = _rolling(wanted, updated, ready) if is_rolling else _scaled(wanted, ready)
+    found = _rollout_state(wanted, updated, ready) if is_rolling else _scale_state(wanted, ready)
     if spec.get("paused"):
         return State(Summary("idle", "Paused"), found.progress)
     if (conditions.of(obj, "Progressing") or {}).get("reason") == "ProgressDeadlineExceeded":
@@ -105,17 +109,17 @@ def _deployment(obj: Object, spec: Object, status: Object) -> State:
 
 
 def _replica_set(_: Object, spec: Object, status: Object) -> State:
-    return _scaled(spec.get("replicas", 1), status.get("readyReplicas", 0))
+    return _scale_state(spec.get("replicas", 1), status.get("readyReplicas", 0))
 
 
 def _stateful_set(_: Object, spec: Object, status: Object) -> State:
     wanted, ready = spec.get("replicas", 1), status.get("readyReplicas", 0)
     updated, strategy = status.get("updatedReplicas", 0), spec.get("updateStrategy") or {}
     if status.get("currentRevision") == status.get("updateRevision") or updated >= wanted:
-        return _scaled(wanted, ready)
+        return _scale_state(wanted, ready)
     held = (strategy.get("rollingUpdate") or {}).get("partition", 0)
     is_held = strategy.get("type") == "OnDelete" or updated >= wanted - held
-    return _rolling(wanted, updated, ready, "Partly updated" if is_held else "Rolling out")
+    return _rollout_state(wanted, updated, ready, "Partly updated" if is_held else "Rolling out")
 
 
 def _daemon_set(_: Object, __: Object, status: Object) -> State:
@@ -124,8 +128,8 @@ def _daemon_set(_: Object, __: Object, status: Object) -> State:
     if not wanted:
         return State(Summary("idle", "No nodes"))
     if updated < status.get("currentNumberScheduled", 0):
-        return _rolling(wanted, updated, ready)
-    return _scaled(wanted, ready)
+        return _rollout_state(wanted, updated, ready)
+    return _scale_state(wanted, ready)
 
 
 def _job(obj: Object, spec: Object, status: Object) -> State:
@@ -134,7 +138,7 @@ def _job(obj: Object, spec: Object, status: Object) -> State:
     failed = f", {status['failed']} failed" if status.get("failed") else ""
     progress = Progress(done, wanted, f"{done} of {wanted} done{failed}")
     if failure := _true(obj, "Failed"):
-        sentence = explained("It has given up", failure.get("message"))
+        sentence = with_cause("It has given up", failure.get("message"))
         return State(Summary("bad", "Failed", sentence), progress)
     if _true(obj, "Complete"):
         return State(pod_summary.COMPLETED, progress)
@@ -149,7 +153,7 @@ def _cron_job(_: Object, spec: Object, status: Object) -> State:
 
 
 def _by_conventions(obj: Object) -> Summary:
-    """The status of a custom resource may have any shape."""
+    """Summarize a custom resource by its conventional status fields, which may have any type."""
     status = obj.get("status")
     if not isinstance(status, dict):
         return UNKNOWN
@@ -160,7 +164,7 @@ def _by_conventions(obj: Object) -> Summary:
                 return Summary("good", one["type"])
             label = f"Not {one['type'].lower()}"
             why = one.get("message") or one.get("reason")
-            return Summary("warning", label, explained(f"It is {label.lower()}", why))
+            return Summary("warning", label, with_cause(f"It is {label.lower()}", why))
     phase = status.get("phase")
     return Summary("idle", phase[:24]) if isinstance(phase, str) else UNKNOWN
 

@@ -61,7 +61,7 @@ class _Branch:
 def picture(tree: Tree, selection: Selection) -> Object:
     """Return one page of rows, with the totals of the chosen namespace."""
     roots = sorted(
-        (root for root in _Grower(tree, selection).roots() if root.is_kept),
+        (root for root in _BranchBuilder(tree, selection).roots() if root.is_kept),
         key=lambda root: (root.item.namespace, root.item.name, root.item.kind),
     )
     page = min(selection.page, max(0, len(roots) - 1) // PAGE)
@@ -86,8 +86,8 @@ def picture(tree: Tree, selection: Selection) -> Object:
     }
 
 
-class _Grower:
-    """Visits each item once, even if owners form a circle."""
+class _BranchBuilder:
+    """Builds the tree's branches. It visits each item once, even if ownership has a cycle."""
 
     def __init__(self, tree: Tree, selection: Selection) -> None:
         self._tree = tree
@@ -104,7 +104,7 @@ class _Grower:
             if item.uid not in self._left or (item.owner and item.owner.uid in self._left):
                 continue
             if item.owner and item.owner.uid not in self._tree.items:
-                yield self._grow(_stand_in(item), 1)
+                yield self._grow(_placeholder(item), 1)
             else:
                 yield self._grow(item, 1)
         while self._left:
@@ -134,8 +134,8 @@ class _Grower:
         return branch
 
 
-def _stand_in(child: Item) -> Item:
-    """An owner that is gone or is not watched is known only from references to it."""
+def _placeholder(child: Item) -> Item:
+    """Return a placeholder for an owner that is deleted or not watched."""
     assert child.owner is not None
     uid, api, kind, name = child.owner
     known = kinds.find_kind(api, kind)
@@ -171,7 +171,7 @@ def _add_rows(
 
 
 def _ordered(children: list[_Branch]) -> list[_Branch]:
-    """Owners come first, the newest on top. Of the pods, those in trouble come first."""
+    """Sort owners first, the newest on top, and then pods, the unhealthy ones on top."""
     owners = [each for each in children if not each.item.is_pod]
     owners.sort(key=lambda each: (bool(each.children), each.item.created, each.item.detail))
     pods = [each for each in children if each.item.is_pod]

@@ -35,7 +35,7 @@ COMPLETED: Final = Summary("idle", "Completed")
 
 
 def summary(pod: Object, warning: str = "") -> Summary:
-    """`warning` is the message of the pod's latest warning Event, for what no status records."""
+    """Summarize a pod. `warning` is the message of its latest warning Event."""
     ready = conditions.of(pod, "Ready") or {}
     phase = pod_state.phase(pod)
     # A kubelet says why a pod with ready containers is not ready. The node controller does not.
@@ -46,54 +46,54 @@ def summary(pod: Object, warning: str = "") -> Summary:
         then = ", so its deletion cannot be confirmed" if meta.is_deleting(pod) else ""
         return Summary("bad", "Node lost", f"Its node {pod_state.node_name(pod)} is silent{then}.")
     if meta.is_deleting(pod):
-        return _terminating(pod)
+        return _terminating_summary(pod)
     if phase == "Succeeded":
         return COMPLETED
     if phase == "Failed":
-        return _failed(pod)
+        return _failure_summary(pod)
     if not pod_state.node_name(pod):
-        return _unscheduled(pod)
+        return _unscheduled_summary(pod)
     if ready.get("status") == "True":
         return RUNNING
-    return _broken(pod) or _unready(pod, warning)
+    return _container_problem(pod) or _unready(pod, warning)
 
 
-def explained(statement: str, message: object) -> str:
-    """Return one sentence of `statement` and of the start of a message, which may be missing."""
+def with_cause(statement: str, message: object) -> str:
+    """Return `statement` as a sentence, followed by the start of the message if there is one."""
     text = " ".join(str(message or "")[: 2 * QUOTE_MAX].split()).rstrip(". ")
     if len(text) > QUOTE_MAX:
         return f"{statement}: {text[:QUOTE_MAX]}…"
     return f"{statement}: {text}." if text else f"{statement}."
 
 
-def _terminating(pod: Object) -> Summary:
+def _terminating_summary(pod: Object) -> Summary:
     disruption = conditions.of(pod, "DisruptionTarget") or {}
     finalizers = ", ".join(meta.finalizers(pod))
     if finalizers and (pod_state.is_finished(pod) or not pod_state.node_name(pod)):
-        sentence = explained("Its deletion waits for finalizers", finalizers)
+        sentence = with_cause("Its deletion waits for finalizers", finalizers)
     elif disruption.get("status") == "True":
-        sentence = explained("It is being evicted", disruption.get("message"))
+        sentence = with_cause("It is being evicted", disruption.get("message"))
     else:
         sentence = "It was deleted, and its containers are stopping."
     return Summary("busy", "Terminating", sentence)
 
 
-def _failed(pod: Object) -> Summary:
+def _failure_summary(pod: Object) -> Summary:
     status = pod["status"]
     if status.get("reason") == "Evicted":
-        return Summary("bad", "Evicted", explained("Its node evicted it", status.get("message")))
+        return Summary("bad", "Evicted", with_cause("Its node evicted it", status.get("message")))
     if not status.get("message"):
         for who, container in _containers(pod):
             if (ended := _state(container, "terminated")).get("exitCode"):
                 return Summary("bad", _label(ended, "Failed"), f"{who} {_end(ended)}.")
     why = status.get("message") or status.get("reason")
-    return Summary("bad", "Failed", explained("It has failed", why))
+    return Summary("bad", "Failed", with_cause("It has failed", why))
 
 
-def _unscheduled(pod: Object) -> Summary:
+def _unscheduled_summary(pod: Object) -> Summary:
     if gates := (pod.get("spec") or {}).get("schedulingGates"):
         names = ", ".join(gate.get("name", "") for gate in gates)
-        return Summary("idle", "Gated", explained("It waits for its scheduling gates", names))
+        return Summary("idle", "Gated", with_cause("It waits for its scheduling gates", names))
     scheduled = conditions.of(pod, "PodScheduled") or {}
     if scheduled.get("status") != "False":
         return Summary("busy", "Pending", "It waits for a scheduler to choose its node.")
@@ -102,10 +102,10 @@ def _unscheduled(pod: Object) -> Summary:
     why = str(scheduled.get("message") or "").partition(" preemption:")[0]
     why = why.partition("nodes are available: ")[2] or why
     why = why.removesuffix(" no new claims to deallocate,")
-    return Summary("warning", "Unschedulable", explained("No node can take it", why))
+    return Summary("warning", "Unschedulable", with_cause("No node can take it", why))
 
 
-def _broken(pod: Object) -> Summary | None:
+def _container_problem(pod: Object) -> Summary | None:
     """Explain the first container that has crashed or cannot be started."""
     for who, container in _containers(pod):
         waiting, ended = _state(container, "waiting"), _state(container, "terminated")
@@ -118,11 +118,11 @@ def _broken(pod: Object) -> Summary | None:
         if reason in _PULL_FAILURES or reason == "InvalidImageName":
             statement = f"The image {container.get('image', '')} cannot be pulled"
             why = message.rpartition("ErrImagePull: ")[2]
-            return Summary("bad", "No image", explained(statement, why))
+            return Summary("bad", "No image", with_cause(statement, why))
         if reason == "CreateContainerConfigError":
-            return Summary("bad", "Misconfigured", explained(f"{who} cannot be set up", message))
+            return Summary("bad", "Misconfigured", with_cause(f"{who} cannot be set up", message))
         if reason not in _STARTING:
-            sentence = explained(f"{who} cannot start", message or reason)
+            sentence = with_cause(f"{who} cannot start", message or reason)
             return Summary("bad", "Cannot start", sentence)
     return None
 
@@ -132,7 +132,7 @@ def _unready(pod: Object, warning: str) -> Summary:
     running = [(who, each) for who, each in _containers(pod) if "running" in each.get("state", ())]
     if not running:
         if warning:
-            return Summary("warning", "Stuck", explained("It cannot start", warning))
+            return Summary("warning", "Stuck", with_cause("It cannot start", warning))
         sentence = f"The node {pod_state.node_name(pod)} is starting its containers."
         return Summary("busy", "Starting", sentence)
     probe = warning.partition(" probe failed: ")[2]
@@ -142,15 +142,15 @@ def _unready(pod: Object, warning: str) -> Summary:
         if container in (status.get("initContainerStatuses") or ()):
             return Summary("busy", "Initializing", f"{who} is still at work.")
         if container.get("started") is False:
-            sentence = explained(f"{who} has not passed its startup probe", probe)
+            sentence = with_cause(f"{who} has not passed its startup probe", probe)
             return Summary("busy", "Starting", sentence)
-        sentence = explained(f"{who} does not pass its readiness probe", probe)
+        sentence = with_cause(f"{who} does not pass its readiness probe", probe)
         return Summary("warning", "Not ready", sentence)
     for gate in pod["spec"].get("readinessGates") or ():
         if conditions.status_of(pod, name := gate["conditionType"]) != "True":
             return Summary("warning", "Not ready", f"It waits for its readiness gate {name}.")
     why = (conditions.of(pod, "Ready") or {}).get("message")
-    return Summary("warning", "Not ready", explained("It is not ready", why))
+    return Summary("warning", "Not ready", with_cause("It is not ready", why))
 
 
 def _containers(pod: Object) -> Iterator[tuple[str, Object]]:
@@ -174,7 +174,7 @@ def _end(ended: Object) -> str:
     if ended.get("reason") == "OOMKilled":
         return "was killed for using too much memory"
     if ended.get("reason") in ("StartError", "ContainerCannotRun"):
-        return explained("could not be started", ended.get("message")).removesuffix(".")
+        return with_cause("could not be started", ended.get("message")).removesuffix(".")
     if "exitCode" not in ended:
         return "keeps exiting"
     code = ended["exitCode"]

@@ -40,7 +40,7 @@ class Item:
 
 
 def item_of(obj: Object, warning: Object | None = None) -> Item:
-    """`warning` is as for `owner_summary.state`."""
+    """Return the tree's item for an object. `warning` is as for `owner_summary.state`."""
     api, kind, name = obj["apiVersion"], obj["kind"], meta.name(obj)
     state, is_pod = owner_summary.state(obj, warning), (api, kind) == ("v1", "Pod")
     revision = meta.annotations(obj).get(owner_summary.REVISION, "")[:10]

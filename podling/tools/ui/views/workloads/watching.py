@@ -55,7 +55,7 @@ class Watcher:
         self._warnings.add_index(_ABOUT, _about)
         for kind in WORKLOADS:
             self._follow(session.informers.informer(kind, namespace=namespace))
-        self._warnings.subscribe(self._warned, existing=False)
+        self._warnings.subscribe(self._on_warning, existing=False)
         session.tasks.keep(self._follow_custom_kinds, name="custom owners")
 
     @property
@@ -92,7 +92,7 @@ class Watcher:
         events = self._warnings.by_index(_ABOUT, uid)
         return max(events, key=owner_summary.last_seen) if events else None
 
-    def _warned(self, key: str) -> None:
+    def _on_warning(self, key: str) -> None:
         for event in self._warnings.states(key)[-1:]:
             for uid in _about(event):
                 if item := self.tree.items.get(uid):
@@ -100,7 +100,7 @@ class Watcher:
                     self._refreshers[item.api, item.kind](own_key)
 
     async def _follow_custom_kinds(self) -> None:
-        """These informers come and go, so they are not those that the other views share."""
+        """Watch the custom owner kinds, with separate informers that can be stopped again."""
         informers = InformerFactory(self._session.client, self._session.rng)
         followed: dict[Kind, Informer] = {}
         await informers.start()

@@ -201,24 +201,24 @@ def test_a_history_in_parts_is_judged_as_one(seed: int) -> None:
     done = 0
     for _ in range(4):
         made.run(5)
-        assert order.judge(made.operations[done:], made.events)
+        assert order.check(made.operations[done:], made.events)
         done = len(made.operations)
     history = list(made.finish())
-    assert order.judge(history[done:])
+    assert order.check(history[done:])
     assert check_revisions(history, made.events)
 
 
 def test_what_was_unknown_in_one_part_may_happen_in_a_later_one_and_once() -> None:
     made = World(random.Random(1), unknown=0, overlap=0.4)
     order = RevisionOrder()
-    assert order.judge([Operation("gone", PUT, -1.0)])
+    assert order.check([Operation("gone", PUT, -1.0)])
     made.do(PUT)
     made.operations.clear()
     made.do(EVERYTHING)
-    assert order.judge(made.operations)
+    assert order.check(made.operations)
     made.operations.clear()
     made.do(PUT)
     made.operations.clear()
     made.do(EVERYTHING)
-    verdict = order.judge(made.operations)
+    verdict = order.check(made.operations)
     assert "revision 3 was made by no write" in str(verdict)

@@ -1,4 +1,4 @@
-"""Says what the faults in force do to a replica or a node. Pure."""
+"""Describes the active faults of a replica or a node. Pure."""
 
 from collections.abc import Iterable
 
@@ -24,14 +24,14 @@ def of(name: str, in_force: Iterable[Fault]) -> list[str]:
 
 
 def sentence(fault: Fault) -> str:
-    """Return how the story tells that a fault began."""
+    """Return the sentence that reports the start of a fault."""
     if fault.kind in (faults.KILL, faults.PAUSE) or _label(fault) == CUT_OFF:
         return f"{fault.target} was {_label(fault).lower()}."
     return f"A fault began: {fault}."
 
 
 def ending(target: str) -> str:
-    """Return how the story tells that the last fault of a target ended."""
+    """Return the sentence that reports the end of a target's last fault."""
     others = {faults.ENDPOINTS: "Endpoints no longer lag.", faults.DRILL: "The drill has ended."}
     return others.get(target, f"{target} was healed.")
 
