@@ -9,6 +9,9 @@
     forks             copies of an in-memory cluster
     simulated_pods    rules for the pods of an in-memory cluster
     fault_watch       carries out the faults of `podling chaos` inside a process
+    lagging_informer  delays a node's view of endpoints
+    journal           records what a node observes during a drill
+    injected_bugs     deliberate bugs of the store, which `podling chaos run` must detect
 
 The API server knows these only as its `control_hooks`.
 """

@@ -3,6 +3,7 @@
 import asyncio
 import socket
 from contextlib import AsyncExitStack, closing
+from functools import partial
 from ipaddress import IPv4Network
 
 import pytest
@@ -19,6 +20,7 @@ from podling.node.network.route_keeper import RouteKeeper
 from podling.node.network.router import Router
 from podling.node.network.service_table import ServiceTable
 from podling.proxy.failover import Failover
+from podling.proxy.services.kernel_targets import targets
 from podling.proxy.services.listeners import Callers, Listeners
 from podling.proxy.services.routing_table import Endpoint, Frontend, ProxyNode, Route
 from podling.proxy.traffic import TrafficCounts
@@ -74,12 +76,15 @@ class Node:
         stack.push_async_callback(self.relay.close)
 
     async def start(self, enabled=True):
-        place = ProxyNode("node", "10.44.254.1")
         self.kernel = KernelServices(
-            place, self.network, self.traffic, self.failures.append, enabled=enabled
+            self.network, self.traffic, self.failures.append, enabled=enabled
         )
         await self.kernel.start()
         self.stack.push_async_callback(self.kernel.stop)
+
+    def offload(self, table):
+        place = ProxyNode("node", "10.44.254.1")
+        self.kernel.follow(partial(targets, table, place))
 
     async def add_server(self, name, namespace, address):
         self.namespaces[name] = namespace
@@ -100,7 +105,7 @@ class Node:
     async def serve(self, *names, **fields):
         route = self.route(*names, **fields)
         table = {Frontend(*SERVICE, protocol): route for protocol in ("TCP", "UDP")}
-        self.kernel.follow(table)
+        self.offload(table)
         await self.relay.apply(table)
 
     def set_of(self, *names):
@@ -245,7 +250,7 @@ async def test_a_closed_port_refuses_and_a_node_without_endpoints_drops(node, ki
 
 async def test_a_local_node_port_shows_its_own_pod_to_every_endpoint(node):
     node_port = "10.44.254.1", 30000
-    node.kernel.follow({Frontend(*node_port): node.route("far", local=True)})
+    node.offload({Frontend(*node_port): node.route("far", local=True)})
     assert await ask(await node.connect(TCP, address=node_port)) == "far"
     assert node.callers == [node.addresses["client"]]
 
@@ -333,9 +338,9 @@ async def test_the_relay_serves_and_that_is_said_if_the_kernel_refuses_the_rules
 
 async def test_a_thousand_services_come_and_go(node):
     ports = range(1, 1001)
-    node.kernel.follow({Frontend(SERVICE[0], port): node.route("near") for port in ports})
+    node.offload({Frontend(SERVICE[0], port): node.route("near") for port in ports})
     assert await ask(await node.connect(TCP, address=(SERVICE[0], ports[-1]))) == "near"
-    node.kernel.follow({})
+    node.offload({})
     assert await node.call() == "refused"
 
 
