@@ -17,7 +17,7 @@ from types import TracebackType
 import grpc.aio
 
 from podling.controlplane.store.requests import RangeRequest, RangeResponse
-from podling.simulate.checkers.revision_order import RevisionOrder
+from podling.tools.simulate.checkers.revision_order import RevisionOrder
 from tests.faults.checks import check_leases, check_watch
 from tests.faults.etcd_client import EtcdClient, reason
 from tests.faults.members import Member, Members
@@ -196,7 +196,7 @@ class Rig:
         watches = [watched.take(answer.revision) for watched in workload.watched]
         events = [event for watched in watches for event in watched.events]
         first = self.order.timeline.revision + 1
-        verdict = self.order.judge(history, events)
+        verdict = self.order.check(history, events)
         assert verdict, str(verdict)
         for watched in watches:
             check_watch(watched, self.order.timeline, first)
