@@ -6,25 +6,26 @@ on:
 permissions:
   contents: read
 jobs:
-  long:
-    name: ${{ matrix.command }}
+  parts:
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 5
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "names=$(scripts/check_release --list | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+  check:
+    name: ${{ matrix.part }}
+    needs: parts
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - command: scripts/test --all
-            packages: busybox redis-server
-          - command: scripts/test-foreign twin
-          - command: scripts/test-foreign growing
-            packages: busybox containerd containernetworking-plugins
-          - command: scripts/long_simulation --hours 2
-          - command: scripts/check_dependencies wheels
-          - command: scripts/check_dependencies lowest
-          - command: scripts/thousand_kills
-          - command: scripts/test-vm
-            packages: mmdebstrap debian-archive-keyring qemu-system-x86
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -32,15 +33,25 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/prepare
         with:
-          packages: ${{ matrix.packages }}
-      - run: sudo env "PATH=$PATH" ${{ matrix.command }}
-      - name: Keep the schedules of failed simulations
-        if: failure()
+          packages: prometheus ${{ startsWith(matrix.part, 'vm-') && 'mmdebstrap debian-archive-keyring qemu-system-x86' || '' }}
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false # Root builds the programs, in a cache of its own.
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "24"
+      # The runner has Maven, JDK 17 and Rust, whose toolchain root would not find by itself.
+      - run: sudo env "PATH=$PATH" "RUSTUP_HOME=$HOME/.rustup" scripts/check_release ${{ matrix.part }}
+      - name: Keep the log, and the schedules of failed simulations
+        if: failure() || cancelled()
         uses: actions/upload-artifact@v5
         with:
-          name: schedules-${{ strategy.job-index }}
-          path: simulation-*.json
-          if-no-files-found: ignore
+          name: ${{ matrix.part }}
+          include-hidden-files: true
+          path: |
+            .cache/release-check/*.log
+            .cache/release-check/clone/simulation-*.json
   tables:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -53,28 +64,3 @@ jobs:
           go-version: "1.26"
           cache: false
       - run: source scripts/environment test && .venv/bin/python scripts/kubernetes_api.py table --check
-  foreign:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 180
-    strategy:
-      fail-fast: false
-      matrix:
-        suite: [helm, operator, kubectl, critest, prometheus, gateway, csi, cyclonus, failover, porcupine, schemathesis, clients, patroni, pipelines]
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0 # The version is the number of commits.
-          persist-credentials: false
-      - uses: ./.github/actions/prepare
-        with:
-          packages: busybox prometheus
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.26"
-          cache: false # Root builds the programs, in a cache of its own.
-      - if: matrix.suite == 'clients'
-        uses: actions/setup-node@v6
-        with:
-          node-version: "24"
-      # The runner has Maven, JDK 17 and Rust, whose toolchain root would not find by itself.
-      - run: sudo env "PATH=$PATH" "RUSTUP_HOME=$HOME/.rustup" scripts/test-foreign ${{ matrix.suite }}
