@@ -198,6 +198,7 @@ e2e/test_watch_lag.py::with_a_lag_it_creates_twice
 docs/test_guides.py::testing_an_operator
 docs/test_guides.py::chaos
 docs/test_guides.py::the_readme_s_redis
+docs/test_guides.py::the_readme_s_service
 docs/test_guides.py::fault_injection
 docs/test_guides.py::learning
 
