@@ -1,8 +1,8 @@
 """Drops and delays packets in a private network, for `podling chaos`.
 
-Each packet is judged once. One to or from a pod with a network namespace arrives in the router or
-is sent there. All others pass the loopback link of the router's host. The tables belong to this
-process, so the kernel removes them however it ends.
+Faults apply to each packet once. Packets to or from a pod with a network namespace are filtered in
+the router, and all others on the loopback interface of the router's host. This process owns the
+nftables tables, so the kernel removes them when it exits, even after a crash.
 """
 
 import contextlib
@@ -20,7 +20,7 @@ from podling.node.network.kernel.rtnetlink import LOOPBACK
 from podling.node.network.router import Router, link_name
 
 _PRIORITY = nft.RAW - 20
-"""Before NetworkPolicies, so that not even a refusal crosses a cut."""
+"""Runs before NetworkPolicies, so that not even their reject packets cross a cut link."""
 
 #: Pairs of sources and destinations.
 Ways = Sequence[tuple[AddressSet, AddressSet]]
@@ -28,7 +28,7 @@ Ways = Sequence[tuple[AddressSet, AddressSet]]
 
 @dataclass(frozen=True, slots=True)
 class FaultyWays:
-    """The packets that are dropped, and those about which a `Transit` decides."""
+    """The paths whose packets are dropped (`cut`), or queued for a `Transit` to delay (`slow`)."""
 
     cut: Ways
     slow: Ways
@@ -51,7 +51,7 @@ class FaultTables:
         self._transit = transit
         self._name = f"{link_name(router.network)}-faults"
         self._queue = int(router.network[0]) >> 16
-        """A number that no other cluster of the machine has. The router also uses the next one."""
+        """An NFQUEUE number that is unique to this cluster. The router also uses the next one."""
         self._has_queues = False
         self._resources = contextlib.ExitStack()
         self._host = self._resources.enter_context(netlink.connect(netlink.NETFILTER))
@@ -66,7 +66,7 @@ class FaultTables:
         hold = nft.queue(self._queue)
         resend = nft.l4proto(socket.IPPROTO_TCP) + nft.queue(self._queue + 1)
         sets = Sets()
-        # A packet to a Service shows its destination only after `service_table` has chosen it.
+        # A packet to a Service has its real destination only after the DNAT in `service_table`.
         translated = [nft.ct_to_translated() + rule for rule in ways.rules(sets, hold)]
         self._write(
             self._inside,

@@ -15,7 +15,7 @@ VXLAN_PORT = 8472
 VXLAN_PROBE_REPLY = b"pong"
 """A joining machine's probe reply. It is shorter than a VXLAN header, so the tunnel drops it."""
 FAULTLESS = 2
-"""The mark of sockets whose owner has applied the faults of links, so the kernel must not."""
+"""The SO_MARK that exempts a socket from link faults, because its owner has applied them."""
 DNS_PORT = 53
 NODE_DNS_PORT = 10253
 """The port at which a node's DNS server listens, if the machine translates port 53 to it."""
@@ -30,8 +30,8 @@ def guard(
 ) -> Chain:
     """Return the chain that keeps other machines out of `ranges`, even if they route them here.
 
-    `routed` has the pod CIDRs of the peers that are allowed, each with the link on which it
-    arrives. `tunnelled` has the machines that may send VXLAN, or is None if there is no tunnel.
+    `routed` lists the pod CIDRs of the allowed peers, each with the index of its incoming
+    interface. `tunnelled` lists the machines that may send VXLAN, or is None if there is no tunnel.
     """
     rules = [nft.iif(LOOPBACK) + nft.accept()]
     if tunnelled is not None:
@@ -55,13 +55,13 @@ def untracked(ranges: Sequence[IPv4Network]) -> list[Chain]:
 
 
 def node_dns(nodes: IPv4Network) -> list[Chain]:
-    """Return the chains that lead port 53 of the `nodes` to NODE_DNS_PORT.
+    """Return the chains that redirect port 53 of the `nodes` to NODE_DNS_PORT with DNAT.
 
     A listener on port 53 would conflict with a name server of the machine.
     """
     queries = [nft.daddr(nodes) + each + nft.dport(DNS_PORT, DNS_PORT) for each in _TCP_AND_UDP]
     replies = [nft.saddr(nodes) + each + nft.sport(NODE_DNS_PORT) for each in _TCP_AND_UDP]
-    # Giving a packet a zone exempts it from `untracked`.
+    # Setting a conntrack zone exempts a packet from the `notrack` rules of `untracked`.
     tracked = [each + nft.ct_zone_set(0) for each in (*queries, *replies)]
     translated = [each + nft.dnat_port(NODE_DNS_PORT) for each in queries]
     chains = []
@@ -73,10 +73,10 @@ def node_dns(nodes: IPv4Network) -> list[Chain]:
 
 
 def hide_machine(pods: IPv4Network, ranges: Sequence[IPv4Network], client_ports: range) -> Chain:
-    """Return the chain that refuses a call to `ranges` if a server on 0.0.0.0 would take it.
+    """Return the chain that rejects traffic to `ranges` that a server on 0.0.0.0 would receive.
 
-    The first address of the node's `pods` is the machine's. A UDP socket on one of the
-    `client_ports` may be a pod's own, which waits for replies.
+    The first address of `pods` is exempt, because it belongs to the machine. So are the ephemeral
+    `client_ports` for UDP, where a pod's own wildcard socket may be waiting for replies.
     """
     tcp, udp = _TCP_AND_UDP
     rules = [
@@ -129,8 +129,8 @@ def untracked_output() -> Chain:
 
 
 def track(pods: IPv4Network) -> list[Chain]:
-    """Return the router's chains that have the connections of these pods tracked."""
-    # Giving a packet a zone exempts it from the `notrack` of `divert`.
+    """Return the router's chains that enable conntrack for the connections of these pods."""
+    # Setting a conntrack zone exempts a packet from the `notrack` rule of `divert`.
     rules = [
         nft.socket_transparent() + nft.accept(),
         nft.saddr(pods) + nft.ct_zone_set(0),
@@ -144,5 +144,5 @@ def track(pods: IPv4Network) -> list[Chain]:
 
 
 def refusal() -> list[bytes]:
-    """Return the rules that answer as a closed port does."""
+    """Return the rules that reject a packet with a TCP reset or ICMP port unreachable."""
     return [nft.l4proto(socket.IPPROTO_TCP) + nft.reject_with_reset(), nft.reject()]

@@ -24,12 +24,12 @@ _ALLOWS_PODS = re.compile(r'-[io] podling\+ -j ACCEPT|[io]ifname "podling\*" acc
 _DROPS = re.compile(r"-j (DROP|REJECT)\b|(^| )(drop|reject)\b")
 _JUMPS = re.compile(r"(?:-j|-g|jump|goto) ([\w.-]+)")
 _FOR_OTHERS = re.compile(r'dport|state (INVALID|invalid) |(?<!! )(-[io] |[io]ifname ")(?!podling)')
-"""Matches a rule for certain ports, for broken packets, or for another interface."""
+"""Matches a rule that applies only to certain ports, invalid packets or another interface."""
 
 
 @dataclass(frozen=True, slots=True)
 class Rulesets:
-    """What the machine's programs print about its firewalls."""
+    """The machine's firewall rules, as iptables and nft list them."""
 
     iptables: Mapping[str, str] = field(default_factory=dict)
     """The output of `PROGRAM-save`, for each variant of iptables."""
@@ -54,7 +54,7 @@ class _Step(NamedTuple):
 
 
 def explain(hooks: Sequence[str], rules: Rulesets) -> Blockage:
-    """Name the firewalls that drop packets at these hooks, and one command line for them all."""
+    """Return the firewalls that drop packets at these hooks, with a command that opens them."""
     steps: list[_Step] = []
     for hook in hooks:
         found = [*_firewalld(hook, rules), *_nftables(hook, rules.nftables)]
@@ -82,10 +82,10 @@ def _firewalld(hook: str, rules: Rulesets) -> Iterator[_Step]:
 
 def _nftables(hook: str, listed: str) -> Iterator[_Step]:
     for table, body in re.findall(r"(?ms)^table ((?:ip|inet) \S+) \{(.*?)^\}", listed):
-        if re.match(r"ip podling\d+-\d+", table):  # It is a cluster's own.
+        if re.match(r"ip podling\d+-\d+", table):  # This table belongs to a Podling cluster.
             continue
         texts = dict(re.findall(r"(?ms)^\tchain (\S+) \{(.*?)^\t\}", body))
-        # The line of the policy comes first, but applies last.
+        # Skip the line with the chain's policy, which is listed first but applies last.
         chains = {name: re.findall(r"(?m)^\t\t(?!type )(.*)", text) for name, text in texts.items()}
         for name, text in texts.items():
             is_of_iptables = table in ("ip filter", "ip mangle") and name == hook
@@ -104,7 +104,7 @@ def _iptables(hook: str, program: str, saved: str) -> Iterator[_Step]:
             chains[name].append(rule)
         drops_the_rest = f":{hook} DROP" in body
         of_ufw = f"ufw-user-{hook.lower()}"
-        if f":{of_ufw} " in body:  # Its other chains stay when ufw is disabled.
+        if f":{of_ufw} " in body:  # ufw's other chains remain even when it is disabled.
             if next(_verdicts(chains, of_ufw), drops_the_rest):
                 yield _Step("ufw", f"ufw {_UFW[hook]} on podling+")
             drops_the_rest = False

@@ -38,25 +38,26 @@ class HostPorts:
     """The host port listeners of all pods on a node."""
 
     def __init__(self, node_address: str, sources: SourceSockets) -> None:
-        """`node_address`: empty if all addresses of the machine are the node's."""
+        """`node_address` is empty if the node uses all addresses of the machine."""
         self._node_address = node_address or ANY
         self.allows: Callable[[str, Address, str], bool] = lambda *_: True
-        """Tells whether NetworkPolicies let a client call a pod's port over a protocol."""
+        """Returns whether NetworkPolicies allow a client to reach a pod's port over a protocol."""
         self.links = INTACT
-        """The injected faults that ports which are opened from now on obey."""
+        """The injected link faults. A new value applies only to ports that are opened later."""
         self.taken = TakenPorts()
         self.dns: Address | None = None
-        """The address of the node's DNS server, which may not really listen there."""
+        """The address that is reserved for the node's DNS server, even if DNAT redirects it."""
         self.is_held = False
-        """Whether the clients of new ports wait for `resume`, as `allows` cannot answer yet."""
+        """Whether new ports defer their clients until `resume`, because `allows` is not ready."""
         self._held: dict[str, list[tuple[socket.socket, OneDestination, Outbound]]] = {}
         self._sources = sources
         self._serving: dict[str, list[Serving]] = {}
         self._relays = Relays("host-ports")
 
     async def open(self, sandbox_id: str, pod: str, ports: Iterable[HostPort]) -> None:
-        """Forward all of the ports to the pod IP `pod`, or none; an OSError names the failed
-        port.
+        """Forward all of the ports to the pod IP `pod`, or none of them.
+
+        Raises an OSError that names the port that could not be opened.
         """
         outbound = Outbound(self._sources, links=self.links, at_node=True)
         for protocol, host_ip, host_port, container_port in ports:

@@ -1,4 +1,4 @@
-"""Puts a node's packet rules in force in the router and in the shim, and hears of denials."""
+"""Applies a node's packet rules in the router and in the shim, and reports denied traffic."""
 
 import asyncio
 import contextlib
@@ -22,7 +22,7 @@ from podling.node.shim_rules import ShimRules
 log = logging.getLogger(__name__)
 
 READ_PAUSE = 0.1
-"""Seconds between two readings of denials, which bounds what a flood of them costs."""
+"""Seconds between two reads of denial reports, which limits the CPU cost of a flood."""
 PIPE_BYTES = 65536
 PARTLY, NOT_AT_ALL = "NetworkPolicyBestEffort", "NetworkPolicyNotEnforced"
 BEST_EFFORT = (
@@ -50,8 +50,10 @@ class NodeFilter:
         *,
         drop: bool = False,
     ) -> None:
-        """`pipe` is where to create the shim's pipe. `called` has the pods whose ingress the router
-        judges, if they are more than this node's. With `drop`, the router drops what it denies.
+        """`pipe` is the path of the FIFO through which the shim reports denials.
+
+        `called` is the range of pods whose ingress rules the router enforces, by default this
+        node's pod CIDR. With `drop`, the router drops denied packets instead of rejecting them.
         """
         self._network = network
         self._shim = ShimRules(shim_state)
@@ -70,7 +72,7 @@ class NodeFilter:
 
     @contextlib.contextmanager
     def opened(self, denied: Callable[[Call], None]) -> Iterator[None]:
-        """Allow `apply`, and call `denied` for what is denied. The rules outlast the block."""
+        """Enable `apply` and report each denial to `denied`. The rules remain after the block."""
         self._denied, self._written, self._tables = denied, None, None
         with self._resources:
             try:

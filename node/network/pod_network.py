@@ -31,8 +31,9 @@ class Attachment:
     addresses: tuple[str, ...]
     """The sandbox's IP addresses, the main one first."""
     namespace: Namespace | None
-    """The namespace, which the caller closes once the sandbox holds it. None if the address is
-    local to the machine.
+    """The network namespace, or None if the address is local to the machine.
+
+    The caller closes it once the sandbox holds it.
     """
 
 
@@ -48,9 +49,7 @@ class PodNetwork(Protocol):
         """The reason why no pod can be attached right now, or "" if pods can."""
 
     def configure(self, cidrs: Sequence[str]) -> None:
-        """Set the node's pod CIDRs; attached sandboxes keep their addresses. Raises
-        NetworkError.
-        """
+        """Set the node's pod CIDRs. Existing sandboxes keep their IPs. Raises NetworkError."""
 
     async def restore(
         self, sandbox_id: str, held: Sequence[str], ports: Sequence[HostPort]
@@ -78,9 +77,7 @@ class PodNetwork(Protocol):
 
 
 class LoopbackNetwork:
-    """A `PodNetwork` whose addresses are local to the machine. It uses the node's first pod
-    CIDR.
-    """
+    """A `PodNetwork` with machine-local addresses from the node's first pod CIDR."""
 
     has_namespaces = False
     _within = IPv4Network("127.0.0.0/8")
@@ -150,9 +147,7 @@ class LoopbackNetwork:
         await self.host_ports.close()
 
     def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
-        """Return a socket whose traffic `endpoint` sees as coming from `client`, if that is
-        possible.
-        """
+        """Return a socket whose traffic `endpoint` sees as coming from `client`, if possible."""
         return addresses.local_source_socket(kind, client, endpoint)
 
     def pod_source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
@@ -160,7 +155,7 @@ class LoopbackNetwork:
         return None  # On loopback addresses, the service proxy binds the client's address itself.
 
     def remove_rules(self) -> None:
-        """Remove what NetworkPolicies have put into the kernel. Raises OSError."""
+        """Remove the nftables tables that enforce NetworkPolicies. Raises OSError."""
 
     def _use_range(self, pods: IPv4Network) -> None:
         self._pool.range = pods
@@ -183,7 +178,7 @@ class BridgeNetwork(LoopbackNetwork):
         super().__init__(cidrs, node_address)
 
     def repair(self) -> bool:
-        """Restore the routes that the machine has lost; whether there were any. Raises OSError."""
+        """Restore the machine's routes, and return whether any was missing. Raises OSError."""
         return self.router.repair(self._pool.range)
 
     async def detach(self, sandbox_id: str) -> None:
@@ -192,12 +187,13 @@ class BridgeNetwork(LoopbackNetwork):
         if address is not None:
             try:
                 self.router.remove_pod(address)
-            except OSError as error:  # The pod must be able to go, also if the link was deleted.
+            except OSError as error:  # Deleting a pod must succeed even if the link is gone.
                 log.error("sandbox %s: %s", sandbox_id, error.strerror)
 
     def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
         if (made := self._client_socket(kind, client, endpoint)) is not None:
-            # Its packets seem to come from the client, but do not cross the client's link again.
+            # The packets have the client's source address, but must not suffer its link faults a
+            # second time.
             made.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, FAULTLESS)
         return made
 
@@ -205,7 +201,8 @@ class BridgeNetwork(LoopbackNetwork):
         if addresses.is_local(endpoint):
             return super().source_socket(kind, client, endpoint)
         source = ip_address(client)
-        pods = self._pool.range or self._pool.held.values()  # Only the API knows the range.
+        # After a restart, the pod CIDR is unknown until the Node has been read.
+        pods = self._pool.range or self._pool.held.values()
         routable = source.version == 4 and not source.is_loopback and client != endpoint
         if not routable or ip_address(endpoint) not in pods:
             return None
@@ -236,5 +233,6 @@ class BridgeNetwork(LoopbackNetwork):
     ) -> Namespace | None:
         if own_namespace:
             return self.router.add_pod(address, sandbox_id)
-        self.router.remove_pod(address.ip)  # An agent may have died in the middle of `attach`.
+        # A node process that died in the middle of `attach` may have left routes behind.
+        self.router.remove_pod(address.ip)
         return None

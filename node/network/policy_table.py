@@ -1,7 +1,8 @@
 """Writes one node's packet rules as nftables tables in the router.
 
-Every packet to or from a pod with a network namespace passes there. Only the first packet of
-a connection is judged. The nodes of a machine share the router, and each has tables of its own.
+Every packet to or from a pod with a network namespace passes through the router. Only the first
+packet of a connection is checked. The nodes of a machine share the router, and each has tables of
+its own.
 """
 
 import socket
@@ -37,11 +38,11 @@ def write(
 ) -> None:
     """Replace the tables of the pod CIDR `pods` in one transaction. Raises OSError.
 
-    Calls from `pods` and calls to `called` are judged. `sandboxes` has the ID for each address.
-    With `drop`, a denied caller gets no answer.
+    They filter egress from `pods` and ingress to `called`. `sandboxes` maps each pod IP to its
+    sandbox ID. With `drop`, denied packets are dropped instead of rejected.
     """
     name, sets = policy_table_name(pods), Sets()
-    to_itself = sets.to_itself(sandboxes) + nft.accept()  # A Service may lead back to its client.
+    to_itself = sets.to_itself(sandboxes) + nft.accept()  # Allow hairpin traffic of Services.
     deny = Chain("deny", None, 0, [to_itself, *_deny(rules, pods, sets, drop=drop)])
     chains = [deny, *_chains(rules, pods, called, sets)]
     port_sets = Sets(sets.next_id)
@@ -55,7 +56,7 @@ def write(
 
 
 def read_call(packet: bytes) -> Call | None:
-    """Return the call that a logged IPv4 packet begins."""
+    """Return a logged IPv4 packet's addresses, protocol and port, or None if it is truncated."""
     if len(packet) < 20:
         return None
     protocol, source, destination = struct.unpack_from("!9xB2xII", packet)
@@ -82,7 +83,7 @@ def _chains(rules: Rules, pods: IPv4Network, called: IPv4Network, sets: Sets) ->
     ]
     to_services = [
         nft.ct_established_or_related() + nft.accept(),
-        nft.iifname(UPLINK) + nft.accept(),  # The shim judges the pods without a namespace.
+        nft.iifname(UPLINK) + nft.accept(),  # The shim filters the pods without a namespace.
         nft.saddr(pods) + nft.fib_daddr_local() + nft.jump("egress"),
     ]
     return [
@@ -117,9 +118,10 @@ def _rule(permit: Permit, verdict: bytes, sets: Sets) -> list[bytes]:
 
 def _deny(rules: Rules, pods: IPv4Network, sets: Sets, *, drop: bool) -> list[bytes]:
     return [
-        # A new pod that this node has not heard of sends the packet again, and may then pass.
+        # Drop instead of rejecting, so that a new pod retransmits until this node knows of it.
         *_rule(Permit(rules.unknown, IPV4, Ports()), nft.drop(), sets),
-        # A connection from before the first policy is tracked once its client sends something.
+        # A connection that predates the first policy has no conntrack entry until its client sends
+        # a packet, so it must not be reset.
         nft.tcp_not_opening() + nft.drop(),
         nft.limit(LOGGED_PER_SECOND) + nft.log(log_group(pods)),
         *([nft.drop()] if drop else firewall.refusal()),
@@ -127,7 +129,7 @@ def _deny(rules: Rules, pods: IPv4Network, sets: Sets, *, drop: bool) -> list[by
 
 
 def _bridge(pods: IPv4Network, sandboxes: Mapping[str, str], sets: Sets) -> list[Chain]:
-    """Return the chains that make a pod use the router, and its own address as the source.
+    """Return the bridge chains that keep pods from bypassing the router or spoofing a source.
 
     The router's reverse path filter drops the addresses of other nodes.
     """

@@ -18,8 +18,9 @@ from podling.node.network.kernel.rtnetlink import LOCAL_TABLE, Route, RouteSocke
 from podling.node.network.router import UPLINK, Router
 
 _WELL_KNOWN = {32, 42, 43, 88, 89, *range(96, 112), 128, 152}
-"""The second octets of the default 10.x networks of Weave, k3s, Podman, kubeadm, Google Cloud and
-MicroK8s.
+"""The second octets of 10.x networks that other software uses by default.
+
+They belong to Weave, k3s, Podman, kubeadm, Google Cloud and MicroK8s.
 """
 CANDIDATES = [IPv4Network((10 << 24 | n << 16, 16)) for n in range(16, 200) if n not in _WELL_KNOWN]
 LISTING_SECONDS = 10.0
@@ -32,7 +33,7 @@ def networks_in_use() -> list[IPv4Network]:
     """Return the networks that a cluster must not shadow: routes, gateways and name servers."""
     with contextlib.closing(RouteSocket()) as host:
         routes = host.routes()
-    # Shorter ones are default routes, whole or as the two halves that VPNs add.
+    # Shorter prefixes are default routes: 0.0.0.0/0, or the two /1 routes that VPNs add.
     found = [route.destination for route in routes if route.destination.prefixlen > 1]
     found += [IPv4Network(route.gateway) for route in routes if route.gateway]
     with contextlib.suppress(OSError, ValueError):
@@ -67,9 +68,9 @@ def find_blockage(router: Router) -> Blockage | None:
 
 
 def _route_back(router: Router) -> IPv4Address:
-    """Return an address that stands for another host, but that the machine forwards to the router.
+    """Route a spare address back to the router, to test the FORWARD hook, and return it.
 
-    The route stays until the link goes, because another process may be using it.
+    The route stays until the link is deleted, because another process may be using it.
     """
     address = router.address + 1
     back = Route(IPv4Network(address), router.link.index, router.address, table=LOCAL_TABLE)
@@ -82,7 +83,8 @@ def _route_back(router: Router) -> IPv4Address:
 def _lost(paths: Mapping[str, tuple[socket.socket, socket.socket]]) -> list[str]:
     """Return the names of the paths on which no packet gets from the first socket to the second.
 
-    Only the kernel has to work, and rounds are counted instead of time, so load does not matter.
+    Load does not affect the result: no other process is involved, and the limit is a number of
+    attempts instead of a deadline.
     """
     with selectors.DefaultSelector() as waiting:
         for name, (_, receiver) in paths.items():
@@ -100,11 +102,11 @@ def _lost(paths: Mapping[str, tuple[socket.socket, socket.socket]]) -> list[str]
 
 
 def _rulesets() -> Rulesets:
-    # `iptables` is a link to one of the others, and the kernel applies the rules of both.
+    # `iptables` is a symlink to one of the two variants, and the kernel applies the rules of both.
     variants = {_find(name): name for name in ("iptables-legacy", "iptables-nft", "iptables")}
     saved = {name: _output(f"{name}-save") for name in variants.values()}
     listed = _output("nft", "--terse", "list", "ruleset")
-    # firewalld does not need the program nft, but asking firewalld itself is slow.
+    # firewalld can run without nft installed. firewall-cmd is slow, so it is only the fallback.
     is_running = not listed and _output("firewall-cmd", "--state") == "running\n"
     return Rulesets(saved, listed, is_running or "table inet firewalld {" in listed)
 

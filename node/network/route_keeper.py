@@ -1,4 +1,4 @@
-"""Puts a node's routes back when the machine has lost them, as it does when a link goes down."""
+"""Restores a node's routes when the machine loses them, as it does when a link goes down."""
 
 import asyncio
 import contextlib
@@ -12,11 +12,11 @@ from podling.node.network.pod_network import BridgeNetwork
 log = logging.getLogger(__name__)
 
 _GROUPS = 0x1 | 0x10 | 0x40 | 1 << 23
-"""linux/rtnetlink.h: the groups for links, and for IPv4's addresses, routes and settings."""
+"""The rtnetlink multicast groups for links, and for IPv4 addresses, routes and settings."""
 SETTLE_SECONDS = 1.0
 """Seconds to wait after a routing change, so that a burst of changes is checked together."""
 MODULE_SECONDS = 5.0
-"""The interval at which br_netfilter is turned off, since its loading changes no route."""
+"""The interval for disabling br_netfilter, since loading it sends no rtnetlink notification."""
 
 
 class RouteKeeper:
@@ -51,7 +51,7 @@ class RouteKeeper:
                         log.warning("restored the machine's missing routes to pods")
                 except OSError as error:
                     log.error("cannot restore the routes to pods: %s", error.strerror)
-                with contextlib.suppress(OSError):  # An overflow is news, too.
+                with contextlib.suppress(OSError):  # A buffer overflow also indicates changes.
                     await asyncio.get_running_loop().sock_recv(changes, 1)
 
 

@@ -50,14 +50,15 @@ _ROUTER_SYSCTLS = {
     "ipv6/conf/all/disable_ipv6": 1,
 }
 _NODE_SYSCTLS = {
-    "ipv4/conf/all/accept_source_route": 0,  # It would hide a packet's real destination.
-    # A transparent socket has a pod's address, so it stays below the ports that the pod chooses.
+    # Source routing would hide a packet's real destination.
+    "ipv4/conf/all/accept_source_route": 0,
+    # Transparent sockets bind pod IPs, so their ports must be below the pods' ephemeral range.
     "ipv4/ip_local_port_range": "1024 32767",
     "ipv4/tcp_tw_reuse": 1,
-    "ipv4/icmp_ratelimit": 0,  # Every denied datagram is answered.
+    "ipv4/icmp_ratelimit": 0,  # Every denied datagram gets its ICMP error.
 }
 _POD_SYSCTLS = {
-    "ipv6/conf/default/disable_ipv6": 1,  # ::1 stays
+    "ipv6/conf/default/disable_ipv6": 1,  # The loopback interface keeps ::1.
     "ipv4/ip_unprivileged_port_start": 0,  # as in containerd and Docker
 }
 
@@ -76,12 +77,10 @@ def policy_table_name(pods: IPv4Network) -> str:
 
 
 class Router:
-    """One process's handle on the router. Every call takes a millisecond or two, and may raise
-    OSError.
-    """
+    """One process's handle on the router. Calls take 1 to 2 ms, and may raise OSError."""
 
     def __init__(self, network: IPv4Network, namespace: Namespace, table: socket.socket) -> None:
-        """`network` is a /16; `table` the netlink socket that owns the machine's rules."""
+        """`network` is a /16, and `table` is the netlink socket that owns the machine's table."""
         self.network = network
         self.services, self.pods, *_ = network.subnets(prefixlen_diff=2)
         self.namespace = namespace
@@ -93,8 +92,10 @@ class Router:
 
     @classmethod
     def create(cls, network: IPv4Network, owner: str) -> "Router":
-        """Create a router whose link has the alias `owner`. Raises FileExistsError if one
-        exists, and BlockingIOError if the table of an earlier one does.
+        """Create a router whose link has the alias `owner`.
+
+        Raises FileExistsError if the router exists, and BlockingIOError if the nftables table of an
+        earlier one still does.
         """
         with contextlib.ExitStack() as undo:
             table = undo.enter_context(netlink.connect(netlink.NETFILTER))
@@ -123,15 +124,16 @@ class Router:
 
     @functools.cached_property
     def has_services(self) -> bool:
-        """Whether the `service_ranges` are the router's addresses instead of its host's.
+        """Whether the `service_ranges` are local to the router's namespace, not to its host.
 
-        Without root there is no need, since the host is a namespace of the cluster. The router of
-        an earlier release stays as it is, because an upgrade hands its listeners over.
+        A rootless cluster does not need that, since its host is already a private namespace. A
+        router from an earlier release keeps them on the host, because an upgrade hands over the
+        listeners that are bound there.
         """
         return any(route.destination == self.service_ranges[-1] for route in self.inside.routes())
 
     def use_subnets(self, services: IPv4Network, pods: IPv4Network) -> None:
-        """Route other ranges than the network's first two quarters. Idempotent.
+        """Use custom Service and pod CIDRs instead of the network's first two /18s. Idempotent.
 
         Raises FileExistsError if the machine has another route into one of them.
         """
@@ -161,10 +163,10 @@ class Router:
         return Route(addresses, self.link.index, None, self.host_address, LOCAL_TABLE, local=True)
 
     def repair(self, pods: IPv4Network | None = None) -> bool:
-        """Restore the machine's link and routes, including those to `pods`; return whether any was
-        lost.
+        """Restore the machine's link and routes, and return whether any route was missing.
 
-        Linux deletes the routes through a link that goes down, and does not bring them back.
+        This includes the routes to `pods`. Linux deletes the routes through a link that goes down,
+        and does not restore them when it comes up.
         """
         if self.host.find_link(link_name(self.network)) is None:
             text = f"link {link_name(self.network)} was deleted; run `podling down`, `podling up`"
@@ -184,9 +186,9 @@ class Router:
         return True
 
     def bypass_bridge_filter(self) -> None:
-        """Turn off br_netfilter, which would bridge a translated packet instead of routing it.
+        """Turn off br_netfilter, which would bridge a packet after DNAT instead of routing it.
 
-        The module turns itself on in every namespace when it is loaded, as Docker does.
+        Loading the module, as Docker does, enables it in every namespace.
         """
         with self.namespace.entered():
             set_sysctls(_BRIDGE_SYSCTLS)
@@ -200,9 +202,7 @@ class Router:
         self.put_rules(firewall.hide_machine(pods, ranges, client_ports()))
 
     def add_bridge(self, name: str) -> None:
-        """Create a bridge in the router if it is missing. The router has the same address on
-        each.
-        """
+        """Create a bridge in the router if it is missing, and give it the router's address."""
         with contextlib.suppress(FileExistsError):
             self.inside.add_bridge(Link(name, mac_of(self.address), self.link.mtu))
         self.inside.put_address(self.inside.set_up(name), IPv4Interface(self.address))
@@ -212,7 +212,8 @@ class Router:
         self._set_up_for_nodes()  # An earlier version may have created the router.
         self.add_bridge(_bridge(pods))
         self.host.put_address(self.link.index, IPv4Interface(pods[1]))
-        # Routes to peers end with that address only if no wider route makes it local.
+        # The kernel deletes the routes to peers together with their source, `pods[1]`, but only if
+        # no wider `local` route covers that address.
         for addresses in pods.address_exclude(IPv4Network(pods[1])):
             self.host.put_route(self.local_route(addresses))
 
@@ -250,9 +251,7 @@ class Router:
         return namespace
 
     def remove_pod(self, address: IPv4Address) -> None:
-        """Route a pod's address to the machine again; the veth is deleted with the pod's
-        namespace.
-        """
+        """Route a pod's address to the machine again. Its veth is deleted with its namespace."""
         self.host.delete_route(self._host_route(address))
         self.inside.delete_route(Route(IPv4Network(address), link=0))
 
@@ -269,7 +268,10 @@ class Router:
             return socket.socket(socket.AF_INET, kind)
 
     def transparent_socket(self, kind: int) -> socket.socket:
-        """A socket that may bind any address, and gets the replies of pods with a namespace."""
+        """Return an IP_TRANSPARENT socket in the router, which may bind any source address.
+
+        It receives the replies of pods that have a network namespace.
+        """
         with self.namespace.entered():
             made = socket.socket(socket.AF_INET, kind)
         made.setsockopt(socket.IPPROTO_IP, socket.IP_TRANSPARENT, 1)
@@ -284,7 +286,7 @@ class Router:
             yield made
 
     def _host_route(self, pod: IPv4Address, source: IPv4Address | None = None) -> Route:
-        # In the table of the node's `local` route, which would win over any other table.
+        # It must be in the same table as the node's `local` route, since that table is read first.
         return Route(IPv4Network(pod), self.link.index, self.address, source, LOCAL_TABLE)
 
     def _set_up_for_nodes(self) -> None:
@@ -319,7 +321,7 @@ class Router:
         link = self.host.set_up(name, alias=owner)
         try:
             self._put_host_rules(link)
-        except PermissionError:  # The steps before have shown that we have the privilege.
+        except PermissionError:  # The earlier steps succeeded, so no privilege is missing.
             text = f"another process still owns the nftables table {name}"
             raise BlockingIOError(errno.EAGAIN, text) from None
         self.repair()
@@ -339,7 +341,7 @@ class Router:
         _services, _pods, *others = self.network.subnets(prefixlen_diff=2)
         routed = self.service_ranges if self.has_services else []
         return [
-            # What is unassigned must not leave the machine.
+            # Packets to unassigned addresses must not leave the machine by the default route.
             *(Route(each, link) for each in self.ranges),
             Route(IPv4Network(self.address), link, table=LOCAL_TABLE),
             *(Route(each, link, self.address, self.host_address, LOCAL_TABLE) for each in routed),
@@ -347,7 +349,7 @@ class Router:
         ]
 
     def _node_routes(self, pods: IPv4Network) -> list[Route]:
-        # Routes to peers end with the first address only if no wider route makes it local.
+        # The first address is excluded for the same reason as in `add_node`.
         own = map(self.local_route, pods.address_exclude(IPv4Network(pods[1])))
         attached = (
             route.destination.network_address

@@ -1,8 +1,8 @@
-"""Writes the nftables table in the router that sends a node's pods to the endpoints of Services.
+"""Writes the nftables table in the router that load-balances Services for a node's pods.
 
-It translates the destination of a connection's first packet, as kube-proxy does. NetworkPolicies
-and faults then see a direct call. What the table does not list goes on to the node's relay. The
-table outlasts the node process.
+It applies DNAT to a connection's first packet, as kube-proxy does, so NetworkPolicies and link
+faults see the endpoint as the destination. Traffic to frontends that the table does not list goes
+to the node's userspace relay. The table outlasts the node process.
 """
 
 import socket
@@ -27,7 +27,7 @@ TRANSACTION_BYTES = 100_000
 """Chains are sent in parts of this size, because only root may enlarge a socket's buffer."""
 _PROTOCOLS = {"TCP": socket.IPPROTO_TCP, "UDP": socket.IPPROTO_UDP}
 _NODE_BITS = 0xFFFF0000
-"""The part of a UDP flow's mark that tells its node. The rest tells its frontend and endpoint."""
+"""The bits of a conntrack mark that identify the node. The rest hash the frontend and endpoint."""
 
 
 class Target(NamedTuple):
@@ -38,7 +38,7 @@ class Target(NamedTuple):
     endpoints: tuple[Endpoint, ...]
     affinity_seconds: int = 0
     is_dropped: bool = False
-    """Whether they get no answer instead, as when a traffic policy excludes all endpoints."""
+    """Whether to drop them instead of refusing, as when a traffic policy excludes all endpoints."""
     serving: tuple[Endpoint, ...] = ()
     """Endpoints that keep their UDP flows even if they get no new ones, such as draining ones."""
 
@@ -53,22 +53,23 @@ class ServiceTable:
     def __init__(self, router: Router, pods: IPv4Network) -> None:
         self.pods = pods
         self.log_group = int(pods[1]) & 0xFFFF
-        """It gets the first packet of each connection, with the endpoint's address as prefix."""
+        """The NFLOG group for each connection's first packet. The prefix is the endpoint's IP."""
         self.written: Mapping[Frontend, Target] | None = None
-        """What the kernel has, or None if that is nothing or the work of an earlier process."""
+        """The targets that this process has written to the kernel, or None if it has not."""
         self._marks: dict[tuple[Frontend, Endpoint], int] | None = None
-        """The marks that UDP flows may have, by frontend and endpoint."""
+        """The conntrack marks that UDP flows may have, by frontend and endpoint."""
         self._router = router
         self._name = "services{2}-{3}".format(*pods.network_address.packed)
         with router.namespace.entered():
             self._connection = netlink.connect(netlink.NETFILTER)
-            # A late packet would otherwise keep the endpoint's address, and provoke a reset.
+            # Otherwise an out-of-window packet would skip reverse NAT and provoke a TCP reset.
             set_sysctls({"netfilter/nf_conntrack_tcp_be_liberal": 1})
 
     def write(self, targets: Mapping[Frontend, Target], *, is_suspended: bool = False) -> None:
-        """Put `targets` in force, but leave new connections to the relay if it `is_suspended`.
+        """Apply `targets`. With `is_suspended`, new connections go to the relay instead.
 
-        A TCP connection always keeps its endpoint, and a UDP flow while that is serving.
+        A TCP connection always keeps its endpoint. A UDP flow keeps it while the endpoint is
+        serving; after that, its conntrack entry is deleted.
         """
         self._write_rules({} if is_suspended else targets)
         self._forget_stale_flows(targets)
@@ -96,7 +97,7 @@ class ServiceTable:
         self.written = targets
 
     def _forget_stale_flows(self, targets: Mapping[Frontend, Target]) -> None:
-        if self._marks is None:  # Only the kernel knows the flows of an earlier process.
+        if self._marks is None:  # After a restart, recover the marks from the conntrack table.
             found = conntrack.marked(self._connection, self.log_group << 16, _NODE_BITS)
             self._marks = {((*each.called, "UDP"), each.reached): each.mark for each in found}
         marks = {
@@ -110,7 +111,7 @@ class ServiceTable:
         self._marks = marks
 
     def delete(self) -> None:
-        """Leave everything to the relay. This breaks the connections that were translated."""
+        """Delete the table, so that the relay gets all traffic. Connections with DNAT break."""
         self.written = None
         nft.delete_tables(self._connection, self._name, [nft.IP])
 
@@ -124,7 +125,8 @@ class ServiceTable:
         chains = {(at[0], _PROTOCOLS[at[2]], at[1]): _chain_name(at) for at in targets}
         own = nft.saddr(self.pods)
         dispatch = [
-            nft.tcp_not_opening() + nft.accept(),  # The relay had it before this table existed.
+            # A connection that predates this table stays with the relay.
+            nft.tcp_not_opening() + nft.accept(),
             nft.iifname(UPLINK) + nft.accept(),  # Replies to the machine might bypass the router.
             own + sets.goto_by_destination(chains),
             own + nft.l4proto(socket.IPPROTO_ICMP) + nft.daddr(self._router.services) + nft.drop(),
@@ -152,14 +154,15 @@ class ServiceTable:
                 yield nft.expiring_set(self._name, clients)
                 send = nft.update_saddr(clients, target.affinity_seconds) + send
                 returning.append(nft.saddr_in(clients) + send)
-            # A random choice would be made again after a dropped packet, and so hide a fault.
+            # Hash the source. With a random choice, a retransmission could reach another endpoint
+            # and hide an injected fault.
             new.append(nft.source_hash(number, len(target.endpoints)) + send)
         otherwise = [nft.drop()] if target.is_dropped else firewall.refusal()
         chain = Chain(name, None, 0, [*returning, *new] or otherwise)
         yield from nft.table(self._name, [chain], Sets())
 
     def _mark(self, frontend: Frontend, endpoint: Endpoint) -> int:
-        # Flows outlast an upgrade, so their marks must stay the same in every release.
+        # Conntrack entries outlast an upgrade, so every release must compute the same marks.
         return self.log_group << 16 | zlib.crc32(f"{frontend} {endpoint}".encode()) & ~_NODE_BITS
 
 

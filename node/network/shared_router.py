@@ -1,7 +1,7 @@
 """Shares one router among all processes of a cluster; it lasts while any of them lives.
 
-The first one creates it. Each notes its two descriptors in a directory, in a file named by its pid,
-and later ones copy them from a process that still runs (pidfd_getfd(2)).
+The first process creates it. Each holder lists its two file descriptors in a file named after its
+PID, and later processes copy them from a running holder with pidfd_getfd(2).
 
 An ordinary user cannot change the machine's network, so a new namespace takes its place as the
 router's host. A thread that acquires the router moves there, and cannot return.
@@ -28,8 +28,8 @@ _ALIAS_MAX = 200
 def acquire(network: IPv4Network, folder: Path) -> Router:
     """Return the router of the processes that share `folder`, creating it if necessary.
 
-    Raises OSError: FileExistsError if the machine uses the network otherwise, and BlockingIOError
-    while the last holders are ending, when their descriptors can no longer be copied but are open.
+    Raises OSError. FileExistsError means that something else uses the network. BlockingIOError
+    means that the last holders are exiting: their descriptors are open, but cannot be copied.
     """
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / "lock").open("w") as lock:
@@ -43,7 +43,7 @@ def acquire(network: IPv4Network, folder: Path) -> Router:
 
 
 def borrow(network: IPv4Network, folder: Path) -> Router | None:
-    """Return root's router for a moment's use, or None if no process holds it.
+    """Return a root cluster's router for temporary use, or None if no process holds it.
 
     This neither creates a router nor waits for the lock. Raises PermissionError.
     """
@@ -79,9 +79,7 @@ def enter_host(folder: Path) -> None:
 
 
 def remove_links(folder: Path) -> None:
-    """Delete the router's links at once after its last holder has ended, as the kernel soon
-    would.
-    """
+    """Delete the router's links after its last holder has exited, ahead of the kernel's cleanup."""
     with contextlib.closing(RouteSocket()) as host:
         for _, name in socket.if_nameindex():
             link = host.find_link(name) if name.startswith("podling") else None
@@ -153,6 +151,6 @@ def _copy_descriptors(note: Path) -> list[int]:
 
 
 def check_sharing(folder: Path) -> None:
-    """Raise OSError unless what this process has acquired can be copied; seccomp may forbid it."""
+    """Raise OSError if the router's descriptors cannot be copied, as when seccomp forbids it."""
     for copy in _copy_descriptors(folder / str(os.getpid())):
         os.close(copy)

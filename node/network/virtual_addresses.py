@@ -1,7 +1,7 @@
 """Addresses that a machine has only while this process lives, such as a load balancer's.
 
-Each is a `local` route, for which Linux answers ARP on every link. The routes go through a veth
-whose other end is in a namespace that only this process holds, so they end with it.
+Each is a `local` route, for which Linux answers ARP on every interface. The routes use a veth whose
+peer is in a namespace that only this process holds, so the kernel removes them when it exits.
 """
 
 import contextlib
@@ -58,7 +58,7 @@ class LocalRoutes:
         return index
 
     def _route(self, address: str) -> Route:
-        # A metric of its own: another node of this machine may not have withdrawn its route yet.
+        # The metric is unique, as another node on this machine may not have deleted its route yet.
         destination = IPv4Network(address)
         return Route(destination, self._link, table=LOCAL_TABLE, local=True, metric=self._link)
 

@@ -1,4 +1,4 @@
-"""Lists and deletes tracked connections. Constants: linux/netfilter/nfnetlink_conntrack.h."""
+"""Lists and deletes conntrack entries. Constants: linux/netfilter/nfnetlink_conntrack.h."""
 
 import socket
 from collections.abc import Iterator
@@ -16,11 +16,11 @@ _ADDRESSES = 1
 _PORTS = 2
 _SOURCE = (1, 2)
 _DESTINATION = (2, 3)
-"""The attributes of one end, among a direction's addresses and among its ports."""
+"""The netlink attribute types of the address and the port in a conntrack tuple."""
 
 
 class Tracked(NamedTuple):
-    """A connection's mark, and its destination before and after translation."""
+    """A conntrack entry's mark, and its destination before and after DNAT."""
 
     mark: int
     called: tuple[str, int]
@@ -28,7 +28,7 @@ class Tracked(NamedTuple):
 
 
 def marked(connection: socket.socket, mark: int, mask: int) -> Iterator[Tracked]:
-    """Yield the IPv4 connections whose mark has these bits under `mask`. Raises OSError."""
+    """Yield the IPv4 conntrack entries whose mark equals `mark` under `mask`. Raises OSError."""
     query = Message(_GET, netlink.DUMP, bytes([socket.AF_INET, 0, 0, 0]) + _filter(mark, mask))
     for reply in netlink.request(connection, "list UDP flows", query):
         found = attributes(reply[4:])
@@ -37,7 +37,7 @@ def marked(connection: socket.socket, mark: int, mask: int) -> Iterator[Tracked]
 
 
 def forget(connection: socket.socket, mark: int) -> None:
-    """Delete the connections that have this mark. Raises OSError."""
+    """Delete the conntrack entries that have this mark. Raises OSError."""
     chosen = _filter(mark, 0xFFFFFFFF)
     netlink.request(connection, "forget UDP flows", Message(_DELETE, 0, bytes(4) + chosen))
 

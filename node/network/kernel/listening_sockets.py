@@ -30,7 +30,7 @@ def listening() -> Iterator[tuple[str, int, str, int]]:
                         )
                         for reply in replies
                     ]
-                except FileNotFoundError:  # a kernel without this protocol's diag module
+                except FileNotFoundError:  # The kernel lacks this protocol's diag module.
                     found = list(_from_proc(protocol, family, states))
                 for address, port, inode in found:
                     if family == socket.AF_INET:

@@ -1,7 +1,8 @@
-"""Network namespaces (network_namespaces(7)), held by descriptors and never by a mount.
+"""Network namespaces (network_namespaces(7)), held by file descriptors and never by a mount.
 
-So a namespace ends with the last process that holds it, however that ends, and takes its links
-along. Only the calling thread enters one; a socket stays in the namespace in which it was made.
+The kernel therefore destroys a namespace and its interfaces when the last process that holds it
+exits, even after a crash. Entering a namespace affects only the calling thread, and a socket stays
+in the namespace in which it was created.
 """
 
 import contextlib
@@ -39,7 +40,7 @@ class Namespace:
 
     @classmethod
     def create_with_owner(cls) -> "Namespace":
-        """Create one that belongs to a new user namespace, which has all IDs of the current one.
+        """Create a namespace that is owned by a new user namespace with an identity ID mapping.
 
         Root of that user namespace has privileges over this network, and over nothing else.
         """
@@ -60,9 +61,7 @@ class Namespace:
 
     @property
     def path(self) -> str:
-        """The /proc path by which other processes can open the namespace, until it is closed
-        here.
-        """
+        """The /proc path by which other processes can open the namespace until `close`."""
         return f"/proc/{os.getpid()}/fd/{self.descriptor}"
 
     @property
@@ -71,8 +70,9 @@ class Namespace:
 
     @contextlib.contextmanager
     def entered(self) -> Iterator[None]:
-        """Enter the namespace in this thread. Never await inside, or other tasks would run in
-        it.
+        """Enter the namespace in this thread for the duration of the block.
+
+        Never await inside the block, or other tasks would run in the namespace too.
         """
         with _restoring_namespace():
             _enter(self.descriptor)
@@ -109,7 +109,8 @@ def allow_ping() -> None:
     name, last = "ipv4/ping_group_range", min(_mapped_ids("gid_map")[-1][-1], (1 << 31) - 1)
     set_sysctls({name: f"0 {last}"})
     if get_sysctl(name).split() != ["0", str(last)]:
-        # The range is one of the machine's IDs, where the user's own may follow the subordinate.
+        # The kernel stores the range as host GIDs. GID 0 maps to the user's own, which may be
+        # higher than the subordinate GIDs, and then the range is empty.
         set_sysctls({name: f"1 {last}"})
 
 

@@ -27,14 +27,14 @@ class Message(NamedTuple):
 
 
 def connect(protocol: int) -> socket.socket:
-    """A socket for the calling thread's network namespace, which it keeps alive."""
+    """Open a netlink socket in this thread's network namespace, which the socket keeps alive."""
     return socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, protocol)
 
 
 def request(connection: socket.socket, what: str, *messages: Message) -> list[bytes]:
-    """Send messages and return the reply payloads. Raises OSError with a text starting with `what`.
+    """Send messages and return the reply payloads. Raises OSError with the text "cannot `what`".
 
-    The kernel queues its replies within our own system calls, so there is never one to wait for.
+    The kernel queues its replies synchronously, during our system calls, so this never has to wait.
     """
     data = b"".join(map(encode, messages))
     if len(data) > _REPLY_MAX:  # A transaction must fit in the socket's buffer.
@@ -69,7 +69,7 @@ def nested(kind: int, *children: bytes) -> bytes:
 
 
 def attributes(data: bytes) -> dict[int, bytes]:
-    """The values of a sequence of attributes, by type."""
+    """Decode a sequence of netlink attributes, and return their values by type."""
     found, at = {}, 0
     while at < len(data):
         length, kind = struct.unpack_from("=HH", data, at)

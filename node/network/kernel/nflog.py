@@ -12,7 +12,7 @@ _PACKET, _CONFIG = 4 << 8, 4 << 8 | 1
 _COMMAND, _MODE, _PAYLOAD, _PREFIX = 1, 2, 9, 10
 _BIND, _COPY_PACKET = 1, 2
 HEADERS = 64
-"""Bytes that are copied of each packet: the longest IPv4 header, and two ports."""
+"""The bytes to copy from each packet: enough for the longest IPv4 header and two ports."""
 
 
 def subscribe(group: int) -> socket.socket:

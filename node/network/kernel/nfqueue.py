@@ -39,15 +39,15 @@ class PacketQueue:
     def __init__(self, number: int, transit: Transit, resend: socket.socket | None = None) -> None:
         """With `resend`, a raw socket, each packet is dropped at once and a copy is sent later.
 
-        That is for TCP packets of this namespace's own sockets, which send no more while two of
-        theirs are held (TCP Small Queues). Raises OSError.
+        TCP sockets of this namespace need that, because they stop sending while two of their
+        packets are queued (TCP Small Queues). Raises OSError.
         """
         self._number = number
         self._transit = transit
         self._resend = resend
         self._loop = asyncio.get_running_loop()
         self._held: dict[bytes, Callable[[], object]] = {}
-        """What sends each waiting packet on, by its ID and in the order of arrival."""
+        """The callback that releases each delayed packet, by packet ID in order of arrival."""
         configuration = self._message(
             _CONFIG,
             attribute(_COMMAND, struct.pack("!B3x", _BIND)),
@@ -66,7 +66,7 @@ class PacketQueue:
         self._loop.add_reader(self._socket, self._receive)
 
     def close(self) -> None:
-        """Send the waiting packets on at once, and stop."""
+        """Release all delayed packets at once, and close the queue."""
         for packet_id in list(self._held):
             self._release(packet_id)
         self._loop.remove_reader(self._socket)

@@ -42,7 +42,7 @@ _IPV4_TYPE, _IFNAME_TYPE, _IFNAME_SIZE = 7, 41, 16
 _PROTOCOL_TYPE, _PORT_TYPE, _VERDICT_TYPE = 12, 13, -256
 _SET_NAME = "__set%d"
 _ELEMENTS_PER_MESSAGE = 500
-"""The length of an attribute has 16 bits."""
+"""Limits the size of a message, because the length field of a netlink attribute has 16 bits."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,10 +57,10 @@ class Chain:
 
 
 class Sets:
-    """Makes matches against anonymous sets for one table. Each must be used in exactly one rule."""
+    """Builds matches against one table's anonymous sets. Use each match in exactly one rule."""
 
     def __init__(self, first_id: int = 0) -> None:
-        """The IDs of the sets in one transaction must differ."""
+        """Number the sets from `first_id`. Their IDs must be unique within a transaction."""
         self.next_id = self._first_id = first_id
         self._sets: list[tuple[int, int, int, list[bytes]]] = []
         """The flags, key type, key length and elements of each set."""
@@ -119,7 +119,7 @@ class Sets:
         )
         if len(bounds) == 2:
             return load + _between(bounds[0].to_bytes(4), (bounds[1] - 1).to_bytes(4))
-        # A range that reaches the last address has no end.
+        # An interval that includes 255.255.255.255 has no end element.
         ends = zip(filter(IPV4.__contains__, bounds), itertools.cycle((False, True)))
         elements = list(itertools.starmap(_bound, ends))
         return load + self._lookup(_INTERVALS, _IPV4_TYPE, 4, elements)
@@ -147,7 +147,7 @@ def put_table(
 def table(
     name: str, chains: Sequence[Chain], sets: Sets, *, family: int = IP, owned: bool = False
 ) -> Iterator[Message]:
-    """Yield the messages that put a table. A chain must come before those that jump to it."""
+    """Yield the messages that add or update a table. List a chain before those that jump to it."""
     yield _message(family, _NEWTABLE, netlink.CREATE, _fields(name, _OWNER if owned else 0))
     yield from sets.messages(family, name)
     for chain in chains:
@@ -157,7 +157,7 @@ def table(
 def expiring_set(table: str, name: str) -> Message:
     """Return the message that adds a set for `update_saddr`, unless it exists."""
     unused = (None,) * 4
-    no_id = -1  # The kernel demands one, but rules find this set by its name.
+    no_id = -1  # The kernel requires an ID, but rules refer to this set by name.
     declared = _fields(table, name, _EXPIRING_AND_DYNAMIC, _IPV4_TYPE, 4, *unused, no_id)
     return _message(IP, _NEWSET, netlink.CREATE, declared)
 
@@ -179,7 +179,7 @@ def prune(connection: socket.socket, table: str, kept: Container[str]) -> None:
 def delete_tables(
     connection: socket.socket, name: str, families: Iterable[int] = (IP, BRIDGE)
 ) -> None:
-    """Delete the tables with this name, if that for IPv4 exists."""
+    """Delete the tables with this name in all `families`, provided that the IPv4 table exists."""
     try:
         netlink.request(connection, "find a table", _message(IP, _GETTABLE, 0, _fields(name)))
     except FileNotFoundError:
@@ -422,7 +422,7 @@ def _address(offset: int, network: IPv4Network) -> bytes:
 
 @functools.lru_cache(maxsize=16384)
 def _bound(address: int, is_end: bool) -> bytes:
-    """Return the element of a set of intervals at which one begins or ends."""
+    """Return the set element that marks the start or the end of an interval."""
     return nested(1, _fields(attribute(1, address.to_bytes(4)), None, _INTERVAL_END * is_end))
 
 
@@ -450,8 +450,9 @@ def _expression(name: str, *values: int | str | bytes | None) -> bytes:
 
 
 def _fields(*values: int | str | bytes | None) -> bytes:
-    """Encode attributes numbered from 1 in the header's order. None is skipped; bytes are
-    nested.
+    """Encode values as netlink attributes, numbered from 1 as in the enums of nf_tables.h.
+
+    None skips a number, and bytes become a nested attribute.
     """
     encoded = b""
     for kind, value in enumerate(values, 1):

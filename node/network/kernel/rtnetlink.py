@@ -43,9 +43,7 @@ _NEW, _PUT = netlink.CREATE | netlink.EXCLUSIVE, netlink.CREATE | netlink.REPLAC
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """A network interface. `index` and `alias` are reported by the kernel, and ignored on
-    creation.
-    """
+    """A network interface. The kernel reports `index` and `alias`; creation ignores them."""
 
     name: str
     mac: bytes
@@ -170,7 +168,7 @@ class RouteSocket:
         return _read_route(self._request(f"find a route to {address}", _GETROUTE, 0, payload)[0])
 
     def add_mark_rule(self, mark: int, table: int) -> None:
-        """Route packets that have `mark` by `table`."""
+        """Add a policy routing rule that looks up `table` for packets with the firewall `mark`."""
         payload = _ROUTE.pack(socket.AF_INET, 0, table, 0, 0, _TO_TABLE, 0)
         self._request("add a routing rule", _NEWRULE, _NEW, payload + attribute(_FRA_FWMARK, mark))
 
@@ -179,7 +177,7 @@ class RouteSocket:
         self._put_entry(_NEIGHBOUR.pack(socket.AF_INET, link, _PERMANENT, 0), address)
 
     def put_bridge_entry(self, port: int, address: IPv4Address) -> None:
-        """Have the bridge of `port` send frames for `mac_of(address)` there, and never flood."""
+        """Add a static FDB entry for `mac_of(address)` on a bridge port, to avoid flooding."""
         self._put_entry(_NEIGHBOUR.pack(socket.AF_BRIDGE, port, _NOARP, _MASTER | _STICKY), address)
 
     def put_tunnel_endpoint(self, link: int, remote: IPv4Address) -> None:

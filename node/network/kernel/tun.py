@@ -9,8 +9,10 @@ import os
 import struct
 
 HEADER = 10
-"""The size of the `virtio_net_hdr` before each packet. With it, the kernel passes up to 64 KiB of a
-TCP stream as one packet, and the receiving kernel splits it again only if it must.
+"""The size of the `virtio_net_hdr` before each packet.
+
+The header enables segmentation offload: the kernel passes up to 64 KiB of a TCP stream as one
+packet, and the receiving kernel splits it only if it must.
 """
 PACKET_MAX = HEADER + 0xFFFF
 

@@ -27,9 +27,7 @@ class Type(enum.IntEnum):
     """Opens a stream, with its source and destination. The node that dialed uses odd numbers."""
     DATA = 3
     END = 4
-    """The frame type that half-closes a stream: the sender has no more data, and the other
-    direction stays open.
-    """
+    """Half-closes a stream: the sender has no more data, but the other direction stays open."""
     RESET = 5
     CREDIT = 6
     """Grants the stream more bytes to send; the payload is the number, in 4 bytes."""
@@ -38,7 +36,7 @@ class Type(enum.IntEnum):
     PACKET = 8
     """Carries an IPv4 packet of a private network, after its `virtio_net_hdr`."""
     RESTARTING = 9
-    """Asks that new clients wait for the sender's next link. Earlier releases ignore it."""
+    """Asks the peer to queue new clients until the sender reconnects. Old releases ignore it."""
 
 
 class Decoder:
@@ -48,7 +46,7 @@ class Decoder:
         self._buffer = bytearray()
 
     def feed(self, data: bytes) -> Iterator[tuple[int, int, bytearray]]:
-        """Type, stream and payload of each frame that is complete now. Raises ValueError."""
+        """Yield the type, stream and payload of each complete frame. Raises ValueError."""
         buffer = self._buffer
         buffer += data
         while len(buffer) >= HEADER.size:

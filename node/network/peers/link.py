@@ -40,8 +40,7 @@ class LinkDependencies:
     revoked_groups: Container[str]
     moved_ports: dict[Listener, int]
     redirected: bool
-    """Whether this node's pods are bound to their own address when they bind the wildcard address.
-    """
+    """Whether the shim redirects a pod's wildcard `bind` to the pod's own address."""
     before_data: Callable[[], None]
     on_problem: OnProblem
 
@@ -62,11 +61,9 @@ class Link(TlsLink):
         self._streams: dict[int, Stream] = {}
         self._numbers = itertools.count(1 if node.own.name < peer.name else 2, 2)
         self._udp_clients: OrderedDict[Address, Address] = OrderedDict()
-        """The UDP clients that may get replies: their address as the peer knows it, to their real
-        one.
-        """
+        """The real address of each UDP client that may get replies, by the one the peer sees."""
         self._called: OrderedDict[tuple[Address, Address], Address] = OrderedDict()
-        """For a peer's UDP client and a server on a moved port, the address that was called."""
+        """The original destination for each pair of a remote UDP client and a remapped port."""
 
     def announce(self, listeners: frozenset[Listener]) -> None:
         """Let the peer reach these sockets of this node's pods."""
@@ -155,7 +152,7 @@ class Link(TlsLink):
     def _send_datagram(self, data: bytes, source: Address, destination: Address) -> None:
         identity = self._called.get((destination, source)) or self._identity(source)
         if identity != source and not self._node.redirected:
-            # A server on all addresses replies from 127.0.0.1, whichever was called.
+            # A server bound to 0.0.0.0 replies from 127.0.0.1, whichever address the client used.
             servers = (one[:2] for one in self._announced if one[1:] == (source[1], "UDP"))
             identity = next(servers, identity)
         self._udp_clients[identity] = source
@@ -181,9 +178,7 @@ class Link(TlsLink):
             self._mirrors.send(data, source, real)
 
     def _identity(self, source: Address) -> Address:
-        """Return the source to show the peer; a caller that is not a pod gets the node's
-        address.
-        """
+        """Return the source that the peer sees, which is the node's for a non-pod client."""
         pods = self._node.own.pods
         return source if IPv4Address(source[0]) in pods else (str(pods[1]), source[1])
 

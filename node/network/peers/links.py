@@ -54,9 +54,7 @@ def pod_listeners(
 
 
 def within_limit(listeners: frozenset[Listener]) -> frozenset[Listener]:
-    """Trim listeners to the number that a peer accepts, dropping those of the pods with the
-    most.
-    """
+    """Trim listeners to the peer's limit, starting with the pods that have the most."""
     counts = Counter(address for address, _, _ in listeners)
     return frozenset(sorted(listeners, key=lambda one: (counts[one[0]], one))[:LISTENERS_MAX])
 
@@ -127,9 +125,7 @@ class Links:
                 self._announce()
 
     def _announce_new(self) -> None:
-        """Scan for listeners early, since a pod may be about to send a new port's number, as FTP
-        does.
-        """
+        """Scan for listeners early, as a pod may be about to send a new port number (like FTP)."""
         if self._extra_scans < EXTRA_SCANS and self._records.latest != self._latest_listen:
             self._extra_scans += 1
             self._announce()

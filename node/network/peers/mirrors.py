@@ -1,10 +1,10 @@
 """Mirrors: local sockets that stand in for those of a peer's pods, at the same addresses.
 
-In loopback mode the peer's pod range is local here too, and otherwise unused. So whatever connects
-to a pod of the peer (a pod, a proxy, the API server, curl) arrives at a mirror, and is refused
-where that pod does not listen.
+In loopback mode, the peer's pod CIDR is local on this machine too, and otherwise unused. Any client
+of a peer's pod (a pod, a proxy, the API server, curl) therefore connects to a mirror, or is refused
+if the pod does not listen on that port.
 
-A mirror whose port is not available moves to another one, which only the service proxy knows.
+If a mirror's port is unavailable, it binds another one, which only the service proxy knows.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ class Mirrors:
         *,
         move_all: bool,
     ) -> None:
-        """Both callbacks get what has arrived, with its source and its destination.
+        """The callbacks receive a connection or a datagram, its source and its destination.
 
         `move_all` moves every mirror to another port, because this node's pods bind all addresses
         and a mirror would block them.
@@ -53,9 +53,7 @@ class Mirrors:
         """The UDP sockets for the peer's unannounced source addresses, in order of use."""
 
     def replace(self, announced: set[Listener]) -> dict[Listener, OSError]:
-        """Mirror exactly these listeners, and return the new ones that could not get their own
-        port.
-        """
+        """Mirror exactly these listeners, and return the bind errors of newly announced ones."""
         failed = {}
         for listener in self._servers.keys() - announced:
             self._close(self._servers.pop(listener))
@@ -65,7 +63,7 @@ class Mirrors:
                 moved, self._servers[listener] = self._servers[listener], self._take(listener)
                 self._close(moved)
                 del self._moved_ports[listener]
-        # A port has the first claim to its own number, before a lower one that is moved there.
+        # Bind high ports first, so that a remapped low port cannot take one of their numbers.
         for listener in sorted(announced - self._servers.keys(), reverse=True):
             try:
                 self._servers[listener] = self._take(listener, move=self._move_all)
@@ -78,7 +76,7 @@ class Mirrors:
         return failed
 
     def send(self, data: bytearray, source: Address, destination: Address) -> None:
-        """Send a datagram of the peer from its own address, where replies then arrive."""
+        """Deliver a peer's datagram from its original source address, to receive replies there."""
         key = (*source, "UDP")
         with contextlib.suppress(OSError):  # Datagrams may be lost.
             sender = self._servers.get(key)
@@ -89,7 +87,10 @@ class Mirrors:
             sender.sendto(data, destination)
 
     def keep_for_next_link(self) -> None:
-        """Stop serving, but let new clients wait. A moved mirror would not be found again."""
+        """Stop serving but keep the sockets open, so that new clients wait for the next link.
+
+        Mirrors on substitute ports are left out, because the next link could not find them.
+        """
         for listener in self._servers.keys() - self._moved_ports.keys():
             mirror = self._servers.pop(listener)
             kept_listeners.keep(mirror.dup())

@@ -39,8 +39,9 @@ class Peer(NamedTuple):
 
 
 class Members(Protocol):
-    """The machines that have joined the cluster. A Node is no proof, since its kubelet writes
-    it.
+    """The machines that have joined the cluster.
+
+    A Node object does not prove membership, because its own kubelet writes it.
     """
 
     nodes: set[tuple[str, str]]
@@ -50,9 +51,7 @@ class Members(Protocol):
 
 
 class Backend(Protocol):
-    """The backend that carries pod traffic between machines. Its calls may raise OSError, and are
-    then retried.
-    """
+    """Carries pod traffic between machines. Calls that raise OSError are retried."""
 
     async def start(self, own: Peer, on_problem: OnProblem) -> None: ...
 
@@ -63,7 +62,7 @@ class Backend(Protocol):
         """Connect to one peer, and return when this should be called again."""
 
     async def check(self, peer: Peer) -> str:
-        """Return what keeps the pods' traffic from a peer now, with the remedy, or ""."""
+        """Return why pod traffic cannot reach a peer, with the remedy, or "" if it can."""
 
     async def stop(self) -> None: ...
 
@@ -139,7 +138,7 @@ class PeerNetwork:
         await self._backend.stop()
 
     async def check(self) -> dict[str, str]:
-        """Try the pods' path to each peer, and return its problem, or "" if traffic passes."""
+        """Test pod connectivity, and return the problem for each peer, or "" if there is none."""
         peers = [peer for peer in self._connecting if not peer.foreign]
         found = await asyncio.gather(*map(self._backend.check, peers), return_exceptions=True)
         return {

@@ -28,7 +28,7 @@ PROBE_SECONDS = 1.5
 RECHECK_SECONDS = 10.0
 CHECK_SECONDS = 3.0
 CHECK_BYTES = 8192
-"""Enough for several packets of the full size, which a wrong MTU drops."""
+"""Enough for several full-size packets, so that the check detects a wrong MTU."""
 _ESTABLISHED = b"\1"
 
 
@@ -41,9 +41,7 @@ class Routes:
     def __init__(self, router: Router) -> None:
         self._router = router
         self._neighbours: dict[Peer, int] = {}
-        """The peers that are directly reachable on one of the machine's interfaces, with that
-        interface's index.
-        """
+        """The interface index for each peer that is reachable without a gateway."""
         self._peers: list[Peer] = []
         self._probes: asyncio.Server | None = None
         self._checks = TaskSet("checks", contain)
@@ -57,9 +55,11 @@ class Routes:
             vni = int(router.network.network_address) >> 16
             router.host.add_vxlan(link, router.namespace, vni, own.address, firewall.VXLAN_PORT)
         with router.namespace.entered():
-            set_sysctls({f"ipv4/conf/{TUNNEL}/rp_filter": 0})  # A peer may switch after us.
+            # A peer may still send through the tunnel after we have switched to a direct route.
+            set_sysctls({f"ipv4/conf/{TUNNEL}/rp_filter": 0})
         self._tunnel = router.inside.set_up(TUNNEL)
-        probed = [str(own.pods[0]), str(own.pods[1]), str(own.address)]  # The last: by joining.
+        # A joining machine probes the last of these addresses.
+        probed = [str(own.pods[0]), str(own.pods[1]), str(own.address)]
         self._probes = await asyncio.start_server(self._probed, probed, PEER_NETWORK_PORT)
 
     async def stop(self) -> None:
@@ -98,10 +98,10 @@ class Routes:
         await asyncio.sleep(RECHECK_SECONDS)
 
     async def check(self, peer: Peer) -> str:
-        """Call the peer from the router, so that the packets are forwarded as a pod's are."""
+        """Connect to the peer from the router, so that the packets are forwarded like a pod's."""
         router = self._router
         router.repair(self._own.pods)
-        # Through the tunnel, the call would succeed even though the proxy cannot get there.
+        # Check the host's route, which the proxy needs and a test through the tunnel bypasses.
         route = router.host.route_to(peer.pods[1])
         if route.gateway != peer.address and route.link != router.link.index:
             return (
@@ -134,7 +134,8 @@ class Routes:
                 self._use_link(peer)
         if not await _answers(self._own.pods[1], peer.pods[1]):
             if await _answers(self._own.address, peer.address):
-                self._use_tunnel(peer)  # The peer runs, so the link may have begun to drop pods.
+                # The peer is up, so the network may have begun to drop packets with pod addresses.
+                self._use_tunnel(peer)
             raise OSError(
                 f"no answer from {peer.pods[1]}; if that node runs, allow UDP port "
                 f"{firewall.VXLAN_PORT} between {self._own.address} and {peer.address}"

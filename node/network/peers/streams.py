@@ -12,8 +12,9 @@ from podling.aiokit.relay.tcp import reset
 from podling.node.network.peers.frames import PAYLOAD_MAX, Type
 
 WINDOW = 2 * 1024 * 1024
-"""The flow control window in bytes, enough for 1 Gbit/s at 12 ms. A sender may exceed it by one
-read.
+"""The flow control window in bytes, enough for 1 Gbit/s with a round trip of 12 ms.
+
+A sender may exceed it by one read.
 """
 
 
@@ -27,9 +28,7 @@ class Stream(asyncio.Protocol):
         self._early = bytearray()
         self._credit = WINDOW
         self._owed = 0
-        """The number of received bytes for which the peer has not been granted new flow-control
-        credit yet.
-        """
+        """The received bytes for which the peer has not been granted new credit yet."""
         self._held = False
         self._writable = True
         self._local_end = self._remote_end = self._aborted = False
@@ -51,7 +50,7 @@ class Stream(asyncio.Protocol):
             self.abort()
 
     def hold(self) -> None:
-        """Read nothing until `release`, whatever credit the peer gives: the link is congested."""
+        """Pause reading until `release`, regardless of credit, because the link is congested."""
         self._held = True
         if self._transport is not None:
             self._transport.pause_reading()
@@ -91,9 +90,7 @@ class Stream(asyncio.Protocol):
         self._grant()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Reset the stream unless it ended cleanly. Also called if the connection was never
-        made.
-        """
+        """Reset the stream unless it ended cleanly. This is also called if connecting fails."""
         if not self._aborted and not (self._local_end and self._remote_end):
             self._send(Type.RESET, b"")
         self._transport = None

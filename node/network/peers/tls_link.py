@@ -1,7 +1,7 @@
-"""One mutual TLS connection between two nodes, which carries frames. The lower name dials.
+"""One mutual TLS connection between two nodes, which carries frames.
 
-The peer's certificate names its Node. `Switchboard` makes the connections, and the subclasses of
-`TlsLink` say what the frames mean.
+The node whose name sorts first dials, and each certificate names its Node. `Switchboard` makes the
+connections, and the subclasses of `TlsLink` interpret the frames.
 """
 
 import asyncio
@@ -38,7 +38,7 @@ class NodeCredentials(NamedTuple):
     key: Path
     authority: Path
     revoked_groups: Container[str] = frozenset()
-    """The groups of machines outside the roster, which may have a member's name and address."""
+    """The certificate groups of non-members, which may share a member's name and address."""
 
     def context(self, *, server: bool) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)

@@ -26,14 +26,14 @@ DEVICE = "tls"
 BATCH = 64
 """The most packets that are read before other tasks get their turn."""
 QUEUE_MAX = 4 << 20
-"""The most bytes that wait for a link. Beyond them, packets are dropped, as a router does."""
+"""The limit of a link's write buffer in bytes. Further packets are dropped, as in a router."""
 
 _SOURCE, _DESTINATION = tun.HEADER + 12, tun.HEADER + 16
 """The offsets of the addresses in an IPv4 packet."""
 
 
 class Addresses:
-    """Tells quickly whether an address in a packet is in a range."""
+    """An address range, with a fast membership test for the addresses in raw packets."""
 
     def __init__(self, network: IPv4Network) -> None:
         self._first, self._last = network[0].packed, network[-1].packed

@@ -1,9 +1,9 @@
 """Redirects the socket calls of pods that share the machine's network.
 
-`seccomp` intercepts the calls, and `socket_keeper` handles them. `pod_sockets` decides where a
-socket is bound and what it calls, and `datagrams` sends and receives in a pod's place. `outgoing`
-applies the node's packet rules, and `pod_cuts` carries out `podling chaos cut`. `trial` finds out
-what the machine allows, and `lent_sockets` makes up for a missing pidfd_getfd(2).
-`ipv6_ports` gives each pod its own ::1. `receiver` protects waiting calls from signals, and lets
-those of established connections proceed.
+`seccomp` intercepts the calls, and `socket_keeper` handles them. `pod_sockets` chooses the real
+addresses for `bind` and `connect`, and `datagrams` sends and receives on a pod's behalf. `outgoing`
+applies the node's packet rules, and `pod_cuts` implements `podling chaos cut`. `trial` detects what
+the machine allows, and `lent_sockets` is the fallback without pidfd_getfd(2). `ipv6_ports` gives
+each pod its own ports on ::1. `receiver` reads seccomp notifications before a signal can cancel
+them, and lets the calls of established connections proceed.
 """

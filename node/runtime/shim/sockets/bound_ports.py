@@ -1,8 +1,8 @@
-"""Remembers what a pod asked to bind, so that localhost and its address can have the same port.
+"""Lets a pod bind the same port on localhost and on its pod IP, with two different sockets.
 
-Both sockets are really bound to the pod's address, where the first may already have clients. They
-form an SO_REUSEPORT group, whose program tells calls to localhost by their time to live. The source
-address cannot tell, because the machine's own calls come from 127.0.0.1 too.
+Both sockets are really bound to the pod IP, where the first may already have clients. They form an
+SO_REUSEPORT group, whose BPF program recognizes traffic to localhost by its TTL. The source address
+would not do, because the machine's own clients also connect from 127.0.0.1.
 """
 
 import contextlib
@@ -17,21 +17,21 @@ from podling.node.runtime.shim.sockets.duplicates import Duplicate
 from podling.node.runtime.shim.sockets.pod_addresses import Address
 
 LOCALHOST_TTL: Final = 251
-"""The time to live that marks the packets of a call to a pod's localhost."""
+"""The TTL that marks packets which a pod has addressed to localhost."""
 SOCKETS_PER_PORT: Final = 64
 
 Scope = Literal["any", "localhost", "pod"]
-"""The address that a program asked for."""
+"""The kind of address that a program passed to `bind`."""
 
 _BOTH: Final = {"localhost", "pod"}
 
 
 class BoundPorts:
-    """The sockets that one pod has bound. It does not learn when they are closed."""
+    """The sockets that one pod has bound. `close` is not intercepted, so entries may be stale."""
 
     def __init__(self) -> None:
         self._ports: dict[tuple[int, int], dict[int, Scope]] = {}
-        """For each type and port, the scopes by inode, in the order of the kernel's group."""
+        """For each socket type and port, the scopes by inode, in SO_REUSEPORT group order."""
 
     def scope(self, own: Duplicate) -> Scope | None:
         return self._sharing(own, own.local.port).get(own.inode)
@@ -50,7 +50,7 @@ class BoundPorts:
             self.steer(own)
 
     def steer(self, own: Duplicate) -> None:
-        """Divide the calls of a port on which a socket has just begun to receive."""
+        """Update a port's SO_REUSEPORT program after a TCP `listen` or a UDP `bind`."""
         known = self._sharing(own, own.local.port)
         if own.inode not in known:
             return
@@ -67,7 +67,7 @@ class BoundPorts:
 
 @contextlib.contextmanager
 def _still_open(known: dict[int, Scope]) -> Iterator[list[Duplicate]]:
-    """Provide the sockets of `known` in its order, and remove those that are closed."""
+    """Provide duplicates of the `known` sockets in order, and delete closed ones from `known`."""
     holders = {
         inode: (pid, number) for inode, pid, number in process_table.sockets_of_descendants()
     }
@@ -84,7 +84,7 @@ def _still_open(known: dict[int, Scope]) -> Iterator[list[Duplicate]]:
 
 
 def _allow_sharing(own: Duplicate, others: list[Duplicate]) -> None:
-    """Prepare a group, whose sockets must have the same family and owner."""
+    """Set SO_REUSEPORT on the sockets. The kernel groups only those of one family and owner."""
     if all(each.family == own.family for each in others):
         os.fchown(own.fileno(), os.fstat(others[0].fileno()).st_uid, -1)
         for each in (own, *others):

@@ -1,4 +1,4 @@
-"""Sends and receives datagrams in a pod's place, where their addresses must change."""
+"""Sends and receives datagrams on a pod's behalf when their addresses must be translated."""
 
 import asyncio
 import contextlib
@@ -27,7 +27,7 @@ WAITING_MAX: Final = 64
 WAIT_SECONDS: Final = 30.0
 """How long the shim waits for a reply, before it leaves a blocking call to the kernel."""
 SIGNAL_SECONDS: Final = 0.05
-"""How often it looks for signals meanwhile, which cannot interrupt a call that it holds."""
+"""The polling interval for pending signals, which cannot interrupt a call that the shim holds."""
 
 _IP_PKTINFO, _UDP_SEGMENT = 8, 103
 _HARMLESS: Final = {(socket.IPPROTO_IP, socket.IP_TOS), (socket.IPPROTO_UDP, _UDP_SEGMENT)}
@@ -35,7 +35,7 @@ _HARMLESS: Final = {(socket.IPPROTO_IP, socket.IP_TOS), (socket.IPPROTO_UDP, _UD
 
 
 class Flow:
-    """What has been decided for the datagrams of one socket to one address."""
+    """The real destination and control messages for one socket's datagrams to one address."""
 
     def __init__(self, own: Duplicate, wanted: Address, route: Route) -> None:
         self.wanted = wanted
@@ -60,11 +60,11 @@ class Flow:
 
 
 class Replies:
-    """Makes the replies to one pod come from the addresses that it called."""
+    """Rewrites the source of UDP replies to the address that the pod originally sent to."""
 
     def __init__(self) -> None:
         self._called: dict[int, dict[Address, Address]] = {}
-        """By inode, the address that a socket called for each real one. The latest comes last."""
+        """By socket inode, the requested address for each real one, with the most recent last."""
         self._sweep_at = SWEEP_AFTER
         self._waiting = TaskSet("replies")
 
@@ -73,7 +73,7 @@ class Replies:
         return len(self._waiting) > 0
 
     def expect(self, own: Duplicate, wanted: Address, replier: Address) -> None:
-        """Note that a socket has called `wanted`, whose replies really come from `replier`."""
+        """Record that a socket sends to `wanted`, whose replies really come from `replier`."""
         if wanted.ip in ANY:
             wanted = wanted.with_ipv4(LOCALHOST_IPV4)
         inode = own.inode
@@ -91,7 +91,7 @@ class Replies:
             self._sweep_at = len(self._called) + SWEEP_AFTER
 
     def take(self, call: Call) -> bool:
-        """Take over a call that receives, or return False if it needs nothing. Raises OSError."""
+        """Handle a receive call, or return False to leave it to the kernel. Raises OSError."""
         if (
             not self._called
             or inspection.socket_inode(call.pid, call.descriptor) not in self._called
@@ -162,7 +162,7 @@ def _timeout(own: Duplicate) -> float:
 
 
 async def _readable(own: Duplicate) -> bool:
-    """Return whether a socket becomes readable before it is time to look for signals."""
+    """Wait up to SIGNAL_SECONDS for a socket to become readable, and return whether it did."""
     loop, ready = asyncio.get_running_loop(), asyncio.Event()
     loop.add_reader(own, ready.set)
     try:

@@ -33,7 +33,7 @@ class Duplicate(socket.SocketType):
 
     @classmethod
     def of(cls, thread: int, descriptor: int) -> "Duplicate":
-        """Raises PermissionError if the process cannot be inspected."""
+        """Duplicate a thread's socket. Raises PermissionError if it cannot be inspected."""
         if (copy := LENT.copy(thread, descriptor)) is None:
             copy = _copy(thread, descriptor)
         try:
@@ -75,7 +75,7 @@ class Duplicate(socket.SocketType):
 
     @property
     def peer(self) -> Address | None:
-        """The other end, even of a connection that is still being made."""
+        """The peer's address, even during the handshake, or None if there is no peer."""
         size = 16 if self.family == socket.AF_INET else 28
         try:
             return pod_addresses.parse(self.getsockopt(socket.SOL_SOCKET, _SO_PEERNAME, size))
@@ -83,17 +83,17 @@ class Duplicate(socket.SocketType):
             return None
 
     def name(self, address: Address) -> tuple[str, int]:
-        """Return an address as the methods of this socket take it."""
+        """Return an address as the (host, port) tuple for this socket's address family."""
         if self.family == socket.AF_INET6 and address.ip.version == 4:
             return "::" if address.ip.is_unspecified else f"::ffff:{address.ip}", address.port
         return str(address.ip), address.port
 
     def move(self, ip: IPv4Address | IPv6Address, *, to_listen: bool = False) -> None:
-        """Bind to another address if possible, and keep the port.
+        """Bind to another address if possible, and keep the port if it is free there.
 
-        Linux releases a port that it chose itself when the socket is disconnected. It keeps one
-        that was asked for by number, so a bound socket can be moved only once. An IPv6-only
-        socket stops being that if it gets a single IPv4 address.
+        Linux releases an ephemeral port when its socket is disconnected, but not a port that was
+        bound explicitly, so a bound socket can be rebound only once. Binding to a specific IPv4
+        address turns off IPV6_V6ONLY.
         """
         port = self.local.port
         with contextlib.suppress(OSError):
@@ -108,7 +108,11 @@ class Duplicate(socket.SocketType):
                 self.bind(self.name(Address(ip, 0)))
 
     def _release_port(self, to_listen: bool) -> None:
-        """Begin and end what the socket is for. Some kernels give a TCP socket only one role."""
+        """Make the kernel release the socket's ephemeral port.
+
+        A TCP socket must briefly listen or connect for that. `to_listen` selects the role that it
+        will have later, because some kernels do not let a socket change roles.
+        """
         if self.is_udp:
             linux.disconnect(self.fileno())
         elif self.peer is not None or self.is_listening:
@@ -123,9 +127,10 @@ class Duplicate(socket.SocketType):
             self.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
 
     def start_connecting(self, address: Address) -> int | None:
-        """Return the errno of a `connect`, or None if the caller's own call must wait for it.
+        """Start a `connect`, and return its errno, or None if a blocking one is in progress.
 
-        That call then ignores its address, because a connection is already under way.
+        With None, let the pod's own call continue. It waits for the pending connection and ignores
+        its address argument.
         """
         if self.is_udp or not os.get_blocking(self.fileno()):
             return self.connect_ex(self.name(address))
@@ -140,16 +145,16 @@ class Duplicate(socket.SocketType):
 def _copy(thread: int, descriptor: int) -> int:
     try:
         return linux.syscall(_PIDFD_GETFD, _pidfd(thread), descriptor, 0)
-    except OSError:  # It may take another user's permission.
+    except OSError:  # Access may require the credentials of the process's user.
         return inspection.copy_descriptor(process_table.process_of(thread), descriptor)
 
 
 def _pidfd(thread: int) -> int:
-    """Return a pidfd that is kept for further calls, but too briefly for an ID to be reused."""
+    """Return a pidfd for a thread's process. It is cached too briefly for a PID to be reused."""
     if thread not in _pidfds:
         try:
             _pidfds[thread] = pidfd_open(thread)
-        except OSError:  # Only the first thread has the ID of its process.
+        except OSError:  # pidfd_open(2) accepts only the ID of a process's main thread.
             _pidfds[thread] = pidfd_open(process_table.process_of(thread))
         asyncio.get_running_loop().call_later(0.1, lambda: os.close(_pidfds.pop(thread)))
     return _pidfds[thread]

@@ -1,7 +1,7 @@
 """Gives a pod its own ports on ::1, although it shares that address with the machine.
 
-An IPv6-only socket gets any free port there. Only the pod's own calls are led to it, as in a
-Kubernetes cluster whose pods have no IPv6 address.
+An IPv6-only socket is bound to an ephemeral port there. Only the pod's own connections are
+redirected to it, as in a Kubernetes cluster whose pods have no IPv6 address.
 """
 
 from typing import NamedTuple
@@ -20,14 +20,14 @@ class Binding(NamedTuple):
 
 
 class Ipv6Ports:
-    """The sockets of one pod that receive on ::1. It does not learn when they are closed."""
+    """One pod's sockets on ::1. `close` is not intercepted, so entries may be stale."""
 
     def __init__(self) -> None:
         self._bindings: dict[tuple[int, int], Binding] = {}
-        """By type and port. A socket appears under its real port too, which its peers see."""
+        """The bindings by socket type and port, under both the requested and the real port."""
 
     def bind(self, own: Duplicate, wanted: Address) -> None:
-        """Bind a socket in place of `wanted`. Raises OSError."""
+        """Bind a socket to a substitute port on ::1 instead of `wanted`. Raises OSError."""
         port = 0
         if (earlier := self.find(own.type, wanted.port)) and _is_open(earlier.inode):
             port = earlier.port  # The kernel decides whether the two may share it.
@@ -37,14 +37,14 @@ class Ipv6Ports:
         self._bindings[own.type, wanted.port or binding.port] = binding
 
     def add(self, own: Duplicate) -> None:
-        """Note a socket that has got its port without `bind`, if it receives on ::1."""
+        """Record a socket with an ephemeral port, if it receives on ::1."""
         local = own.local
         if local.ipv4 is None and local.ip in ITSELF and self._of(own) is None:
             wanted = Address(LOCALHOST_IPV6, 0)
             self._bindings[own.type, local.port] = Binding(wanted, local.port, own.inode)
 
     def find(self, kind: int, port: int) -> Binding | None:
-        """Return the socket that a call to this port of ::1 means."""
+        """Return the binding behind this port of the pod's ::1, if it is still bound."""
         found = self._bindings.get((kind, port))
         return found if found and is_bound("::1", found.port, kind) else None
 

@@ -1,9 +1,9 @@
 """Lends sockets to the pods, where the shim may not copy theirs with pidfd_getfd(2).
 
-A default container refuses that call. The shim then answers a pod's `socket` call with a socket of
-its own, and keeps a descriptor. That would keep the socket open after the pod has closed it, so the
-shim lets go of a TCP socket when it listens or connects, and of any other when a sweep finds that
-no pod holds it.
+A default container refuses that call. The shim then handles a pod's `socket` call by creating the
+socket itself, and keeps a file descriptor for it. That would keep the socket open after the pod has
+closed it. The shim therefore closes its descriptor when a TCP socket listens or connects, and
+otherwise when a periodic sweep finds that no pod holds the socket.
 """
 
 import asyncio
@@ -17,14 +17,14 @@ from podling.node.runtime.shim.sockets import seccomp
 
 SWEEP_SECONDS: Final = 0.25
 SWEEP_AFTER: Final = 256
-"""The number of additional sockets at which the next sweep does not wait for its time."""
+"""The number of new sockets that triggers a sweep before its timer expires."""
 _TYPE_MASK: Final = 0xF
 _MPTCP: Final = 262
 _PROTOCOLS: Final[dict[int, tuple[int, ...]]] = {
     socket.SOCK_STREAM: (0, socket.IPPROTO_TCP, _MPTCP),
     socket.SOCK_DGRAM: (0, socket.IPPROTO_UDP),
 }
-"""The sockets that need no privilege. With any other, a pod could gain those of the shim."""
+"""The protocols that need no privilege. Creating others would lend a pod the shim's privileges."""
 
 
 @dataclass(slots=True)
@@ -39,7 +39,7 @@ class LentSockets:
 
     def __init__(self) -> None:
         self._loans: dict[int, _Loan] = {}
-        """The loans by inode. A sweep is scheduled whenever there is one."""
+        """The loans by inode. A sweep is scheduled as long as this is not empty."""
         self._sweep_at = SWEEP_AFTER
         self._timer: asyncio.TimerHandle | None = None
 
@@ -67,7 +67,7 @@ class LentSockets:
         return os.dup(loan.kept) if loan else None
 
     def release(self, inode: int) -> None:
-        """Leave a socket to its pod alone, if it is lent."""
+        """Close the shim's file descriptor for a socket, if it has one."""
         if loan := self._loans.pop(inode, None):
             os.close(loan.kept)
 
@@ -89,7 +89,7 @@ class LentSockets:
 
 
 LENT: Final = LentSockets()
-"""There is one for the process, because it describes a part of the process's descriptor table."""
+"""The only instance, since it tracks a part of this process's file descriptor table."""
 
 
 def _inode_at(pid: int, descriptor: int) -> int:

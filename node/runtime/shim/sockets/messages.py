@@ -61,7 +61,7 @@ class Message(NamedTuple):
             rest = rest[socket.CMSG_SPACE(len(data)) :]
 
     def fill(self, data: bytes, sockaddr: bytes, controls: Sequence[Control], flags: int) -> None:
-        """Store a datagram that was received."""
+        """Write a received datagram, its source and control messages to the caller's memory."""
         for pointer, size in self._buffers():
             self._write(pointer, data[:size])
             data = data[size:]
@@ -100,7 +100,7 @@ class Message(NamedTuple):
 
 
 def of(call: Call) -> list[Message]:
-    """Return the messages of a call that sends, or the first of one that receives."""
+    """Return all messages of a send call, or the first message of a receive call."""
     _, pointer, size, _, name, name_size = call.arguments
     if call.name == "recvfrom":
         (name_size,) = _SIZE.unpack(inspection.read_memory(call.pid, name_size, _SIZE.size))

@@ -1,4 +1,4 @@
-"""Leads the DNS queries of a pod that reads the machine's resolv.conf to its own name servers."""
+"""Redirects DNS queries to a pod's own name servers, if it reads the machine's resolv.conf."""
 
 from collections.abc import Sequence
 from ipaddress import IPv4Address, ip_address
@@ -24,8 +24,8 @@ def redirect(
 
 
 def is_daemon(sockaddr: bytes) -> bool:
-    """Whether this is the Unix socket of a daemon that resolves names for the C library.
+    """Whether this is the Unix socket of systemd-resolved or nscd.
 
-    It knows nothing of the cluster. If it refuses the connection, the library sends DNS queries.
+    These cannot resolve cluster names. If the connection is refused, libc falls back to DNS.
     """
     return sockaddr[2:].partition(b"\0")[0] in _DAEMONS

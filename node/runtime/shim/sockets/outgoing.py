@@ -1,6 +1,6 @@
-"""Decides whether the packet rules let a pod's connection or datagram go ahead. Pure.
+"""Decides whether the packet rules allow a pod's outgoing connection or datagram. Pure.
 
-The pod that is called has no filter of its own, so both ends are judged here.
+The destination pod has no filter of its own, so both egress and ingress rules are checked here.
 """
 
 from collections.abc import Sequence
@@ -12,7 +12,7 @@ _PROBE_PORTS = (0, 65535)
 
 
 def is_allowed(rules: Rules, spellings: Sequence[Call]) -> bool:
-    """Judge a call. It has several spellings if its port stands in for another."""
+    """Whether the rules allow a connection, which is given once for each alias of its port."""
     for call in spellings:
         if frontend := rules.frontend(call):
             return call.source in frontend.sources
@@ -20,18 +20,18 @@ def is_allowed(rules: Rules, spellings: Sequence[Call]) -> bool:
 
 
 def is_reply(rules: Rules, datagram: Call, served: Sequence[int]) -> bool:
-    """Whether a datagram from a server's socket goes to somebody who may call that server.
+    """Whether a server's datagram goes to a client that is allowed to reach that server.
 
-    `served` has the spellings of the server's port.
+    `served` lists the server's real port and the ports that are remapped to it.
     """
     requests = (Call(datagram.destination, datagram.source, "UDP", port) for port in served)
     return not rules.frontend(datagram) and any(map(rules.allows, requests))
 
 
 def may_be_lookup(rules: Rules, call: Call) -> bool:
-    """Whether a denied UDP `connect` is likely to be that of getaddrinfo(3), which sends nothing.
+    """Whether a denied UDP `connect` probably comes from getaddrinfo(3), which sends nothing.
 
-    It connects to each of its results to sort them, before the program calls one over TCP.
+    It connects a UDP socket to each of its results to sort them, even for a TCP client.
     """
     over_tcp = call.port != _DNS_PORT and is_allowed(rules, [call._replace(protocol="TCP")])
     return over_tcp or call.port in _PROBE_PORTS

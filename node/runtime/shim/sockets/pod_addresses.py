@@ -6,7 +6,7 @@ Every pod has its own address on the machine, but programs bind all addresses, o
 | --- | --- |
 | bind 0.0.0.0:80, [::]:80    | the pod's address, port 80, so several pods can use a port  |
 | bind 127.0.0.1:80           | the same, so that localhost is the pod's own                |
-| bind [::1]:80, or IPv6 only | some port of [::1], to which `ipv6_ports` leads its calls   |
+| bind [::1]:80, or IPv6 only | a substitute port on [::1], which `ipv6_ports` redirects to |
 | connect 127.0.0.1:80, ::1   | the pod's address, port 80, with 127.0.0.1 as the source    |
 | connect within the cluster  | the pod's address as the connection's source                |
 | connect x.y.253.1:80        | the machine's 127.0.0.1:80; this is host.podling.internal   |
@@ -98,7 +98,7 @@ def to_connect(address: Address, pod: IPv4Address) -> Address | None:
 
 
 def machine_address(within: IPv4Address) -> IPv4Address:
-    """The address that stands for the machine in the cluster's /16 that holds `within`."""
+    """Return the address of host.podling.internal in the cluster's /16 that contains `within`."""
     return IPv4Address(within.packed[:2] + bytes((253, 1)))
 
 

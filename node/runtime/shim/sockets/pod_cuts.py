@@ -1,10 +1,14 @@
-"""Carries out `podling chaos cut` between pods on the loopback network, without root.
+"""Implements `podling chaos cut` between pods on the loopback network, without root.
 
-The kernel drops what a socket receives across a cut, so TCP goes on once that is healed. A UDP
-socket gets a filter. Only root may filter a TCP socket, so that demands the highest time to live,
-which its peer is kept from using. A new connection has no peer yet, so it gets a signature that no
-server accepts. `socket_keeper` stops new connections and datagrams at once, and a scan finds the
-other sockets of the shim's descendants. Nothing of this can outlive the shim, as its pods do not.
+The kernel drops the packets that a socket receives across a cut, so TCP resumes once it is healed:
+
+* A UDP socket gets a BPF socket filter.
+* Only root may filter a TCP socket, so it gets an IP_MINTTL of 255, and its peer's TTL is kept
+  below that.
+* A new TCP connection has no peer socket yet, so it gets a TCP MD5 key that no server accepts.
+
+`socket_keeper` blocks new connections and datagrams at once, and a periodic scan finds the other
+sockets of the shim's descendants. No cut outlives the shim, because its pods end with it.
 """
 
 import asyncio
@@ -27,7 +31,7 @@ _TCP_MD5SIG = 14
 
 
 class PodCuts:
-    """Keeps the pods' sockets in step with the cuts. It is idle without faults."""
+    """Applies the current cuts to the pods' sockets. It is idle while there are no faults."""
 
     def __init__(self) -> None:
         self._links = INTACT
@@ -35,13 +39,13 @@ class PodCuts:
         self._done: set[int] = set()
         """The inodes of the sockets that are up to date."""
         self._dropping: set[int] = set()
-        """The inodes of the sockets that have to be restored."""
+        """The inodes of the sockets that were made to drop packets, which healing must undo."""
         self._lowered: set[int] = set()
-        """The inodes of the sockets whose time to live was 255."""
+        """The inodes of the sockets whose original TTL of 255 is lowered during a cut."""
         self._timer: asyncio.TimerHandle | None = None
 
     def replace(self, links: Links, ends: Iterable[str]) -> None:
-        """Apply the current cuts. `ends` has the addresses and CIDRs that they can name."""
+        """Apply the current cuts. `ends` lists the addresses and CIDRs that they may refer to."""
         self._links = links
         self._networks = [IPv4Network(end) for end in ends if ":" not in end]
         self._done = set()
@@ -49,7 +53,7 @@ class PodCuts:
             self._scan()
 
     def stops(self, pod: IPv4Address, destination: Address) -> bool:
-        """Whether what a pod sends to `destination` is lost."""
+        """Whether a cut drops the packets from `pod` to `destination`."""
         if self._links.rules is None or destination.ipv4 is None:
             return False
         return self._links.is_cut(str(pod), str(destination.ipv4))
@@ -62,7 +66,7 @@ class PodCuts:
             self._drop_all(own, destination, is_cut)
 
     def holds(self, own: Duplicate) -> bool:
-        """Whether a socket will have to be restored."""
+        """Whether a socket was made to drop packets, which healing must undo."""
         return own.inode in self._dropping
 
     def _scan(self) -> None:
@@ -113,7 +117,8 @@ class PodCuts:
             self._dropping.add(own.inode)
             key = b"cut" if is_cut and _is_new(own) else b""
             option = struct.pack("=128s2xH4x80s", to_sockaddr(peer), len(key), key)
-            with contextlib.suppress(OSError):  # It has no key to remove, or the kernel no MD5.
+            # There is no key to remove, or the kernel lacks TCP MD5 support.
+            with contextlib.suppress(OSError):
                 own.setsockopt(socket.IPPROTO_TCP, _TCP_MD5SIG, option)
 
 

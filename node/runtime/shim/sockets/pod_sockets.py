@@ -1,8 +1,8 @@
-"""Binds the sockets of a pod, and chooses the real ends of what they call.
+"""Binds the sockets of a pod, and chooses the real source and destination of their traffic.
 
-A socket with any port of all addresses may be a server, or a client of another host, which a
-loopback address cannot call. With TCP it stays as it is until `listen` or `connect` tells. With UDP
-it would receive at once, so it has the pod's address until it first sends to another host.
+A socket that binds 0.0.0.0:0 may become a server, or a client of another host, which is unreachable
+from a loopback address. A TCP socket is left unchanged until `listen` or `connect` shows its role.
+A UDP socket can receive at once, so it is bound to the pod IP until it first sends to another host.
 """
 
 import os
@@ -32,11 +32,11 @@ from podling.node.runtime.shim.sockets.pod_addresses import (
 )
 
 REMEMBERED_MAX: Final = 1024
-"""The number of latest sockets of each kind for which `getsockname` is changed."""
+"""The most sockets of each protocol whose `getsockname` result is rewritten. The oldest expire."""
 
 
 class Route(NamedTuple):
-    """How a datagram travels."""
+    """The real addresses of a datagram and of its reply."""
 
     destination: Address
     replier: Address
@@ -67,20 +67,21 @@ class PodSockets:
         self._outward: deque[int] = deque(maxlen=REMEMBERED_MAX)
         """The inodes of the latest UDP sockets that were connected from the machine's address."""
         self._renamed: dict[int, Address] = {}
-        """By inode, what `getsockname` shows for TCP sockets that have another port than wanted."""
+        """The `getsockname` result for each TCP socket on a substitute port, by inode."""
         self._ipv4_ports: set[int] = set()
         self._connected: dict[int, tuple[int, IPv4Address]] = {}
-        """By their ports, the peer's port and own address of UDP sockets connected to localhost."""
+        """The remote port and local IP of UDP sockets connected to localhost, by local port."""
 
     def is_server(self, own: Duplicate) -> bool:
         """Whether the program chose the socket's address or port."""
         return self._bound.scope(own) is not None
 
     def shown_address(self, thread: int, descriptor: int) -> Address | None:
-        """Return what `getsockname` shows in place of the real address, if anything.
+        """Return the address that `getsockname` reports instead of the real one, or None.
 
-        Programs learn their address by connecting a UDP socket to another host. With IPv6 they get
-        ::1, or else getaddrinfo(3) would prefer any route of IPv6 to a pod's loopback address.
+        Programs discover their own IP by connecting a UDP socket to another host, and must get the
+        pod IP. An IPv6 socket reports ::1, because getaddrinfo(3) would otherwise prefer any IPv6
+        route to an IPv4 route with a loopback source.
         """
         inode = inspection.socket_inode(thread, descriptor)
         if inode not in self._outward:
@@ -114,7 +115,7 @@ class PodSockets:
         if own.is_udp:
             self._connected.pop(own.local.port, None)
         elif wanted.ip in LOCALHOST and wanted.port:
-            # It has the pod's address, so probes could not tell that it asked for localhost.
+            # The socket is bound to the pod IP, so record for probes that it requested localhost.
             self._records.add_on_localhost(str(self.pod), own.local.port, own.inode)
         if not own.is_udp and wanted.port not in (0, own.local.port):
             self._rename(own.inode, Address(found.ip, wanted.port) if found.ipv4 else wanted)
@@ -146,9 +147,9 @@ class PodSockets:
         return found
 
     def prepare_datagram(self, own: Duplicate, wanted: Address) -> Route:
-        """Bind a UDP socket as a datagram to `wanted` needs it, and return the route."""
+        """Rebind a UDP socket if sending to `wanted` requires it, and return the route."""
         if wanted.ipv4 == self._machine and not self.pod.is_loopback and self.is_server(own):
-            return Route(wanted, wanted)  # In a private network, proxies call from that address.
+            return Route(wanted, wanted)  # In a private network, proxies send from that address.
         if found := self._prepare_ipv6(own, wanted):
             return Route(found, found)
         found = self._to_send(wanted)
@@ -168,12 +169,12 @@ class PodSockets:
         return Route(found, found if is_wide else found.with_ipv4(LOCALHOST_IPV4), LOCALHOST_IPV4)
 
     def leads_to_machine(self, destination: Address) -> bool:
-        """Whether a TCP call of the pod to itself would reach the machine's server on 0.0.0.0."""
+        """Whether a pod's TCP connection to itself would reach the machine's server on 0.0.0.0."""
         if self._host_network or destination.ipv4 != self.pod:
             return False
         if not is_bound_everywhere(destination.port, socket.SOCK_STREAM):
             return False
-        # A pod's own server is there too, if its `bind` could not be redirected.
+        # The pod's own server is on 0.0.0.0 too, if its `bind` could not be redirected.
         held, is_complete = inspection.sockets_of(process_table.descendants(os.getpid()))
         wanted = (destination.port, "TCP")
         servers = {each[3] for each in listening_sockets.listening() if each[1:3] == wanted}
@@ -190,14 +191,15 @@ class PodSockets:
             if wanted.ip.version == 4:
                 self._ipv4_ports.add(wanted.port)
             return self._to_bind(wanted, "TCP", only_ipv6=wanted.port in self._ipv4_ports) or wanted
-        if wanted.ipv4 == self._machine:  # The caller's next call would be one to localhost.
+        # If the program reused the overwritten address, it would reach the pod's own localhost.
+        if wanted.ipv4 == self._machine:
             return wanted
         if call != "connect":
             return self._to_send(wanted)
         return self._to_connect(wanted, "UDP" if wanted.ip in ANY else "TCP")
 
     def _rename(self, inode: int, shown: Address) -> None:
-        """Hide a substitute port, which Node's `cluster` would take for a failure of `bind`."""
+        """Hide a substitute port, which the `cluster` module of Node.js treats as a failed bind."""
         self._renamed[inode] = shown
         if len(self._renamed) > REMEMBERED_MAX:
             del self._renamed[next(iter(self._renamed))]
@@ -228,7 +230,7 @@ class PodSockets:
         if found is None:
             return self._elsewhere(wanted, "UDP")
         found = _shifted(found, "UDP")
-        # Otherwise it may be the reply to a client on the machine's localhost.
+        # If the pod has not bound the port, this may be a reply to a client on the machine.
         return found if self._has(found.port, socket.SOCK_DGRAM) else wanted
 
     def _elsewhere(self, wanted: Address, protocol: str) -> Address:
@@ -240,12 +242,12 @@ class PodSockets:
         return is_bound(self.pod, port, kind) and not is_bound_everywhere(port, kind)
 
     def _prepare_ipv6(self, own: Duplicate, wanted: Address) -> Address | None:
-        """Return the real destination of a call that must not be turned into one over IPv4."""
+        """Return the real destination if the traffic must stay on IPv6, and otherwise None."""
         if wanted.ipv4 is not None:  # The pod's address is what `getsockname` shows for "::".
             return wanted if own.only_ipv6 and wanted.ipv4 != self.pod else None
         if wanted.ip not in ITSELF or not (server := self._ipv6.find(own.type, wanted.port)):
             return None
-        # Of a server's two sockets, that for IPv4 has the right port, which redirects may show.
+        # Prefer a server's IPv4 socket: it has the requested port, which HTTP redirects may reveal.
         may_use_ipv4 = (server.wanted.ip in ANY and not own.only_ipv6) or self.is_server(own)
         over_ipv4 = _shifted(Address(self.pod, wanted.port), own.protocol)
         if may_use_ipv4 and self._has(over_ipv4.port, own.type):
@@ -267,9 +269,9 @@ class PodSockets:
         return found
 
     def _connected_caller(self, own: Duplicate, wanted: Address) -> Address | None:
-        """Return the real address of a localhost port whose socket is connected to `own`.
+        """Return the real address of the localhost port `wanted`, if it is connected to `own`.
 
-        That socket takes datagrams only from the pod's address.
+        A UDP socket that is connected in this way accepts datagrams only from the pod IP.
         """
         if wanted.port not in self._connected:
             return None
@@ -278,7 +280,7 @@ class PodSockets:
         return wanted.with_ipv4(ip) if is_caller else None
 
     def _let_out(self, own: Duplicate, destination: Address) -> None:
-        """Undo the shim's choice of a UDP socket's address, if that cannot reach `destination`."""
+        """Rebind a UDP client to 0.0.0.0 if the shim's chosen source cannot reach `destination`."""
         if not own.is_udp or self._is_loopback(destination) or self.is_server(own):
             return
         if own.local.ip == destination.ip:

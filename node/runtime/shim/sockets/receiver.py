@@ -1,11 +1,12 @@
-"""A small process that receives intercepted calls for the shim, before a signal can cancel them.
+"""A small process that reads seccomp notifications for the shim, before a signal can cancel them.
 
 The shim may be busy, or have used up its share of the CPU. This process does so little that the
-scheduler runs it at once. It sends the shim a listener's number with each notification, or the
-number alone to return a listener that has ended or brings a stream of datagrams.
+scheduler runs it at once. It forwards each notification with the shim's file descriptor number for
+the seccomp listener. A message with only that number hands the listener back to the shim, either
+because its processes have exited or because they send or receive a burst of datagrams.
 
-A seccomp filter cannot see a socket's type, so it also stops calls that matter only with UDP. This
-process lets those of other sockets proceed, so that their data never waits for the shim.
+A seccomp filter cannot see a socket's type, so calls that matter only for UDP are intercepted on
+all sockets. This process lets the others proceed, so that their data never waits for the shim.
 """
 
 import asyncio
@@ -21,18 +22,21 @@ from podling.node.runtime.shim import inspection, linux
 from podling.node.runtime.shim.sockets import messages, seccomp
 
 STREAM: Final = 16
-"""The number of datagrams in a row after which the detour is not worth its time."""
+"""The number of consecutive datagrams after which the shim reads the listener itself, for speed."""
 _RENAMED: Final = mmap.mmap(-1, 1 << 16)
-"""Flags by inode, in memory that both processes share. A wrong flag costs only time."""
+"""Shared memory that flags, by inode hash, the TCP sockets whose `getsockname` the shim handles.
+
+A hash collision only costs time.
+"""
 
 
 def pass_on_getsockname(inode: int) -> None:
-    """Have the shim answer that call for a TCP socket."""
+    """Make the receiver forward a TCP socket's `getsockname` calls to the shim."""
     _RENAMED[inode % len(_RENAMED)] = 1
 
 
 class Receiver:
-    """The shim's end. The process starts on demand, and ends with its channel."""
+    """The shim's handle on the receiver, which starts on demand and exits with the shim."""
 
     def __init__(self) -> None:
         self._channel: socket.socket | None = None
@@ -70,7 +74,8 @@ class Receiver:
     def _read(self, channel: socket.socket) -> None:
         try:
             message = channel.recv(128)
-        except ConnectionResetError:  # What it has sent can still be read.
+        # The receiver has died, but its queued messages can still be read.
+        except ConnectionResetError:
             return
         listener = int.from_bytes(message[:4])
         if notification := message[4:]:
@@ -89,7 +94,7 @@ RECEIVER: Final = Receiver()
 
 
 def _may_proceed(call: seccomp.Call) -> bool:
-    """Whether the shim would leave a call as it is."""
+    """Whether the kernel can run a call unchanged, without involving the shim."""
     if not call.has_datagram and call.name != "getsockname":
         return False
     if call.has_datagram and messages.flags(call) & int(socket.MSG_FASTOPEN):
@@ -107,7 +112,7 @@ def _may_proceed(call: seccomp.Call) -> bool:
 
 def _run(channel: socket.socket) -> None:
     linux.close_all_but([channel.fileno()])
-    os.setsid()  # The scheduler may divide the CPU by sessions.
+    os.setsid()  # With autogroup scheduling, a new session gets its own share of the CPU.
     scheduling.wake_soon()
     poll = select.poll()
     poll.register(channel, select.POLLIN)

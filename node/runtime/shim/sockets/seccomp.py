@@ -21,14 +21,14 @@ _NEW_LISTENER = 1 << 3
 _WAIT_KILLABLE = 1 << 5
 """Since Linux 5.19, this keeps signals from canceling a call that the shim has received."""
 _RESTART_BEFORE_RECEIPT = 1 << 6
-"""Since Linux 7.4, this repeats a call that a signal cancels earlier."""
+"""Since Linux 7.4, this restarts a call that a signal interrupts before the shim receives it."""
 _ALLOW, _NOTIFY = 0x7FFF0000, 0x7FC00000
 _RECEIVE, _SEND = 0xC0502100, 0xC0182101
 _ID_VALID, _SET_FLAGS = 0x40082102, 0x40082104
 _ADD_DESCRIPTOR = 0x40182103
 _CONTINUE = _SYNC_WAKE_UP = 1
 _UNWATCHED = 0x40000000
-"""MSG_CMSG_CLOEXEC, which means nothing to `sendmsg`, and exempts that of `hand_over`."""
+"""MSG_CMSG_CLOEXEC, which `sendmsg` ignores. It exempts the call in `hand_over` from the filter."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +59,7 @@ _NAMES: Final = {number: name for name, number in asdict(NUMBERS).items()} if NU
 
 
 class Call(NamedTuple):
-    """One intercepted system call that waits for a decision."""
+    """A seccomp notification: one intercepted system call that waits for a response."""
 
     listener: int
     id: int
@@ -78,7 +78,7 @@ class Call(NamedTuple):
 
 
 def hand_over(channel: socket.socket, *, creation: bool = False) -> None:
-    """Begin to `watch`, and send the listener over a Unix socket. Raises OSError."""
+    """Install the seccomp filter, and send its listener over a Unix socket. Raises OSError."""
     listener = watch(creation=creation)
     with contextlib.suppress(OSError):  # Since Linux 6.6, both sides can stay on one CPU.
         fcntl.ioctl(listener, _SET_FLAGS, _SYNC_WAKE_UP)
@@ -138,7 +138,7 @@ def parse(listener: int, notification: bytes) -> Call:
 
 
 def is_waiting(call: Call) -> bool:
-    """Whether the caller still waits, so that its PID and memory are still its own."""
+    """Whether the notification is still valid, which proves that its PID has not been reused."""
     try:
         fcntl.ioctl(call.listener, _ID_VALID, struct.pack("=Q", call.id))
     except OSError:
@@ -158,12 +158,12 @@ def answer(call: Call, result: int | None) -> None:
     try:
         fcntl.ioctl(call.listener, _SEND, struct.pack("=QqiI", call.id, *fields))
     except OSError as error:
-        if error.errno != errno.ENOENT:  # its process was killed
+        if error.errno != errno.ENOENT:  # ENOENT means that the call was interrupted or killed.
             raise
 
 
 def _program(numbers: Numbers, creation: bool) -> bytes:
-    """A classic BPF program over `struct seccomp_data`: (code, jump if true, if false, value)."""
+    """Build the classic BPF filter. Each step is (opcode, jump if true, jump if false, value)."""
     load, equal, leave = 0x20, 0x15, 0x06
     allow, notify = (leave, 0, 0, _ALLOW), (leave, 0, 0, _NOTIFY)
     # `send` and `recv` are these calls with a null address, which is the fifth argument.

@@ -1,8 +1,8 @@
 """Handles the socket calls that the kernel intercepts in a pod.
 
 The shim makes a call itself on a duplicate of the socket, or lets it proceed if it needs no change.
-The caller's memory stays as it is, because programs use an address again. Only for a socket that
-can be neither copied nor lent is the address overwritten instead.
+It leaves the caller's `struct sockaddr` alone, because programs reuse it. The address is
+overwritten only if the socket can be neither copied nor lent.
 
 Each `listen` is recorded, so that pods on other machines can reach it. A call that NetworkPolicies
 deny fails with ECONNREFUSED.
@@ -47,7 +47,7 @@ log = logging.getLogger(__name__)
 DIRECT_SECONDS = 0.1
 BURST_SECONDS = 0.002
 FLOW_SECONDS = 0.1
-"""How long a decision holds for further datagrams, although rules or other sockets may change."""
+"""How long a UDP flow is cached, even if the packet rules or other sockets change meanwhile."""
 _SOCKADDR_MAX = 128
 _NET_BIND_SERVICE = 1 << 10
 
@@ -92,9 +92,10 @@ class SocketKeeper:
         loop.add_reader(listener, self._read, listener, lending)
 
     def _read(self, listener: int, lending: asyncio.TimerHandle) -> None:
-        """Handle a call, and those that follow a datagram while the event loop has no other work.
+        """Handle a notification, or a burst of datagram calls while the event loop is idle.
 
-        A caller hands its CPU over to a process that waits with poll(2), but not with epoll(7).
+        This uses poll(2), because seccomp's synchronous wake-up, which runs the shim on the
+        caller's CPU, does not work through epoll(7).
         """
         loop = asyncio.get_running_loop()
         poll = select.poll()
@@ -149,7 +150,7 @@ class SocketKeeper:
         if (own := _duplicate(call)) is None:
             return None
         with own:
-            # To the kernel, a backlog of -1 is the longest.
+            # The kernel treats a backlog of -1 as the maximum.
             self._sockets.listen(own, min(call.arguments[1] & 0xFFFFFFFF, 0x7FFFFFFF))
             wildcard_port = own.local.port if own.local.ip in pod_addresses.ANY else 0
             self._records.add(str(self._pod), own.inode, wildcard_port)
@@ -236,7 +237,7 @@ class SocketKeeper:
         return result
 
     def _flow(self, call: Call, own: Duplicate, wanted: Address) -> datagrams.Flow | None:
-        """Decide how a datagram travels, or return None if it is denied."""
+        """Return the cached or new flow for a datagram, or None if the packet rules deny it."""
         inode = own.inode
         if (flow := self._flows.get(inode)) and flow.wanted == wanted:
             return flow
@@ -298,7 +299,7 @@ def _lacks_privilege(thread: int, port: int) -> bool:
 
 
 def _spellings(address: Address, protocol: str) -> list[int]:
-    """Return the port, preceded by those that it stands in for."""
+    """Return the ports that are remapped to the address's port, followed by that port itself."""
     host = str(address.ipv4)
     ports = [*original_ports(host, address.port, protocol), address.port]
     low = ports[0] - HIGH_PORT_OFFSET
@@ -306,7 +307,7 @@ def _spellings(address: Address, protocol: str) -> list[int]:
 
 
 def _duplicate(call: Call) -> Duplicate | None:
-    """Return the socket that a call is about, or None if that is not permitted."""
+    """Duplicate the socket of an intercepted call, or return None if that is not permitted."""
     try:
         return Duplicate.of(call.pid, call.descriptor)
     except OSError as error:  # Some seccomp profiles refuse a call with ENOSYS.

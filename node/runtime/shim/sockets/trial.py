@@ -1,4 +1,4 @@
-"""Finds out how far socket calls can be redirected here, by doing it to a child."""
+"""Detects how far this machine allows socket redirection, by trying it on a child process."""
 
 import contextlib
 import ctypes
@@ -26,7 +26,7 @@ class Redirection:
 
     access: Access
     reason: str = ""
-    """The error that has ruled out the next better access."""
+    """The error that ruled out the next better kind of access."""
     users_reason: str = ""
     """Why the child could not become another user, as a pod with `runAsUser` does."""
 
@@ -41,7 +41,7 @@ class Redirection:
 
 
 def run() -> Redirection:
-    """Make the trial, which forks once. Call it before handling SIGCHLD."""
+    """Run the trial, which forks once. Call this before installing a SIGCHLD handler."""
     memory = ctypes.create_string_buffer(1)
     ours, theirs = socket.socketpair()
     if (pid := linux.fork()) == 0:
@@ -83,7 +83,7 @@ def _act_as_pod(channel: socket.socket) -> NoReturn:
 
 
 def _first_call(listener: int, channel: socket.socket) -> seccomp.Call:
-    """Wait for the child's call. If it ends without one, its channel ends the wait."""
+    """Wait for the child's first seccomp notification. Raises OSError if it exits without one."""
     poll = select.poll()
     poll.register(listener, select.POLLIN)
     poll.register(channel, select.POLLIN)
@@ -93,7 +93,7 @@ def _first_call(listener: int, channel: socket.socket) -> seccomp.Call:
 
 
 def _try_descriptors(call: seccomp.Call, shared: int) -> Redirection:
-    """`shared` is the descriptor of a socket that the child has inherited."""
+    """Try to copy, and then to lend, the socket `shared`, which the child has inherited."""
     try:
         os.close(inspection.copy_descriptor(call.pid, shared))
     except OSError as error:
