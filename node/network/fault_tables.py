@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from podling.firewall.address_sets import AddressSet
-from podling.node.network.firewall import FAULTLESS
+from podling.node.network.firewall import FAULT_EXEMPT_MARK
 from podling.node.network.kernel import netlink
 from podling.node.network.kernel import nftables as nft
 from podling.node.network.kernel.nfqueue import PacketQueue, Transit
@@ -23,22 +23,22 @@ _PRIORITY = nft.RAW - 20
 """Runs before NetworkPolicies, so that not even their reject packets cross a cut link."""
 
 #: Pairs of sources and destinations.
-Ways = Sequence[tuple[AddressSet, AddressSet]]
+Paths = Sequence[tuple[AddressSet, AddressSet]]
 
 
 @dataclass(frozen=True, slots=True)
-class FaultyWays:
+class FaultyPaths:
     """The paths whose packets are dropped (`cut`), or queued for a `Transit` to delay (`slow`)."""
 
-    cut: Ways
-    slow: Ways
+    cut: Paths
+    slow: Paths
 
     def rules(self, sets: Sets, *queueing: bytes) -> list[bytes]:
         verdicts = [(self.cut, nft.drop()), *((self.slow, each) for each in queueing)]
         return [
             sets.saddr(sources) + sets.daddr(destinations) + verdict
-            for ways, verdict in verdicts
-            for sources, destinations in ways
+            for paths, verdict in verdicts
+            for sources, destinations in paths
             if sources and destinations
         ]
 
@@ -58,26 +58,26 @@ class FaultTables:
         with router.namespace.entered():
             self._inside = self._resources.enter_context(netlink.connect(netlink.NETFILTER))
 
-    def replace(self, ways: FaultyWays) -> None:
-        if ways.slow and not self._has_queues:  # A cut also works on a kernel without queues.
+    def replace(self, paths: FaultyPaths) -> None:
+        if paths.slow and not self._has_queues:  # A cut also works on a kernel without queues.
             self._open_queues()
-        exempt = nft.mark(FAULTLESS) + nft.accept()
-        exempt_reply = nft.socket_mark(FAULTLESS) + nft.accept()
+        exempt = nft.mark(FAULT_EXEMPT_MARK) + nft.accept()
+        exempt_reply = nft.socket_mark(FAULT_EXEMPT_MARK) + nft.accept()
         hold = nft.queue(self._queue)
         resend = nft.l4proto(socket.IPPROTO_TCP) + nft.queue(self._queue + 1)
         sets = Sets()
         # A packet to a Service has its real destination only after the DNAT in `service_table`.
-        translated = [nft.ct_to_translated() + rule for rule in ways.rules(sets, hold)]
+        translated = [nft.ct_original_dnat() + rule for rule in paths.rules(sets, hold)]
         self._write(
             self._inside,
             sets,
-            Chain("in", nft.PREROUTING, _PRIORITY, [exempt_reply, *ways.rules(sets, hold)]),
+            Chain("in", nft.PREROUTING, _PRIORITY, [exempt_reply, *paths.rules(sets, hold)]),
             Chain("translated", nft.PREROUTING, nft.DSTNAT + 10, translated),
-            Chain("out", nft.OUTPUT, _PRIORITY, [exempt, *ways.rules(sets, resend, hold)]),
+            Chain("out", nft.OUTPUT, _PRIORITY, [exempt, *paths.rules(sets, resend, hold)]),
         )
         sets = Sets()
         local = [
-            nft.iif(LOOPBACK) + rule for rule in (exempt, exempt_reply, *ways.rules(sets, hold))
+            nft.iif(LOOPBACK) + rule for rule in (exempt, exempt_reply, *paths.rules(sets, hold))
         ]
         self._write(self._host, sets, Chain("local", nft.PREROUTING, _PRIORITY, local))
 
@@ -93,7 +93,7 @@ class FaultTables:
         with self._router.namespace.entered():
             raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
             self._resources.enter_context(raw).setblocking(False)
-            raw.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, FAULTLESS)
+            raw.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, FAULT_EXEMPT_MARK)
             self._resources.callback(PacketQueue(self._queue, self._transit).close)
             self._resources.callback(PacketQueue(self._queue + 1, self._transit, raw).close)
         self._has_queues = True

@@ -14,7 +14,7 @@ VXLAN_PORT = 8472
 """The VXLAN port that Linux and flannel use, so that existing firewall guides apply."""
 VXLAN_PROBE_REPLY = b"pong"
 """A joining machine's probe reply. It is shorter than a VXLAN header, so the tunnel drops it."""
-FAULTLESS = 2
+FAULT_EXEMPT_MARK = 2
 """The SO_MARK that exempts a socket from link faults, because its owner has applied them."""
 DNS_PORT = 53
 NODE_DNS_PORT = 10253
@@ -45,7 +45,7 @@ def guard(
     return Chain("guard", nft.PREROUTING, nft.RAW, rules)
 
 
-def untracked(ranges: Sequence[IPv4Network]) -> list[Chain]:
+def notrack_chains(ranges: Sequence[IPv4Network]) -> list[Chain]:
     """Return the chains that keep cluster-internal traffic out of the machine's conntrack table."""
     rules = [
         nft.saddr(one) + nft.daddr(other) + nft.notrack() for one in ranges for other in ranges
@@ -61,7 +61,7 @@ def node_dns(nodes: IPv4Network) -> list[Chain]:
     """
     queries = [nft.daddr(nodes) + each + nft.dport(DNS_PORT, DNS_PORT) for each in _TCP_AND_UDP]
     replies = [nft.saddr(nodes) + each + nft.sport(NODE_DNS_PORT) for each in _TCP_AND_UDP]
-    # Setting a conntrack zone exempts a packet from the `notrack` rules of `untracked`.
+    # Setting a conntrack zone exempts a packet from the `notrack` rules of `notrack_chains`.
     tracked = [each + nft.ct_zone_set(0) for each in (*queries, *replies)]
     translated = [each + nft.dnat_port(NODE_DNS_PORT) for each in queries]
     chains = []
@@ -80,7 +80,7 @@ def hide_machine(pods: IPv4Network, ranges: Sequence[IPv4Network], client_ports:
     """
     tcp, udp = _TCP_AND_UDP
     rules = [
-        nft.tcp_not_opening() + nft.accept(),
+        nft.tcp_not_syn() + nft.accept(),
         nft.daddr(IPv4Network(pods[1])) + nft.accept(),
         udp + nft.dport(client_ports[0], client_ports[-1]) + nft.accept(),
     ]
@@ -123,12 +123,12 @@ def divert(mark: int) -> Chain:
     return Chain("divert", nft.PREROUTING, nft.RAW, rules)
 
 
-def untracked_output() -> Chain:
+def notrack_output_chain() -> Chain:
     """Return the router's chain that keeps its sockets' connections out of the conntrack table."""
     return Chain("untracked", nft.OUTPUT, nft.RAW, [nft.notrack()])
 
 
-def track(pods: IPv4Network) -> list[Chain]:
+def conntrack_chains(pods: IPv4Network) -> list[Chain]:
     """Return the router's chains that enable conntrack for the connections of these pods."""
     # Setting a conntrack zone exempts a packet from the `notrack` rule of `divert`.
     rules = [
@@ -143,6 +143,6 @@ def track(pods: IPv4Network) -> list[Chain]:
     ]
 
 
-def refusal() -> list[bytes]:
+def reject_rules() -> list[bytes]:
     """Return the rules that reject a packet with a TCP reset or ICMP port unreachable."""
     return [nft.l4proto(socket.IPPROTO_TCP) + nft.reject_with_reset(), nft.reject()]

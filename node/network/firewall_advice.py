@@ -18,12 +18,14 @@ _EFFECTS = {
     FORWARD: "from pods to other hosts",
 }
 _UFW = {INPUT: "prepend allow in", OUTPUT: "prepend allow out", FORWARD: "route prepend allow in"}
-_SAVING = ("ufw", "firewalld")
+_PERSISTENT = ("ufw", "firewalld")
 """The firewalls that load the advised rules again after a reboot."""
 _ALLOWS_PODS = re.compile(r'-[io] podling\+ -j ACCEPT|[io]ifname "podling\*" accept')
 _DROPS = re.compile(r"-j (DROP|REJECT)\b|(^| )(drop|reject)\b")
 _JUMPS = re.compile(r"(?:-j|-g|jump|goto) ([\w.-]+)")
-_FOR_OTHERS = re.compile(r'dport|state (INVALID|invalid) |(?<!! )(-[io] |[io]ifname ")(?!podling)')
+_UNRELATED_RULE = re.compile(
+    r'dport|state (INVALID|invalid) |(?<!! )(-[io] |[io]ifname ")(?!podling)'
+)
 """Matches a rule that applies only to certain ports, invalid packets or another interface."""
 
 
@@ -60,11 +62,11 @@ def explain(hooks: Sequence[str], rules: Rulesets) -> Blockage:
         found = [*_firewalld(hook, rules), *_nftables(hook, rules.nftables)]
         for program, saved in rules.iptables.items():
             found += _iptables(hook, program, saved)
-        steps += found or [_Step("perhaps iptables", _insertion("iptables", hook))]
+        steps += found or [_Step("perhaps iptables", _insert_command("iptables", hook))]
     names = dict.fromkeys(step.firewall for step in steps)
     line = " && ".join(dict.fromkeys(step.command for step in steps))
     lasting = "these rules survive a reboot"
-    if lost := {step.command.split()[0] for step in steps if step.firewall not in _SAVING}:
+    if lost := {step.command.split()[0] for step in steps if step.firewall not in _PERSISTENT}:
         programs = " and ".join(sorted(lost))
         lasting = f"a reboot loses the {programs} rules, so also have them added at each boot"
     effects = ", and ".join(_EFFECTS[hook] for hook in hooks)
@@ -111,11 +113,13 @@ def _iptables(hook: str, program: str, saved: str) -> Iterator[_Step]:
         others = {name: rules for name, rules in chains.items() if not name.startswith("ufw-")}
         if next(_verdicts(others, hook), drops_the_rest):
             is_of_docker = hook == FORWARD and drops_the_rest and ":DOCKER" in body
-            command = _insertion(program if table == "filter" else f"{program} -t {table}", hook)
+            command = _insert_command(
+                program if table == "filter" else f"{program} -t {table}", hook
+            )
             yield _Step("Docker's FORWARD policy" if is_of_docker else program, command)
 
 
-def _insertion(program: str, hook: str) -> str:
+def _insert_command(program: str, hook: str) -> str:
     return f"{program} -I {hook} {'-o' if hook == OUTPUT else '-i'} podling+ -j ACCEPT"
 
 
@@ -125,7 +129,7 @@ def _verdicts(chains: Mapping[str, Sequence[str]], name: str) -> Iterator[bool]:
     for rule in chains.get(name, ()):
         if _ALLOWS_PODS.fullmatch(rule):
             yield False
-        elif not _FOR_OTHERS.search(rule):
+        elif not _UNRELATED_RULE.search(rule):
             if _DROPS.search(rule):
                 yield True
             for target in _JUMPS.findall(rule):

@@ -16,7 +16,7 @@ from podling.aiokit import addresses
 from podling.firewall import address_sets
 from podling.firewall.address_sets import AddressSet
 from podling.node.network.address_pool import AddressPool, NetworkError, parse_range
-from podling.node.network.firewall import FAULTLESS
+from podling.node.network.firewall import FAULT_EXEMPT_MARK
 from podling.node.network.host_ports import HostPort, HostPorts
 from podling.node.network.kernel.namespaces import Namespace
 from podling.node.network.router import Router
@@ -194,7 +194,7 @@ class BridgeNetwork(LoopbackNetwork):
         if (made := self._client_socket(kind, client, endpoint)) is not None:
             # The packets have the client's source address, but must not suffer its link faults a
             # second time.
-            made.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, FAULTLESS)
+            made.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, FAULT_EXEMPT_MARK)
         return made
 
     def _client_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:

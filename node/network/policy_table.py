@@ -43,10 +43,10 @@ def write(
     """
     name, sets = policy_table_name(pods), Sets()
     to_itself = sets.to_itself(sandboxes) + nft.accept()  # Allow hairpin traffic of Services.
-    deny = Chain("deny", None, 0, [to_itself, *_deny(rules, pods, sets, drop=drop)])
+    deny = Chain("deny", None, 0, [to_itself, *_deny_rules(rules, pods, sets, drop=drop)])
     chains = [deny, *_chains(rules, pods, called, sets)]
     port_sets = Sets(sets.next_id)
-    ports = _bridge(pods, sandboxes, port_sets)
+    ports = _bridge_chains(pods, sandboxes, port_sets)
     nft.commit(
         connection,
         f"write the nftables table {name}",
@@ -72,8 +72,8 @@ def _chains(rules: Rules, pods: IPv4Network, called: IPv4Network, sets: Sets) ->
     for sources, destinations, ports, _ in rules.frontends:
         frontends += _rule(Permit(own - sources, destinations, ports), deny, sets)
         frontends += _rule(Permit(IPV4, destinations, ports), nft.accept(), sets)
-    egress = _direction(rules.egress, own, IPV4, sets)
-    ingress = _direction(rules.ingress, IPV4, theirs, sets)
+    egress = _permit_rules(rules.egress, own, IPV4, sets)
+    ingress = _permit_rules(rules.ingress, IPV4, theirs, sets)
     egress += _rule(Permit(rules.egress.isolated & own, IPV4, Ports()), deny, sets)
     ingress += _rule(Permit(IPV4, rules.ingress.isolated & theirs, Ports()), deny, sets)
     forward = [
@@ -89,20 +89,20 @@ def _chains(rules: Rules, pods: IPv4Network, called: IPv4Network, sets: Sets) ->
     return [
         Chain("egress", None, 0, [*frontends, *egress]),
         Chain("ingress", None, 0, ingress),
-        *firewall.track(called),
+        *firewall.conntrack_chains(called),
         Chain("input", nft.INPUT, nft.FILTER, to_services),
         Chain("forward", nft.FORWARD, nft.FILTER, forward),
     ]
 
 
-def _direction(
+def _permit_rules(
     direction: Direction, sources: AddressSet, destinations: AddressSet, sets: Sets
 ) -> list[bytes]:
     narrowed = (
         Permit(one.sources & sources, one.destinations & destinations, one.ports)
         for one in direction.permits
     )
-    return [rule for permit in narrowed for rule in _rule(permit, nft.back(), sets)]
+    return [rule for permit in narrowed for rule in _rule(permit, nft.return_(), sets)]
 
 
 def _rule(permit: Permit, verdict: bytes, sets: Sets) -> list[bytes]:
@@ -116,19 +116,19 @@ def _rule(permit: Permit, verdict: bytes, sets: Sets) -> list[bytes]:
     return [match + sets.daddr(destinations) + sets.saddr(sources) + verdict]
 
 
-def _deny(rules: Rules, pods: IPv4Network, sets: Sets, *, drop: bool) -> list[bytes]:
+def _deny_rules(rules: Rules, pods: IPv4Network, sets: Sets, *, drop: bool) -> list[bytes]:
     return [
         # Drop instead of rejecting, so that a new pod retransmits until this node knows of it.
         *_rule(Permit(rules.unknown, IPV4, Ports()), nft.drop(), sets),
         # A connection that predates the first policy has no conntrack entry until its client sends
         # a packet, so it must not be reset.
-        nft.tcp_not_opening() + nft.drop(),
+        nft.tcp_not_syn() + nft.drop(),
         nft.limit(LOGGED_PER_SECOND) + nft.log(log_group(pods)),
-        *([nft.drop()] if drop else firewall.refusal()),
+        *([nft.drop()] if drop else firewall.reject_rules()),
     ]
 
 
-def _bridge(pods: IPv4Network, sandboxes: Mapping[str, str], sets: Sets) -> list[Chain]:
+def _bridge_chains(pods: IPv4Network, sandboxes: Mapping[str, str], sets: Sets) -> list[Chain]:
     """Return the bridge chains that keep pods from bypassing the router or spoofing a source.
 
     The router's reverse path filter drops the addresses of other nodes.

@@ -63,7 +63,9 @@ def find_blockage(router: Router) -> Blockage | None:
         pod.bind((str(router.address), 0))
         beyond = sockets.enter_context(router.transparent_socket(socket.SOCK_DGRAM))
         beyond.bind((str(_route_back(router)), 0))
-        hooks = _lost({INPUT: (pod, machine), OUTPUT: (machine, pod), FORWARD: (pod, beyond)})
+        hooks = _blocked_paths(
+            {INPUT: (pod, machine), OUTPUT: (machine, pod), FORWARD: (pod, beyond)}
+        )
     return explain(hooks, _rulesets()) if hooks else None
 
 
@@ -80,7 +82,7 @@ def _route_back(router: Router) -> IPv4Address:
     return address
 
 
-def _lost(paths: Mapping[str, tuple[socket.socket, socket.socket]]) -> list[str]:
+def _blocked_paths(paths: Mapping[str, tuple[socket.socket, socket.socket]]) -> list[str]:
     """Return the names of the paths on which no packet gets from the first socket to the second.
 
     Load does not affect the result: no other process is involved, and the limit is a number of
@@ -103,7 +105,9 @@ def _lost(paths: Mapping[str, tuple[socket.socket, socket.socket]]) -> list[str]
 
 def _rulesets() -> Rulesets:
     # `iptables` is a symlink to one of the two variants, and the kernel applies the rules of both.
-    variants = {_find(name): name for name in ("iptables-legacy", "iptables-nft", "iptables")}
+    variants = {
+        _find_program(name): name for name in ("iptables-legacy", "iptables-nft", "iptables")
+    }
     saved = {name: _output(f"{name}-save") for name in variants.values()}
     listed = _output("nft", "--terse", "list", "ruleset")
     # firewalld can run without nft installed. firewall-cmd is slow, so it is only the fallback.
@@ -111,7 +115,7 @@ def _rulesets() -> Rulesets:
     return Rulesets(saved, listed, is_running or "table inet firewalld {" in listed)
 
 
-def _find(program: str) -> str | None:
+def _find_program(program: str) -> str | None:
     found = shutil.which(program) or shutil.which(program, path="/usr/sbin:/sbin")
     return found and os.path.realpath(found)
 
@@ -121,7 +125,7 @@ def _output(*command: str) -> str:
     try:
         return subprocess.check_output(
             command,
-            executable=_find(command[0]),
+            executable=_find_program(command[0]),
             stderr=subprocess.DEVNULL,
             errors="replace",
             timeout=LISTING_SECONDS,

@@ -147,7 +147,7 @@ class Router:
         self.pods = pods
         self._put_host_rules(link)
         if self.has_services:
-            self._take_services()
+            self._put_service_routes()
         self.repair()
 
     def close(self) -> None:
@@ -210,7 +210,7 @@ class Router:
     def add_node(self, pods: IPv4Network) -> None:
         """Give a pod range its bridge, and the machine the range's first address. Idempotent."""
         self._set_up_for_nodes()  # An earlier version may have created the router.
-        self.add_bridge(_bridge(pods))
+        self.add_bridge(_bridge_name(pods))
         self.host.put_address(self.link.index, IPv4Interface(pods[1]))
         # The kernel deletes the routes to peers together with their source, `pods[1]`, but only if
         # no wider `local` route covers that address.
@@ -223,7 +223,7 @@ class Router:
         The pod's only route is through the router, since its range also has pods without a
         namespace.
         """
-        bridge = self.inside.link(_bridge(address.network))
+        bridge = self.inside.link(_bridge_name(address.network))
         # Without root, containers are in a user namespace, which must own their network.
         create = Namespace.create_with_owner if rootless.is_active() else Namespace.create
         with contextlib.ExitStack() as undo:
@@ -292,7 +292,7 @@ class Router:
     def _set_up_for_nodes(self) -> None:
         with self.namespace.entered(), netlink.connect(netlink.NETFILTER) as table:
             if not get_sysctl("ipv4/ip_local_port_range").startswith("1024"):
-                nftables.put_table(table, "podling", [firewall.untracked_output()], owned=False)
+                nftables.put_table(table, "podling", [firewall.notrack_output_chain()], owned=False)
                 set_sysctls(_NODE_SYSCTLS)
 
     def _set_up_namespace(self) -> None:
@@ -309,9 +309,9 @@ class Router:
         self.inside.put_route(Route(DEFAULT, LOOPBACK, table=_DIVERTED, local=True))
         self.inside.add_mark_rule(_DIVERTED, _DIVERTED)
         if not rootless.is_active():
-            self._take_services()
+            self._put_service_routes()
 
-    def _take_services(self) -> None:
+    def _put_service_routes(self) -> None:
         for addresses in self.service_ranges:
             self.inside.put_route(Route(addresses, LOOPBACK, table=LOCAL_TABLE, local=True))
 
@@ -332,7 +332,7 @@ class Router:
             firewall.guard(self.ranges, link),
             firewall.ingress(self.ranges, link, self.address),
             firewall.egress(self.ranges),
-            *firewall.untracked(self.ranges),
+            *firewall.notrack_chains(self.ranges),
             *(firewall.node_dns(nodes) if self.has_services else ()),
         )
 
@@ -359,9 +359,9 @@ class Router:
         return [*own, *(self._host_route(pod, source=pods[1]) for pod in attached)]
 
     def _outside_mtu(self) -> int:
-        ways_out = (route for route in self.host.routes() if route.destination == DEFAULT)
-        return min([ETHERNET_MTU, *(self.host.link(way.link).mtu for way in ways_out if way.link)])
+        defaults = (route for route in self.host.routes() if route.destination == DEFAULT)
+        return min([ETHERNET_MTU, *(self.host.link(one.link).mtu for one in defaults if one.link)])
 
 
-def _bridge(pods: IPv4Network) -> str:
+def _bridge_name(pods: IPv4Network) -> str:
     return "bridge{2}-{3}".format(*pods.network_address.packed)

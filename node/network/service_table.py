@@ -42,7 +42,7 @@ class Target(NamedTuple):
     serving: tuple[Endpoint, ...] = ()
     """Endpoints that keep their UDP flows even if they get no new ones, such as draining ones."""
 
-    def clients_of(self, endpoint: Endpoint) -> str:
+    def affinity_set_name(self, endpoint: Endpoint) -> str:
         """Return the name of the set of clients that session affinity keeps with an endpoint."""
         return "{}/{}/{}-{}".format(self.service, self.port, *endpoint)
 
@@ -72,7 +72,7 @@ class ServiceTable:
         serving; after that, its conntrack entry is deleted.
         """
         self._write_rules({} if is_suspended else targets)
-        self._forget_stale_flows(targets)
+        self._delete_stale_flows(targets)
 
     def _write_rules(self, targets: Mapping[Frontend, Target]) -> None:
         before = self.written
@@ -92,13 +92,13 @@ class ServiceTable:
         used = {each.name for each in base} | set(map(_chain_name, targets))
         for target in targets.values():
             if target.affinity_seconds:
-                used.update(map(target.clients_of, target.endpoints))
+                used.update(map(target.affinity_set_name, target.endpoints))
         nft.prune(self._connection, self._name, used)
         self.written = targets
 
-    def _forget_stale_flows(self, targets: Mapping[Frontend, Target]) -> None:
+    def _delete_stale_flows(self, targets: Mapping[Frontend, Target]) -> None:
         if self._marks is None:  # After a restart, recover the marks from the conntrack table.
-            found = conntrack.marked(self._connection, self.log_group << 16, _NODE_BITS)
+            found = conntrack.list_by_mark(self._connection, self.log_group << 16, _NODE_BITS)
             self._marks = {((*each.called, "UDP"), each.reached): each.mark for each in found}
         marks = {
             (frontend, endpoint): self._mark(frontend, endpoint)
@@ -107,7 +107,7 @@ class ServiceTable:
             for endpoint in {*target.endpoints, *target.serving}
         }
         for stale in self._marks.keys() - marks.keys():
-            conntrack.forget(self._connection, self._marks[stale])
+            conntrack.delete_by_mark(self._connection, self._marks[stale])
         self._marks = marks
 
     def delete(self) -> None:
@@ -126,7 +126,7 @@ class ServiceTable:
         own = nft.saddr(self.pods)
         dispatch = [
             # A connection that predates this table stays with the relay.
-            nft.tcp_not_opening() + nft.accept(),
+            nft.tcp_not_syn() + nft.accept(),
             nft.iifname(UPLINK) + nft.accept(),  # Replies to the machine might bypass the router.
             own + sets.goto_by_destination(chains),
             own + nft.l4proto(socket.IPPROTO_ICMP) + nft.daddr(self._router.services) + nft.drop(),
@@ -136,7 +136,7 @@ class ServiceTable:
         # A pod that saw its own address as the source would not reply through the router.
         hairpin = [sets.to_itself(local) + nft.masquerade()]
         return [
-            *firewall.track(self.pods),
+            *firewall.conntrack_chains(self.pods),
             Chain("dispatch", nft.PREROUTING, nft.DSTNAT, dispatch, type="nat"),
             Chain("hairpin", nft.POSTROUTING, nft.SRCNAT, hairpin, type="nat"),
         ]
@@ -150,14 +150,14 @@ class ServiceTable:
             if frontend[2] == "UDP":
                 send = nft.ct_mark_set(self._mark(frontend, endpoint)) + send
             if target.affinity_seconds:
-                clients = target.clients_of(endpoint)
+                clients = target.affinity_set_name(endpoint)
                 yield nft.expiring_set(self._name, clients)
                 send = nft.update_saddr(clients, target.affinity_seconds) + send
                 returning.append(nft.saddr_in(clients) + send)
             # Hash the source. With a random choice, a retransmission could reach another endpoint
             # and hide an injected fault.
             new.append(nft.source_hash(number, len(target.endpoints)) + send)
-        otherwise = [nft.drop()] if target.is_dropped else firewall.refusal()
+        otherwise = [nft.drop()] if target.is_dropped else firewall.reject_rules()
         chain = Chain(name, None, 0, [*returning, *new] or otherwise)
         yield from nft.table(self._name, [chain], Sets())
 

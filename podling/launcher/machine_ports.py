@@ -100,6 +100,6 @@ def _listeners() -> list[tuple[str, int, str, int]]:
     from podling.node.network.kernel import listening_sockets
 
     try:
-        return list(listening_sockets.listening())
+        return list(listening_sockets.list_listeners())
     except OSError:  # The kernel has no sock_diag(7).
         return []

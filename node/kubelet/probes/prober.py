@@ -133,7 +133,7 @@ class Prober:
         """Whether a pod's only server on a port asked for localhost, and got the pod's address."""
         if not self._listeners or not (inode := self._listeners.on_localhost(address, port)):
             return False
-        sockets = listening_sockets.listening()
+        sockets = listening_sockets.list_listeners()
         return {each[3] for each in sockets if each[:3] == (address, port, "TCP")} == {inode}
 
     async def _execute(self, action: Object, target: Target, timeout: float) -> Answer:

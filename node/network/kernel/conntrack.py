@@ -19,7 +19,7 @@ _DESTINATION = (2, 3)
 """The netlink attribute types of the address and the port in a conntrack tuple."""
 
 
-class Tracked(NamedTuple):
+class Entry(NamedTuple):
     """A conntrack entry's mark, and its destination before and after DNAT."""
 
     mark: int
@@ -27,16 +27,18 @@ class Tracked(NamedTuple):
     reached: tuple[str, int]
 
 
-def marked(connection: socket.socket, mark: int, mask: int) -> Iterator[Tracked]:
+def list_by_mark(connection: socket.socket, mark: int, mask: int) -> Iterator[Entry]:
     """Yield the IPv4 conntrack entries whose mark equals `mark` under `mask`. Raises OSError."""
     query = Message(_GET, netlink.DUMP, bytes([socket.AF_INET, 0, 0, 0]) + _filter(mark, mask))
     for reply in netlink.request(connection, "list UDP flows", query):
         found = attributes(reply[4:])
-        called = _end(found[_ORIGINAL], *_DESTINATION)
-        yield Tracked(int.from_bytes(found[_MARK]), called, _end(found[_REPLY], *_SOURCE))
+        called = _address_and_port(found[_ORIGINAL], *_DESTINATION)
+        yield Entry(
+            int.from_bytes(found[_MARK]), called, _address_and_port(found[_REPLY], *_SOURCE)
+        )
 
 
-def forget(connection: socket.socket, mark: int) -> None:
+def delete_by_mark(connection: socket.socket, mark: int) -> None:
     """Delete the conntrack entries that have this mark. Raises OSError."""
     chosen = _filter(mark, 0xFFFFFFFF)
     netlink.request(connection, "forget UDP flows", Message(_DELETE, 0, bytes(4) + chosen))
@@ -46,7 +48,7 @@ def _filter(mark: int, mask: int) -> bytes:
     return attribute(_MARK, mark.to_bytes(4)) + attribute(_MARK_MASK, mask.to_bytes(4))
 
 
-def _end(direction: bytes, address: int, port: int) -> tuple[str, int]:
+def _address_and_port(direction: bytes, address: int, port: int) -> tuple[str, int]:
     parts = attributes(direction)
     host = socket.inet_ntoa(attributes(parts[_ADDRESSES])[address])
     return host, int.from_bytes(attributes(parts[_PORTS]).get(port, b""))

@@ -13,7 +13,7 @@ _STATES = {"TCP": (socket.IPPROTO_TCP, 1 << 10), "UDP": (socket.IPPROTO_UDP, 1 <
 _MAPPED = bytes(10) + b"\xff\xff"
 
 
-def listening() -> Iterator[tuple[str, int, str, int]]:
+def list_listeners() -> Iterator[tuple[str, int, str, int]]:
     """Yield the IPv4 address, port, protocol and inode of each listener; `::` counts as 0.0.0.0."""
     with netlink.connect(netlink.SOCK_DIAG) as connection:
         for protocol, (number, states) in _STATES.items():

@@ -43,7 +43,7 @@ def request(connection: socket.socket, what: str, *messages: Message) -> list[by
         except PermissionError:  # Only the machine's root may exceed net.core.wmem_max.
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, len(data))
     connection.send(data)
-    replies = list(received(connection))
+    replies = list(pending_messages(connection))
     for kind, payload in replies:
         if kind in (_ERROR, _DONE) and (number := -struct.unpack_from("=i", payload)[0]) > 0:
             raise OSError(number, f"cannot {what}: {os.strerror(number)}")
@@ -78,7 +78,7 @@ def attributes(data: bytes) -> dict[int, bytes]:
     return found
 
 
-def received(connection: socket.socket) -> Iterator[tuple[int, bytes]]:
+def pending_messages(connection: socket.socket) -> Iterator[tuple[int, bytes]]:
     """Yield the type and payload of each message that is waiting."""
     while True:
         try:

@@ -29,7 +29,7 @@ def subscribe(group: int) -> socket.socket:
 def entries(connection: socket.socket) -> Iterator[tuple[str, bytes]]:
     """Yield the rule's prefix and the start of each packet that has been logged."""
     with contextlib.suppress(OSError):  # The socket's buffer has overflowed.
-        for kind, payload in netlink.received(connection):
+        for kind, payload in netlink.pending_messages(connection):
             if kind == _PACKET:
                 fields = netlink.attributes(payload[4:])
                 yield fields.get(_PREFIX, b"").rstrip(b"\0").decode(), fields.get(_PAYLOAD, b"")

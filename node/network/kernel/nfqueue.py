@@ -74,7 +74,7 @@ class PacketQueue:
 
     def _receive(self) -> None:
         with contextlib.suppress(OSError):  # The kernel has dropped what did not fit in the buffer.
-            for kind, payload in itertools.islice(netlink.received(self._socket), BATCH):
+            for kind, payload in itertools.islice(netlink.pending_messages(self._socket), BATCH):
                 if kind == _PACKET:
                     fields = netlink.attributes(payload[4:])
                     self._hold(fields[_PACKET_HEADER][:4], fields[_PAYLOAD])
@@ -83,12 +83,12 @@ class PacketQueue:
         destination = socket.inet_ntoa(packet[16:20])
         seconds = self._transit(socket.inet_ntoa(packet[12:16]), destination)
         if math.isinf(seconds) or len(self._held) >= HELD_MAX:
-            self._judge(packet_id, _DROP)
+            self._send_verdict(packet_id, _DROP)
             return
         if self._resend is None:
-            self._held[packet_id] = partial(self._judge, packet_id, _ACCEPT)
+            self._held[packet_id] = partial(self._send_verdict, packet_id, _ACCEPT)
         else:
-            self._judge(packet_id, _DROP)
+            self._send_verdict(packet_id, _DROP)
             self._held[packet_id] = partial(self._resend.sendto, packet, (destination, 0))
         self._loop.call_later(seconds, self._release, packet_id)
 
@@ -97,7 +97,7 @@ class PacketQueue:
             with contextlib.suppress(OSError):  # Its destination may be gone by now.
                 send()
 
-    def _judge(self, packet_id: bytes, verdict: int) -> None:
+    def _send_verdict(self, packet_id: bytes, verdict: int) -> None:
         header = attribute(_VERDICT_HEADER, verdict.to_bytes(4) + packet_id)
         self._socket.send(netlink.encode(self._message(_VERDICT, header)))
 

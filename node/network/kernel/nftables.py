@@ -121,7 +121,7 @@ class Sets:
             return load + _between(bounds[0].to_bytes(4), (bounds[1] - 1).to_bytes(4))
         # An interval that includes 255.255.255.255 has no end element.
         ends = zip(filter(IPV4.__contains__, bounds), itertools.cycle((False, True)))
-        elements = list(itertools.starmap(_bound, ends))
+        elements = list(itertools.starmap(_interval_boundary, ends))
         return load + self._lookup(_INTERVALS, _IPV4_TYPE, 4, elements)
 
     def _lookup(self, flags: int, key_type: int, length: int, elements: list[bytes]) -> bytes:
@@ -235,7 +235,7 @@ def udp_dport(port: int) -> bytes:
     return l4proto(socket.IPPROTO_UDP) + dport(port, port)
 
 
-def tcp_not_opening() -> bytes:
+def tcp_not_syn() -> bytes:
     """Return `tcp flags & (syn | ack) != syn`."""
     load = _expression("payload", _REGISTER, _TRANSPORT_HEADER, 13, 1) + _mask(bytes([_SYN | _ACK]))
     return l4proto(socket.IPPROTO_TCP) + load + _equals(bytes([_SYN]), _NOT_EQUAL)
@@ -248,7 +248,7 @@ def ct_established_or_related() -> bytes:
     return load + _equals(bytes(4), _NOT_EQUAL)
 
 
-def ct_to_translated() -> bytes:
+def ct_original_dnat() -> bytes:
     """Return `ct direction original ct status dnat`."""
     original = _expression("ct", _REGISTER, _CT_DIRECTION) + _equals(bytes(1))
     status = _expression("ct", _REGISTER, _CT_STATUS) + _mask(struct.pack("=I", _STATUS_DNAT))
@@ -394,7 +394,7 @@ def goto(chain: str) -> bytes:
     return _expression("immediate", _VERDICT, _fields(None, _fields(_GOTO, chain)))
 
 
-def back() -> bytes:
+def return_() -> bytes:
     """Return the statement `return`."""
     return _expression("immediate", _VERDICT, _fields(None, _fields(_RETURN)))
 
@@ -421,7 +421,7 @@ def _address(offset: int, network: IPv4Network) -> bytes:
 
 
 @functools.lru_cache(maxsize=16384)
-def _bound(address: int, is_end: bool) -> bytes:
+def _interval_boundary(address: int, is_end: bool) -> bytes:
     """Return the set element that marks the start or the end of an interval."""
     return nested(1, _fields(attribute(1, address.to_bytes(4)), None, _INTERVAL_END * is_end))
 

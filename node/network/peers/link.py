@@ -55,7 +55,7 @@ class Link(TlsLink):
         self._unread_frames = 0
         self._held: list[Stream] = []
         self._mirrors = Mirrors(
-            self._call, self._send_datagram, node.moved_ports, move_all=not node.redirected
+            self._open_stream, self._send_datagram, node.moved_ports, move_all=not node.redirected
         )
         self._announced: frozenset[Listener] = frozenset()
         self._streams: dict[int, Stream] = {}
@@ -124,13 +124,13 @@ class Link(TlsLink):
                 f"through Services, as that port cannot be bound here: {error.strerror}",
             )
 
-    def _call(self, client: socket.socket, source: Address, destination: Address) -> None:
+    def _open_stream(self, client: socket.socket, source: Address, destination: Address) -> None:
         if len(self._streams) >= STREAMS_MAX:
             client.close()
             return
         number = next(self._numbers) % (1 << 32)
         stream = self._add(number)
-        self._send(number, Type.OPEN, frames.pack_ends(self._identity(source), destination))
+        self._send(number, Type.OPEN, frames.pack_ends(self._source_for_peer(source), destination))
         loop = asyncio.get_running_loop()
         self._tasks.spawn(loop.connect_accepted_socket(lambda: stream, client), name="accept")
 
@@ -150,7 +150,7 @@ class Link(TlsLink):
         return stream
 
     def _send_datagram(self, data: bytes, source: Address, destination: Address) -> None:
-        identity = self._called.get((destination, source)) or self._identity(source)
+        identity = self._called.get((destination, source)) or self._source_for_peer(source)
         if identity != source and not self._node.redirected:
             # A server bound to 0.0.0.0 replies from 127.0.0.1, whichever address the client used.
             servers = (one[:2] for one in self._announced if one[1:] == (source[1], "UDP"))
@@ -177,7 +177,7 @@ class Link(TlsLink):
                     self._called.popitem(last=False)
             self._mirrors.send(data, source, real)
 
-    def _identity(self, source: Address) -> Address:
+    def _source_for_peer(self, source: Address) -> Address:
         """Return the source that the peer sees, which is the node's for a non-pod client."""
         pods = self._node.own.pods
         return source if IPv4Address(source[0]) in pods else (str(pods[1]), source[1])

@@ -12,12 +12,12 @@ from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects.meta import Object
 from podling.node.listen_records import ListenRecords
-from podling.node.network.kernel.listening_sockets import listening
+from podling.node.network.kernel.listening_sockets import list_listeners
 from podling.node.network.peers.frames import Listener
 from podling.node.network.peers.link import LISTENERS_MAX, Link, LinkDependencies
 from podling.node.network.peers.peer_network import OnProblem, Peer
 from podling.node.network.peers.streams import Stream
-from podling.node.network.peers.tls_link import NodeCredentials, Switchboard
+from podling.node.network.peers.tls_link import LinkManager, NodeCredentials
 
 ANY = "0.0.0.0"
 SCAN_SECONDS = 0.1
@@ -53,7 +53,7 @@ def pod_listeners(
     return frozenset(one for one in (*sockets, *wildcards) if IPv4Address(one[0]) in pods)
 
 
-def within_limit(listeners: frozenset[Listener]) -> frozenset[Listener]:
+def trim_to_limit(listeners: frozenset[Listener]) -> frozenset[Listener]:
     """Trim listeners to the peer's limit, starting with the pods that have the most."""
     counts = Counter(address for address, _, _ in listeners)
     return frozenset(sorted(listeners, key=lambda one: (counts[one[0]], one))[:LISTENERS_MAX])
@@ -77,28 +77,28 @@ class Links:
         self._credentials = credentials
         self._slices = informers.informer(kinds.ENDPOINT_SLICE)
         self._endpoints = functools.cache(self._read_endpoints)
-        self._switchboard = Switchboard(credentials, self._link)
-        self._links = self._switchboard.links
+        self._manager = LinkManager(credentials, self._new_link)
+        self._links = self._manager.links
         self._tasks = TaskSet("listeners")
 
     async def start(self, own: Peer, on_problem: OnProblem) -> None:
         self._own, self._on_problem = own, on_problem
-        self._switchboard.start(own)
+        self._manager.start(own)
         self._slices.subscribe(lambda _: self._endpoints.cache_clear())
         self._tasks.keep(self._scan, name="scan")
 
     async def stop(self) -> None:
         await self._tasks.close()
-        await self._switchboard.stop()
+        await self._manager.stop()
 
     def set_peers(self, peers: list[Peer]) -> None:
-        self._switchboard.set_peers(peers)
+        self._manager.set_peers(peers)
 
     async def connect(self, peer: Peer) -> None:
-        await self._switchboard.connect(peer)
+        await self._manager.connect(peer)
 
     async def check(self, peer: Peer) -> str:
-        return self._switchboard.check(peer)
+        return self._manager.check(peer)
 
     def streams(self) -> list[Stream]:
         return [stream for link in self._links.values() for stream in link.streams()]
@@ -107,7 +107,7 @@ class Links:
         for link in self._links.values():
             link.announce_restart()
 
-    def _link(self, peer: Peer) -> Link:
+    def _new_link(self, peer: Peer) -> Link:
         redirected = self._records.redirected
         if not redirected:
             self._report_once("PodAddressesNotRouted", NOT_REDIRECTED)
@@ -139,7 +139,7 @@ class Links:
                     port,
                     protocol,
                 )
-                for address, port, protocol, inode in listening()
+                for address, port, protocol, inode in list_listeners()
             }
         except OSError as error:
             self._report_once(
@@ -152,7 +152,7 @@ class Links:
         if len(listeners) > LISTENERS_MAX:
             text = f"pods listen on more than {LISTENERS_MAX} ports; the rest are not announced"
             self._report_once("PodPortUnreachable", text)
-            listeners = within_limit(listeners)
+            listeners = trim_to_limit(listeners)
         for link in self._links.values():
             link.announce(listeners)
 

@@ -60,16 +60,16 @@ class Mirrors:
             self._moved_ports.pop(listener, None)
         for listener in () if self._move_all else self._servers.keys() & self._moved_ports:
             with contextlib.suppress(OSError):  # Its port is still taken.
-                moved, self._servers[listener] = self._servers[listener], self._take(listener)
+                moved, self._servers[listener] = self._servers[listener], self._open(listener)
                 self._close(moved)
                 del self._moved_ports[listener]
         # Bind high ports first, so that a remapped low port cannot take one of their numbers.
         for listener in sorted(announced - self._servers.keys(), reverse=True):
             try:
-                self._servers[listener] = self._take(listener, move=self._move_all)
+                self._servers[listener] = self._open(listener, move=self._move_all)
             except OSError as error:
                 with contextlib.suppress(OSError):
-                    self._servers[listener] = self._take(listener, move=True)
+                    self._servers[listener] = self._open(listener, move=True)
                 if listener not in self._announced and announced.isdisjoint(_aliases(listener)):
                     failed[listener] = error
         self._announced = announced
@@ -81,7 +81,7 @@ class Mirrors:
         with contextlib.suppress(OSError):  # Datagrams may be lost.
             sender = self._servers.get(key)
             if sender is None:
-                sender = self._clients[key] = self._take(key)
+                sender = self._clients[key] = self._open(key)
                 if len(self._clients) > FLOWS_MAX:
                     self._close(self._clients.popitem(last=False)[1])
             sender.sendto(data, destination)
@@ -101,7 +101,7 @@ class Mirrors:
         while self._clients:
             self._close(self._clients.popitem()[1])
 
-    def _take(self, listener: Listener, *, move: bool = False) -> socket.socket:
+    def _open(self, listener: Listener, *, move: bool = False) -> socket.socket:
         if listener in self._clients:
             return self._clients.pop(listener)
         address, _, protocol = listener

@@ -17,7 +17,7 @@ from podling.kube.objects.meta import Object
 log = logging.getLogger(__name__)
 
 RETRY_SECONDS = 1.0
-PATIENCE = 10
+FAILURES_BEFORE_EVENT = 10
 """Failed attempts to reach a peer before an Event is recorded; it may just be starting."""
 ROUTED_LABEL = "node-restriction.kubernetes.io/podling-address"
 """The label with the address of a node that runs no Podling. Kubelets cannot set this prefix."""
@@ -157,7 +157,7 @@ class PeerNetwork:
                 await self._reconcile()
             except OSError as error:
                 self._report("PodNetworkFailed", f"pods cannot reach other machines: {error}")
-                await asyncio.sleep(PATIENCE * RETRY_SECONDS)
+                await asyncio.sleep(FAILURES_BEFORE_EVENT * RETRY_SECONDS)
             else:
                 await changed.wait()
 
@@ -197,7 +197,7 @@ class PeerNetwork:
                 failures = 0
             except OSError as error:
                 failures += 1
-                if failures == PATIENCE:
+                if failures == FAILURES_BEFORE_EVENT:
                     self._report("PeerUnreachable", f"cannot reach pods of {peer.name}: {error}")
             await asyncio.sleep(RETRY_SECONDS)
 

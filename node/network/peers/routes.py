@@ -60,7 +60,7 @@ class Routes:
         self._tunnel = router.inside.set_up(TUNNEL)
         # A joining machine probes the last of these addresses.
         probed = [str(own.pods[0]), str(own.pods[1]), str(own.address)]
-        self._probes = await asyncio.start_server(self._probed, probed, PEER_NETWORK_PORT)
+        self._probes = await asyncio.start_server(self._handle_probe, probed, PEER_NETWORK_PORT)
 
     async def stop(self) -> None:
         if self._probes is not None:
@@ -111,7 +111,7 @@ class Routes:
         with router.socket_like_pod(self._own.pods) as caller:
             try:
                 async with asyncio.timeout(CHECK_SECONDS):
-                    await _echo(caller, peer.pods[1])
+                    await _request_echo(caller, peer.pods[1])
                 return ""
             except OSError:
                 is_connected = caller.getsockopt(socket.SOL_TCP, socket.TCP_INFO, 1) == _ESTABLISHED
@@ -130,10 +130,10 @@ class Routes:
             self._use_tunnel(peer)
         if peer in self._neighbours:
             self._router.host.put_route(self._direct_route(peer, IPv4Network(peer.pods[0])))
-            if await _answers(self._own.pods[0], peer.pods[0]):
+            if await _can_connect(self._own.pods[0], peer.pods[0]):
                 self._use_link(peer)
-        if not await _answers(self._own.pods[1], peer.pods[1]):
-            if await _answers(self._own.address, peer.address):
+        if not await _can_connect(self._own.pods[1], peer.pods[1]):
+            if await _can_connect(self._own.address, peer.address):
                 # The peer is up, so the network may have begun to drop packets with pod addresses.
                 self._use_tunnel(peer)
             raise OSError(
@@ -141,11 +141,11 @@ class Routes:
                 f"{firewall.VXLAN_PORT} between {self._own.address} and {peer.address}"
             )
 
-    def _probed(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    def _handle_probe(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Switch to a direct route on an incoming probe, whose handshake proves both directions."""
         caller = writer.get_extra_info("peername") or ("",)
         if caller[0] in (str(peer.pods[-1]) for peer in self._peers):
-            self._checks.spawn(_mirror(reader, writer), name="mirror")
+            self._checks.spawn(_serve_echo(reader, writer), name="mirror")
             return
         writer.close()
         for peer in self._neighbours:
@@ -176,7 +176,7 @@ class Routes:
         return Route(addresses, self._neighbours[peer], peer.address, self._own.pods[1])
 
 
-async def _answers(source: IPv4Address, destination: IPv4Address) -> bool:
+async def _can_connect(source: IPv4Address, destination: IPv4Address) -> bool:
     try:
         async with asyncio.timeout(PROBE_SECONDS):
             _, writer = await asyncio.open_connection(
@@ -188,8 +188,8 @@ async def _answers(source: IPv4Address, destination: IPv4Address) -> bool:
     return True
 
 
-async def _echo(caller: socket.socket, destination: IPv4Address) -> None:
-    """Send data to `_mirror`, and wait for the end of its answer. Raises OSError."""
+async def _request_echo(caller: socket.socket, destination: IPv4Address) -> None:
+    """Send data to `_serve_echo`, and wait for the end of its answer. Raises OSError."""
     loop = asyncio.get_running_loop()
     caller.setblocking(False)
     await loop.sock_connect(caller, (str(destination), PEER_NETWORK_PORT))
@@ -199,7 +199,7 @@ async def _echo(caller: socket.socket, destination: IPv4Address) -> None:
             pass
 
 
-async def _mirror(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def _serve_echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     with contextlib.closing(writer), contextlib.suppress(OSError, EOFError):
         async with asyncio.timeout(2 * CHECK_SECONDS):
             writer.write(await reader.readexactly(CHECK_BYTES))

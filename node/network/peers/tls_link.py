@@ -1,6 +1,6 @@
 """One mutual TLS connection between two nodes, which carries frames.
 
-The node whose name sorts first dials, and each certificate names its Node. `Switchboard` makes the
+The node whose name sorts first dials, and each certificate names its Node. `LinkManager` makes the
 connections, and the subclasses of `TlsLink` interpret the frames.
 """
 
@@ -75,7 +75,7 @@ class TlsLink(asyncio.Protocol):
             await self._tasks.close()
 
     @property
-    def is_heard(self) -> bool:
+    def is_responsive(self) -> bool:
         """Whether the peer has sent something in the last few seconds."""
         return self._silence <= PINGS_MISSED // 2
 
@@ -134,7 +134,7 @@ class TlsLink(asyncio.Protocol):
 L = TypeVar("L", bound=TlsLink)
 
 
-class Switchboard(Generic[L]):
+class LinkManager(Generic[L]):
     """Dials and accepts the links of a node, one for each peer."""
 
     _own: Peer
@@ -186,7 +186,7 @@ class Switchboard(Generic[L]):
         await self._run(peer, link)
 
     def check(self, peer: Peer) -> str:
-        if peer in self.links and self.links[peer].is_heard:
+        if peer in self.links and self.links[peer].is_responsive:
             return ""
         return f"their link is down; allow TCP port {PEER_NETWORK_PORT} between the machines"
 

@@ -19,7 +19,7 @@ from podling.node.network.kernel.rtnetlink import MAIN_TABLE, Route
 from podling.node.network.peers import frames, routes
 from podling.node.network.peers.frames import Type
 from podling.node.network.peers.peer_network import OnProblem, Peer
-from podling.node.network.peers.tls_link import NodeCredentials, Switchboard, TlsLink
+from podling.node.network.peers.tls_link import LinkManager, NodeCredentials, TlsLink
 from podling.node.network.router import Router
 
 DEVICE = "tls"
@@ -32,7 +32,7 @@ _SOURCE, _DESTINATION = tun.HEADER + 12, tun.HEADER + 16
 """The offsets of the addresses in an IPv4 packet."""
 
 
-class Addresses:
+class AddressRange:
     """An address range, with a fast membership test for the addresses in raw packets."""
 
     def __init__(self, network: IPv4Network) -> None:
@@ -48,7 +48,7 @@ class PacketLink(TlsLink):
 
     def __init__(self, peer: Peer, own: Peer, revoked_groups: Container[str], device: int) -> None:
         super().__init__(peer, revoked_groups)
-        self._theirs, self._ours = Addresses(peer.pods), Addresses(own.pods)
+        self._theirs, self._ours = AddressRange(peer.pods), AddressRange(own.pods)
         self._device = device
 
     def forward(self, packets: list[bytes]) -> None:
@@ -81,7 +81,7 @@ class Tunnels:
     def __init__(self, router: Router, credentials: NodeCredentials) -> None:
         self._router = router
         self._revoked_groups = credentials.revoked_groups
-        self._switchboard = Switchboard(credentials, self._link)
+        self._manager = LinkManager(credentials, self._new_link)
         self._peers: list[Peer] = []
         self._device = -1
         self._tasks = TaskSet("tunnels")
@@ -89,25 +89,25 @@ class Tunnels:
     async def start(self, own: Peer, on_problem: OnProblem) -> None:
         router, self._own = self._router, own
         router.add_node(own.pods)
-        self._remove_plain_ways()
+        self._remove_unencrypted_routes()
         if self._device < 0:
             with router.namespace.entered():
                 self._device = tun.attach(DEVICE)
             asyncio.get_running_loop().add_reader(self._device, self._read)
         self._index = router.inside.set_up(DEVICE)
-        self._switchboard.start(own)
+        self._manager.start(own)
         self._tasks.keep(self._keep_routes, name="routes")
 
     async def stop(self) -> None:
         await self._tasks.close()
-        await self._switchboard.stop()
+        await self._manager.stop()
         if self._device >= 0:
             asyncio.get_running_loop().remove_reader(self._device)
             os.close(self._device)
 
     def set_peers(self, peers: list[Peer]) -> None:
         router, self._peers = self._router, peers
-        self._switchboard.set_peers(peers)
+        self._manager.set_peers(peers)
         for route in self._routes_to_peers():
             if all(route.destination != peer.pods for peer in peers):
                 router.host.delete_route(route)
@@ -115,12 +115,12 @@ class Tunnels:
         self._put_routes()
 
     async def connect(self, peer: Peer) -> None:
-        await self._switchboard.connect(peer)
+        await self._manager.connect(peer)
 
     async def check(self, peer: Peer) -> str:
         self._router.repair(self._own.pods)
         self._put_routes()
-        return self._switchboard.check(peer)
+        return self._manager.check(peer)
 
     async def _keep_routes(self) -> None:
         """Restore the machine's routes, which it loses if the router's link goes down."""
@@ -138,7 +138,7 @@ class Tunnels:
                 source = self._own.pods[1]
                 router.host.put_route(Route(peer.pods, router.link.index, router.address, source))
 
-    def _link(self, peer: Peer) -> PacketLink:
+    def _new_link(self, peer: Peer) -> PacketLink:
         return PacketLink(peer, self._own, self._revoked_groups, self._device)
 
     def _read(self) -> None:
@@ -146,10 +146,10 @@ class Tunnels:
         with contextlib.suppress(BlockingIOError):
             while len(packets) < BATCH:
                 packets.append(os.read(self._device, tun.PACKET_MAX))
-        for link in self._switchboard.links.values():
+        for link in self._manager.links.values():
             link.forward(packets)
 
-    def _remove_plain_ways(self) -> None:
+    def _remove_unencrypted_routes(self) -> None:
         """Undo what `routes` has set up, in case the cluster ran without encryption until now."""
         router = self._router
         if (vxlan := router.inside.find_link(routes.TUNNEL)) is not None:

@@ -13,7 +13,7 @@ def foreign_ports(table: PodTable, sandbox: SandboxRecord) -> list[int]:
     """Return the TCP ports of a pod's address at which another pod or the machine answers."""
     if sandbox.has_network_namespace or sandbox.host_network:
         return []
-    listeners = [each for each in listening_sockets.listening() if each[2] == "TCP"]
+    listeners = [each for each in listening_sockets.list_listeners() if each[2] == "TCP"]
     exact = {port for address, port, _, _ in listeners if address in sandbox.addresses}
     wide = {inode: port for address, port, _, inode in listeners if address == "0.0.0.0"}
     foreign = process_table.sockets_not_of(_processes(table, sandbox.id), set(wide))

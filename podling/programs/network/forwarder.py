@@ -113,7 +113,7 @@ class _Listeners:
     def other_servers(self) -> set[Server]:
         """Return what else listens on this side, which must be that of the calling thread."""
         own = {(each.address, port, each.protocol) for each, (port, _) in self._open.items()}
-        return {found[:3] for found in listening_sockets.listening()} - own
+        return {found[:3] for found in listening_sockets.list_listeners()} - own
 
     async def apply(self, forwards: Iterable[Forward]) -> None:
         wanted = set(forwards)

@@ -18,7 +18,7 @@ from podling.cluster.state.cluster_file import Cluster
 from podling.controls.fault_watch import FaultWatch
 from podling.launcher.chaos.injector import Injector
 from podling.launcher.local_cluster import LocalCluster
-from podling.node.network.fault_tables import FaultTables, FaultyWays
+from podling.node.network.fault_tables import FaultTables, FaultyPaths
 
 REFRESH_SECONDS = 1.0
 
@@ -62,7 +62,7 @@ class LinkFaults:
         if self._tables is not None:
             try:
                 self._tables.replace(
-                    FaultyWays(list(rules.ways(cut=True)), list(rules.ways(cut=False)))
+                    FaultyPaths(list(rules.ways(cut=True)), list(rules.ways(cut=False)))
                 )
             except OSError as error:
                 self._stop.fail(self.name, error)

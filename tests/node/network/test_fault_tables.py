@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from podling.firewall.address_sets import AddressSet, parse
-from podling.node.network.fault_tables import FaultTables, FaultyWays
+from podling.node.network.fault_tables import FaultTables, FaultyPaths
 from podling.node.network.kernel.nfqueue import PacketQueue
 from tests.node.network import judges
 from tests.node.network.conftest import PODS, TCP, UDP
@@ -41,7 +41,7 @@ async def test_datagrams_wait_for_their_time_or_the_end_of_the_fault(
     sender, receiver = (bound(UDP, each, 70, places[each]) for each in ends)
     with closing(FaultTables(router, lambda *seen: asked.append(seen) or delays.pop(0))) as faults:
         for _ in range(2):
-            faults.replace(FaultyWays([], [way(*ends)]))
+            faults.replace(FaultyPaths([], [way(*ends)]))
         for data in (b"never", b"last", b"second", b"first"):
             sender.sendto(data, receiver.getsockname())
         await soon(lambda: not delays)
@@ -63,7 +63,7 @@ async def test_a_delayed_stream_of_the_router_arrives_whole(router, places, boun
         (await loop.sock_accept(server))[0] as pod,
         closing(FaultTables(router, lambda *_: 1)) as faults,
     ):
-        faults.replace(FaultyWays([], [way(SERVICE, A)]))
+        faults.replace(FaultyPaths([], [way(SERVICE, A)]))
         client.setsockopt(socket.SOL_TCP, socket.TCP_NODELAY, 1)
         client.send(b"x" * 7000)
         await loop.advance(0)
@@ -82,10 +82,10 @@ async def test_a_cut_spares_marked_sockets_and_needs_no_queue(router, loop):
         closing(FaultTables(router, pytest.fail)) as faults,
     ):
         faults.replace(
-            FaultyWays([way(A, B), (AddressSet(), *way(A)), (*way(A), AddressSet())], [])
+            FaultyPaths([way(A, B), (AddressSet(), *way(A)), (*way(A), AddressSet())], [])
         )
         with judges.fails(errno.EPERM, "read the packet queue 2604"):
-            faults.replace(FaultyWays([], [way(A, B)]))
+            faults.replace(FaultyPaths([], [way(A, B)]))
         host = f"""chain local {{ type filter hook prerouting priority -320
             iif lo meta mark 2 accept; iif lo socket mark 2 accept; iif lo {cut}; }}"""
         inside = f"""

@@ -8,7 +8,7 @@ import pytest
 
 from podling.aiokit.taken_ports import TakenPorts
 from podling.node.network.address_pool import NetworkError
-from podling.node.network.firewall import FAULTLESS
+from podling.node.network.firewall import FAULT_EXEMPT_MARK
 from podling.node.network.host_ports import HostPort
 from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
 from tests.node.network import judges
@@ -169,9 +169,9 @@ async def test_a_relay_takes_the_clients_address_only_where_replies_come_back(ro
     await restarted.restore("a", [pod], ())
     with closing((await network.attach("a", own_namespace=True)).namespace):
         for client, endpoint, for_anyone, for_pods in (
-            ("192.0.2.1", pod, ("router", FAULTLESS), None),
-            (process, pod, ("router", FAULTLESS), ("host", 0)),
-            ("127.0.0.1", process, ("host", FAULTLESS), None),
+            ("192.0.2.1", pod, ("router", FAULT_EXEMPT_MARK), None),
+            (process, pod, ("router", FAULT_EXEMPT_MARK), ("host", 0)),
+            ("127.0.0.1", process, ("host", FAULT_EXEMPT_MARK), None),
             (pod, far, None, ("router", 0)),
             (pod, "192.0.2.1", None, None),
             *((each, pod, None, None) for each in (pod, "127.0.0.1", "fd00::1")),

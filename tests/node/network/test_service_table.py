@@ -9,7 +9,7 @@ import pytest
 
 from podling.firewall.address_sets import AddressSet, parse
 from podling.firewall.packet_rules import Direction, Permit, Ports, Rules
-from podling.node.network.fault_tables import FaultTables, FaultyWays
+from podling.node.network.fault_tables import FaultTables, FaultyPaths
 from podling.node.network.kernel import netlink, nftables
 from podling.node.network.kernel.namespaces import set_sysctls
 from podling.node.network.packet_filter import NodeFilter
@@ -212,10 +212,10 @@ async def test_a_cut_silences_and_a_delay_applies_once(node, kind):
         return 0.0
 
     with closing(FaultTables(node.network.router, transit)) as faults:
-        faults.replace(FaultyWays([], [*way, way[0][::-1]]))
+        faults.replace(FaultyPaths([], [*way, way[0][::-1]]))
         assert await node.call(kind) == "far"
         assert len(delayed if kind == UDP else set(delayed)) == 2
-        faults.replace(FaultyWays(way, []))
+        faults.replace(FaultyPaths(way, []))
         assert await node.call(kind, seconds=SILENCE) == "silence"
 
 

@@ -34,13 +34,13 @@ class BoundPorts:
         """For each socket type and port, the scopes by inode, in SO_REUSEPORT group order."""
 
     def scope(self, own: Duplicate) -> Scope | None:
-        return self._sharing(own, own.local.port).get(own.inode)
+        return self._scopes_on_port(own, own.local.port).get(own.inode)
 
     def bind(self, own: Duplicate, address: Address, scope: Scope) -> None:
         """Bind a socket to the pod's address. Raises OSError."""
-        known = self._sharing(own, address.port) if address.port else {}
+        known = self._scopes_on_port(own, address.port) if address.port else {}
         if scope in _BOTH and {scope, *known.values()} >= _BOTH:
-            with _still_open(known) as others:
+            with _open_duplicates(known) as others:
                 if set(known.values()) == _BOTH - {scope}:
                     _allow_sharing(own, others)
         own.bind(own.name(address))
@@ -51,22 +51,22 @@ class BoundPorts:
 
     def steer(self, own: Duplicate) -> None:
         """Update a port's SO_REUSEPORT program after a TCP `listen` or a UDP `bind`."""
-        known = self._sharing(own, own.local.port)
+        known = self._scopes_on_port(own, own.local.port)
         if own.inode not in known:
             return
         known[own.inode] = known.pop(own.inode)
         if set(known.values()) >= _BOTH:
-            with _still_open(known) as sockets:
+            with _open_duplicates(known) as sockets:
                 group = [known[each.inode] for each in sockets if each.is_udp or each.is_listening]
             if set(group) >= _BOTH:
                 steer_by_ttl(own, LOCALHOST_TTL, group.index("localhost"), group.index("pod"))
 
-    def _sharing(self, own: Duplicate, port: int) -> dict[int, Scope]:
+    def _scopes_on_port(self, own: Duplicate, port: int) -> dict[int, Scope]:
         return self._ports.get((own.type, port), {})
 
 
 @contextlib.contextmanager
-def _still_open(known: dict[int, Scope]) -> Iterator[list[Duplicate]]:
+def _open_duplicates(known: dict[int, Scope]) -> Iterator[list[Duplicate]]:
     """Provide duplicates of the `known` sockets in order, and delete closed ones from `known`."""
     holders = {
         inode: (pid, number) for inode, pid, number in process_table.sockets_of_descendants()

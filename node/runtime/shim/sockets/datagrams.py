@@ -69,7 +69,7 @@ class Replies:
         self._waiting = TaskSet("replies")
 
     @property
-    def are_awaited(self) -> bool:
+    def has_blocked_calls(self) -> bool:
         return len(self._waiting) > 0
 
     def expect(self, own: Duplicate, wanted: Address, replier: Address) -> None:
@@ -90,7 +90,7 @@ class Replies:
             self._called = {each: self._called[each] for each in held & self._called.keys()}
             self._sweep_at = len(self._called) + SWEEP_AFTER
 
-    def take(self, call: Call) -> bool:
+    def handle_receive(self, call: Call) -> bool:
         """Handle a receive call, or return False to leave it to the kernel. Raises OSError."""
         if (
             not self._called
@@ -123,7 +123,7 @@ class Replies:
         loop = asyncio.get_running_loop()
         started, timeout = loop.time(), _timeout(own)
         while not process_table.has_pending_signal(message.call.pid):
-            was_readable = await _readable(own)
+            was_readable = await _wait_readable(own)
             if not seccomp.is_waiting(message.call):
                 break
             result, waited = self._receive(own, message), loop.time() - started
@@ -161,7 +161,7 @@ def _timeout(own: Duplicate) -> float:
     return float(seconds + micros / 1e6) or math.inf
 
 
-async def _readable(own: Duplicate) -> bool:
+async def _wait_readable(own: Duplicate) -> bool:
     """Wait up to SIGNAL_SECONDS for a socket to become readable, and return whether it did."""
     loop, ready = asyncio.get_running_loop(), asyncio.Event()
     loop.add_reader(own, ready.set)

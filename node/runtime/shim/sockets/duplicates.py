@@ -88,7 +88,7 @@ class Duplicate(socket.SocketType):
             return "::" if address.ip.is_unspecified else f"::ffff:{address.ip}", address.port
         return str(address.ip), address.port
 
-    def move(self, ip: IPv4Address | IPv6Address, *, to_listen: bool = False) -> None:
+    def rebind(self, ip: IPv4Address | IPv6Address, *, to_listen: bool = False) -> None:
         """Bind to another address if possible, and keep the port if it is free there.
 
         Linux releases an ephemeral port when its socket is disconnected, but not a port that was

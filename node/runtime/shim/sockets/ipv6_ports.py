@@ -39,7 +39,7 @@ class Ipv6Ports:
     def add(self, own: Duplicate) -> None:
         """Record a socket with an ephemeral port, if it receives on ::1."""
         local = own.local
-        if local.ipv4 is None and local.ip in ITSELF and self._of(own) is None:
+        if local.ipv4 is None and local.ip in ITSELF and self._binding_of(own) is None:
             wanted = Address(LOCALHOST_IPV6, 0)
             self._bindings[own.type, local.port] = Binding(wanted, local.port, own.inode)
 
@@ -50,10 +50,10 @@ class Ipv6Ports:
 
     def is_server(self, own: Duplicate) -> bool:
         """Whether the program chose the socket's port."""
-        found = self._of(own)
+        found = self._binding_of(own)
         return found is not None and found.wanted.port != 0
 
-    def _of(self, own: Duplicate) -> Binding | None:
+    def _binding_of(self, own: Duplicate) -> Binding | None:
         found = self._bindings.get((own.type, own.local.port))
         return found if found and found.inode == own.inode else None
 

@@ -11,12 +11,12 @@ _DNS_PORT = 53
 _PROBE_PORTS = (0, 65535)
 
 
-def is_allowed(rules: Rules, spellings: Sequence[Call]) -> bool:
+def is_allowed(rules: Rules, aliases: Sequence[Call]) -> bool:
     """Whether the rules allow a connection, which is given once for each alias of its port."""
-    for call in spellings:
+    for call in aliases:
         if frontend := rules.frontend(call):
             return call.source in frontend.sources
-    return any(map(rules.allows, spellings))
+    return any(map(rules.allows, aliases))
 
 
 def is_reply(rules: Rules, datagram: Call, served: Sequence[int]) -> bool:

@@ -52,20 +52,20 @@ class PodCuts:
         if links.rules is not None or self._dropping or self._lowered:
             self._scan()
 
-    def stops(self, pod: IPv4Address, destination: Address) -> bool:
+    def drops(self, pod: IPv4Address, destination: Address) -> bool:
         """Whether a cut drops the packets from `pod` to `destination`."""
         if self._links.rules is None or destination.ipv4 is None:
             return False
         return self._links.is_cut(str(pod), str(destination.ipv4))
 
-    def hold(self, own: Duplicate, pod: IPv4Address, destination: Address) -> None:
+    def block_if_cut(self, own: Duplicate, pod: IPv4Address, destination: Address) -> None:
         """Keep a TCP socket from completing its connection, if either direction is cut."""
         if self._links.rules is not None and destination.ipv4 is not None:
             ends = str(destination.ipv4), str(pod)
-            is_cut = self._links.is_cut(*ends) or self.stops(pod, destination)
+            is_cut = self._links.is_cut(*ends) or self.drops(pod, destination)
             self._drop_all(own, destination, is_cut)
 
-    def holds(self, own: Duplicate) -> bool:
+    def needs_restoring(self, own: Duplicate) -> bool:
         """Whether a socket was made to drop packets, which healing must undo."""
         return own.inode in self._dropping
 
@@ -91,19 +91,21 @@ class PodCuts:
             return
         local = HERE if own.local.ip in ANY else str(own.local.ipv4)
         if own.is_udp:
-            lost = list(self._cut_off_from(local))
+            lost = list(self._blocked_sources(local))
             if lost or own.inode in self._dropping:
                 addresses.drop_from(own, lost)
                 self._dropping.add(own.inode)
         elif (peer := own.peer) is not None:
             is_unheard = self._links.is_cut(local, str(peer.ipv4))
-            is_cut = (_is_new(own) and is_unheard) or self._links.is_cut(str(peer.ipv4), local)
+            is_cut = (_is_unconnected(own) and is_unheard) or self._links.is_cut(
+                str(peer.ipv4), local
+            )
             self._drop_all(own, peer, is_cut)
             if own.inode in self._lowered or own.getsockopt(socket.SOL_IP, socket.IP_TTL) == 255:
                 own.setsockopt(socket.SOL_IP, socket.IP_TTL, 254 if is_unheard else 255)
                 self._lowered.add(own.inode)
 
-    def _cut_off_from(self, local: str) -> Iterator[IPv4Network]:
+    def _blocked_sources(self, local: str) -> Iterator[IPv4Network]:
         itself = IPv4Network(local or "0.0.0.0")
         for network in self._networks:
             if self._links.is_cut(str(network[0]), local):
@@ -115,12 +117,12 @@ class PodCuts:
         if is_cut or own.inode in self._dropping:
             addresses.set_deaf(own, is_cut)
             self._dropping.add(own.inode)
-            key = b"cut" if is_cut and _is_new(own) else b""
+            key = b"cut" if is_cut and _is_unconnected(own) else b""
             option = struct.pack("=128s2xH4x80s", to_sockaddr(peer), len(key), key)
             # There is no key to remove, or the kernel lacks TCP MD5 support.
             with contextlib.suppress(OSError):
                 own.setsockopt(socket.IPPROTO_TCP, _TCP_MD5SIG, option)
 
 
-def _is_new(own: Duplicate) -> bool:
+def _is_unconnected(own: Duplicate) -> bool:
     return own.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1) in (_CLOSED, _SYN_SENT)

@@ -76,7 +76,7 @@ class PodSockets:
         """Whether the program chose the socket's address or port."""
         return self._bound.scope(own) is not None
 
-    def shown_address(self, thread: int, descriptor: int) -> Address | None:
+    def getsockname_override(self, thread: int, descriptor: int) -> Address | None:
         """Return the address that `getsockname` reports instead of the real one, or None.
 
         Programs discover their own IP by connecting a UDP socket to another host, and must get the
@@ -99,11 +99,11 @@ class PodSockets:
             return False
         can_share = own.getsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT) and not own.only_ipv6
         if found.ipv4 is None and can_share:  # gRPC aborts if ::1 gets another port than 127.0.0.1.
-            found = _shifted(wanted.with_ipv4(self.pod), own.protocol)
+            found = _with_actual_port(wanted.with_ipv4(self.pod), own.protocol)
         if wanted.ip in ANY and not wanted.port:
             if not own.is_udp or own.local.port or (self._host_network and own.only_ipv6):
                 return False
-            own.move(found.ip)
+            own.rebind(found.ip)
             self._ipv6.add(own)
             return bool(own.local.port)
         if found.ipv4 is None or (wanted.ip == LOCALHOST_IPV6 and not can_share):
@@ -118,13 +118,15 @@ class PodSockets:
             # The socket is bound to the pod IP, so record for probes that it requested localhost.
             self._records.add_on_localhost(str(self.pod), own.local.port, own.inode)
         if not own.is_udp and wanted.port not in (0, own.local.port):
-            self._rename(own.inode, Address(found.ip, wanted.port) if found.ipv4 else wanted)
+            self._hide_substitute_port(
+                own.inode, Address(found.ip, wanted.port) if found.ipv4 else wanted
+            )
         return True
 
     def listen(self, own: Duplicate, backlog: int) -> None:
         is_new = not own.is_listening
         if not own.is_udp and own.local.ip in ANY:
-            own.move(LOCALHOST_IPV6 if own.only_ipv6 else self.pod, to_listen=True)
+            own.rebind(LOCALHOST_IPV6 if own.only_ipv6 else self.pod, to_listen=True)
         own.listen(backlog)
         if is_new:
             self._ipv6.add(own)
@@ -139,11 +141,11 @@ class PodSockets:
         if wanted.ip in ITSELF and found.ipv4 == self.pod:
             return self._prepare_localhost(own, wanted, found)
         if not self._is_in_cluster(found):
-            self._let_out(own, found)
+            self._rebind_for_egress(own, found)
             if own.is_udp and own.local.ip in ANY and not self._host_network:
                 self._outward.append(own.inode)
         elif local.ip in (ANY if self._host_network else ITSELF) or not local.port:
-            own.move(self.pod)
+            own.rebind(self.pod)
         return found
 
     def prepare_datagram(self, own: Duplicate, wanted: Address) -> Route:
@@ -156,19 +158,19 @@ class PodSockets:
         is_inside = self._is_in_cluster(found)
         needs_address = not own.local.port or (own.only_ipv6 and not self._ipv6.is_server(own))
         if (is_inside or self._is_loopback(found)) and needs_address:
-            own.move(self.pod)
+            own.rebind(self.pod)
         if wanted.ip in ITSELF and (caller := self._connected_caller(own, wanted)):
             return Route(caller, caller)
         if not is_inside:
             if own.peer is None:
-                self._let_out(own, found)
+                self._rebind_for_egress(own, found)
             return Route(found, found)
         is_wide = own.local.ip in ANY
         if wanted.ip not in ITSELF:
             return Route(found, found, self.pod if is_wide else None)
         return Route(found, found if is_wide else found.with_ipv4(LOCALHOST_IPV4), LOCALHOST_IPV4)
 
-    def leads_to_machine(self, destination: Address) -> bool:
+    def reaches_machine_server(self, destination: Address) -> bool:
         """Whether a pod's TCP connection to itself would reach the machine's server on 0.0.0.0."""
         if self._host_network or destination.ipv4 != self.pod:
             return False
@@ -177,10 +179,10 @@ class PodSockets:
         # The pod's own server is on 0.0.0.0 too, if its `bind` could not be redirected.
         held, is_complete = inspection.sockets_of(process_table.descendants(os.getpid()))
         wanted = (destination.port, "TCP")
-        servers = {each[3] for each in listening_sockets.listening() if each[1:3] == wanted}
+        servers = {each[3] for each in listening_sockets.list_listeners() if each[1:3] == wanted}
         return is_complete and held.isdisjoint(servers)
 
-    def guess(self, call: str, wanted: Address) -> Address:
+    def guess_address(self, call: str, wanted: Address) -> Address:
         """Choose the address of a call whose socket cannot be inspected.
 
         An IPv6 socket is assumed to be IPv6-only if an IPv4 socket was bound to its port before.
@@ -198,28 +200,28 @@ class PodSockets:
             return self._to_send(wanted)
         return self._to_connect(wanted, "UDP" if wanted.ip in ANY else "TCP")
 
-    def _rename(self, inode: int, shown: Address) -> None:
+    def _hide_substitute_port(self, inode: int, shown: Address) -> None:
         """Hide a substitute port, which the `cluster` module of Node.js treats as a failed bind."""
         self._renamed[inode] = shown
         if len(self._renamed) > REMEMBERED_MAX:
             del self._renamed[next(iter(self._renamed))]
-        receiver.pass_on_getsockname(inode)
+        receiver.forward_getsockname(inode)
 
     def _to_bind(self, wanted: Address, protocol: str, *, only_ipv6: bool) -> Address | None:
         if self._host_network and wanted.ip in LOCALHOST:
             return None
         found = pod_addresses.to_bind(wanted, self.pod, only_ipv6=only_ipv6)
-        return found and _shifted(found, protocol)
+        return found and _with_actual_port(found, protocol)
 
     def _to_connect(self, wanted: Address, protocol: str) -> Address:
         found = pod_addresses.to_connect(wanted, self.pod)
         if found is None:
-            return self._elsewhere(wanted, protocol)
-        found = _shifted(found, protocol)
+            return self._remote_destination(wanted, protocol)
+        found = _with_actual_port(found, protocol)
         # getaddrinfo(3) connects to 0.0.0.0, for a server that is about to bind.
         if self._host_network or (wanted.ip in ANY and protocol == "UDP"):
             kinds = socket.SOCK_STREAM, socket.SOCK_DGRAM
-            if not any(self._has(found.port, kind) for kind in kinds):
+            if not any(self._is_bound_on_pod(found.port, kind) for kind in kinds):
                 return wanted
         if self._host_network and is_bound(LOCALHOST_IPV4, wanted.port, socket.SOCK_STREAM):
             return wanted
@@ -228,16 +230,18 @@ class PodSockets:
     def _to_send(self, wanted: Address) -> Address:
         found = pod_addresses.to_connect(wanted, self.pod)
         if found is None:
-            return self._elsewhere(wanted, "UDP")
-        found = _shifted(found, "UDP")
+            return self._remote_destination(wanted, "UDP")
+        found = _with_actual_port(found, "UDP")
         # If the pod has not bound the port, this may be a reply to a client on the machine.
-        return found if self._has(found.port, socket.SOCK_DGRAM) else wanted
+        return found if self._is_bound_on_pod(found.port, socket.SOCK_DGRAM) else wanted
 
-    def _elsewhere(self, wanted: Address, protocol: str) -> Address:
+    def _remote_destination(self, wanted: Address, protocol: str) -> Address:
         is_machine = wanted.ipv4 == self._machine
-        return wanted.with_ipv4(LOCALHOST_IPV4) if is_machine else _shifted(wanted, protocol)
+        return (
+            wanted.with_ipv4(LOCALHOST_IPV4) if is_machine else _with_actual_port(wanted, protocol)
+        )
 
-    def _has(self, port: int, kind: int) -> bool:
+    def _is_bound_on_pod(self, port: int, kind: int) -> bool:
         """Whether a port is bound on the pod's address, and not merely on all addresses."""
         return is_bound(self.pod, port, kind) and not is_bound_everywhere(port, kind)
 
@@ -249,11 +253,11 @@ class PodSockets:
             return None
         # Prefer a server's IPv4 socket: it has the requested port, which HTTP redirects may reveal.
         may_use_ipv4 = (server.wanted.ip in ANY and not own.only_ipv6) or self.is_server(own)
-        over_ipv4 = _shifted(Address(self.pod, wanted.port), own.protocol)
-        if may_use_ipv4 and self._has(over_ipv4.port, own.type):
+        over_ipv4 = _with_actual_port(Address(self.pod, wanted.port), own.protocol)
+        if may_use_ipv4 and self._is_bound_on_pod(over_ipv4.port, own.type):
             return None
         if own.is_udp and not self.is_server(own) and (own.local.ipv4 or not own.local.port):
-            own.move(ANY_IPV4)
+            own.rebind(ANY_IPV4)
         if own.is_udp:
             self._ipv6.add(own)
         return Address(LOCALHOST_IPV6, server.port)
@@ -263,7 +267,7 @@ class PodSockets:
             return caller
         own.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, LOCALHOST_TTL)
         if self._bound.scope(own) != "pod":
-            own.move(LOCALHOST_IPV4)
+            own.rebind(LOCALHOST_IPV4)
         if own.is_udp and (source := own.local.ipv4) in (self.pod, LOCALHOST_IPV4):
             self._connected[own.local.port] = found.port, source
         return found
@@ -279,14 +283,14 @@ class PodSockets:
         is_caller = port == own.local.port and is_bound(ip, wanted.port, socket.SOCK_DGRAM)
         return wanted.with_ipv4(ip) if is_caller else None
 
-    def _let_out(self, own: Duplicate, destination: Address) -> None:
+    def _rebind_for_egress(self, own: Duplicate, destination: Address) -> None:
         """Rebind a UDP client to 0.0.0.0 if the shim's chosen source cannot reach `destination`."""
         if not own.is_udp or self._is_loopback(destination) or self.is_server(own):
             return
         if own.local.ip == destination.ip:
             return
         if own.local.ipv4 == self.pod or (own.local.ip in LOCALHOST and not self._host_network):
-            own.move(ANY_IPV4)
+            own.rebind(ANY_IPV4)
 
     def _is_loopback(self, destination: Address) -> bool:
         address = destination.ipv4
@@ -304,5 +308,5 @@ class PodSockets:
         return not address.is_unspecified and not address.is_multicast and is_local(str(address))
 
 
-def _shifted(address: Address, protocol: str) -> Address:
+def _with_actual_port(address: Address, protocol: str) -> Address:
     return Address(address.ip, actual_port(str(address.ipv4), address.port, protocol))

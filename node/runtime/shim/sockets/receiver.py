@@ -21,7 +21,7 @@ from podling.aiokit import scheduling
 from podling.node.runtime.shim import inspection, linux
 from podling.node.runtime.shim.sockets import messages, seccomp
 
-STREAM: Final = 16
+BURST_DATAGRAMS: Final = 16
 """The number of consecutive datagrams after which the shim reads the listener itself, for speed."""
 _RENAMED: Final = mmap.mmap(-1, 1 << 16)
 """Shared memory that flags, by inode hash, the TCP sockets whose `getsockname` the shim handles.
@@ -30,7 +30,7 @@ A hash collision only costs time.
 """
 
 
-def pass_on_getsockname(inode: int) -> None:
+def forward_getsockname(inode: int) -> None:
     """Make the receiver forward a TCP socket's `getsockname` calls to the shim."""
     _RENAMED[inode % len(_RENAMED)] = 1
 
@@ -135,7 +135,7 @@ def _run(channel: socket.socket) -> None:
                     continue
                 datagrams[ready] = datagrams[ready] + 1 if call.has_datagram else 0
                 channel.send(numbers[ready] + notification)
-            if events & select.POLLHUP or datagrams[ready] == STREAM:
+            if events & select.POLLHUP or datagrams[ready] == BURST_DATAGRAMS:
                 poll.unregister(ready)
                 os.close(ready)
                 channel.send(numbers.pop(ready))

@@ -84,7 +84,7 @@ class SocketKeeper:
     def serve(self, listener: int) -> None:
         """Handle the calls of a container or command, and close its listener when it has ended."""
         asyncio.get_running_loop().remove_reader(listener)
-        RECEIVER.lend(listener, self._decide, self._serve_directly)
+        RECEIVER.lend(listener, self._handle, self._serve_directly)
 
     def _serve_directly(self, listener: int) -> None:
         loop = asyncio.get_running_loop()
@@ -105,26 +105,26 @@ class SocketKeeper:
         while (events := dict(poll.poll(1)).get(listener, 0)) & select.POLLIN:
             if (call := seccomp.receive(listener)) is None:
                 return
-            self._decide(call)
-            if not call.has_datagram or self._replies.are_awaited or loop.time() > deadline:
+            self._handle(call)
+            if not call.has_datagram or self._replies.has_blocked_calls or loop.time() > deadline:
                 return
         if events & select.POLLHUP:  # The last process has ended.
             lending.cancel()
             loop.remove_reader(listener)
             os.close(listener)
 
-    def _decide(self, call: Call) -> None:
+    def _handle(self, call: Call) -> None:
         result = None
         try:
             if call.name.startswith("recv"):
-                if self._replies.take(call):
+                if self._replies.handle_receive(call):
                     return
             elif call.name.startswith("send"):
                 result = self._send(call)
             elif call.name == "socket":
                 result = LENT.create(call)
             elif call.name == "getsockname":
-                result = self._show_address(call)
+                result = self._getsockname(call)
             elif call.name == "listen":
                 result = self._listen(call)
             else:
@@ -136,8 +136,8 @@ class SocketKeeper:
                 log.warning(text, call.pid, self._pod, reason)
         seccomp.answer(call, result)
 
-    def _show_address(self, call: Call) -> int | None:
-        if (shown := self._sockets.shown_address(call.pid, call.descriptor)) is None:
+    def _getsockname(self, call: Call) -> int | None:
+        if (shown := self._sockets.getsockname_override(call.pid, call.descriptor)) is None:
             return None
         _, pointer, size_at, *_ = call.arguments
         (size,) = struct.unpack("I", inspection.read_memory(call.pid, size_at, 4))
@@ -175,7 +175,7 @@ class SocketKeeper:
             try:
                 return 0 if self._sockets.bind(own, wanted) else None
             except OSError as error:
-                return _failure(error)
+                return _negative_errno(error)
 
     def _connect(self, call: Call, own: Duplicate, wanted: Address) -> int | None:
         meant = name_servers.redirect(wanted, self._dns)
@@ -184,11 +184,11 @@ class SocketKeeper:
         found = self._sockets.prepare_connection(own, meant)
         if own.is_udp:
             self._replies.expect(own, wanted, found)
-        elif self._sockets.leads_to_machine(found):
+        elif self._sockets.reaches_machine_server(found):
             return -errno.ECONNREFUSED
         else:
-            self._cuts.hold(own, self._pod, found)
-            if not self._cuts.holds(own):
+            self._cuts.block_if_cut(own, self._pod, found)
+            if not self._cuts.needs_restoring(own):
                 LENT.release(own.inode)
         error = None if found == wanted else own.start_connecting(found)
         return None if error is None else -error
@@ -221,7 +221,7 @@ class SocketKeeper:
         for message, wanted in batch:
             if (flow := self._flow(call, own, wanted)) is None:
                 break
-            is_lost = self._cuts.stops(self._pod, flow.destination)
+            is_lost = self._cuts.drops(self._pod, flow.destination)
             planned.append((message, flow, is_lost))
             if flow.is_unchanged and not is_lost:
                 unchanged += 1
@@ -233,7 +233,7 @@ class SocketKeeper:
                 size = len(message.payload()) if is_lost else flow.send(own, message)
                 result += message.complete(size)
             except OSError as error:
-                return result or _failure(error)
+                return result or _negative_errno(error)
         return result
 
     def _flow(self, call: Call, own: Duplicate, wanted: Address) -> datagrams.Flow | None:
@@ -257,9 +257,9 @@ class SocketKeeper:
         meant = wanted if call.name == "bind" else name_servers.redirect(wanted, self._dns)
         if call.name == "connect" and self._is_denied(call, None, meant):
             return -errno.ECONNREFUSED
-        if call.name != "bind" and self._cuts.stops(self._pod, meant):
+        if call.name != "bind" and self._cuts.drops(self._pod, meant):
             return -errno.EHOSTUNREACH
-        if (found := self._sockets.guess(call.name, meant)) != wanted:
+        if (found := self._sockets.guess_address(call.name, meant)) != wanted:
             inspection.write_memory(call.pid, pointer, pod_addresses.pack(found, sockaddr))
         return None
 
@@ -269,7 +269,7 @@ class SocketKeeper:
             return False
         ends, denied = (int(self._pod), address_sets.number(wanted.ip)), {}
         for protocol in SOCKET_TYPES:
-            ports = _spellings(wanted, protocol)
+            ports = _port_aliases(wanted, protocol)
             calls = [packet_rules.Call(*ends, protocol, port) for port in ports]
             if not outgoing.is_allowed(rules, calls):
                 denied[protocol] = calls[0]
@@ -281,7 +281,7 @@ class SocketKeeper:
             return False
         served = []
         if own and is_udp and self._sockets.is_server(own):
-            served = _spellings(own.local, "UDP")
+            served = _port_aliases(own.local, "UDP")
         if outgoing.is_reply(rules, refused, served):
             return False
         if not (is_udp and call.name == "connect" and outgoing.may_be_lookup(rules, refused)):
@@ -298,7 +298,7 @@ def _lacks_privilege(thread: int, port: int) -> bool:
     )
 
 
-def _spellings(address: Address, protocol: str) -> list[int]:
+def _port_aliases(address: Address, protocol: str) -> list[int]:
     """Return the ports that are remapped to the address's port, followed by that port itself."""
     host = str(address.ipv4)
     ports = [*original_ports(host, address.port, protocol), address.port]
@@ -316,5 +316,5 @@ def _duplicate(call: Call) -> Duplicate | None:
         return None
 
 
-def _failure(error: OSError) -> int:
+def _negative_errno(error: OSError) -> int:
     return -error.errno if error.errno and error.errno > 0 else -errno.EINVAL

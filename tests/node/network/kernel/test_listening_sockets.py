@@ -1,6 +1,6 @@
 import os
 
-from podling.node.network.kernel.listening_sockets import listening
+from podling.node.network.kernel.listening_sockets import list_listeners
 from tests.node.network.conftest import TCP, UDP
 
 
@@ -18,4 +18,4 @@ def test_the_servers_that_ipv4_reaches_are_listed_and_no_clients(bound):
             expected.append((shown[address], port, protocol, inode))
         bound(kind, "::1", 999)
         bound(kind, "").connect_ex(("127.0.0.5", 1000))
-    assert sorted(listening()) == sorted(expected)
+    assert sorted(list_listeners()) == sorted(expected)

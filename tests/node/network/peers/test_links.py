@@ -16,7 +16,7 @@ from podling.node.network.peers.links import (
     Links,
     pod_listeners,
     read_endpoints,
-    within_limit,
+    trim_to_limit,
 )
 from podling.node.network.peers.streams import WINDOW
 from tests.node.network.conftest import TCP, UDP
@@ -195,7 +195,7 @@ async def test_no_more_ports_are_announced_than_a_peer_accepts(node, loop, bound
 
 def test_the_pod_with_the_most_ports_loses_its_highest():
     greedy = [("127.9.66.10", port, "TCP") for port in range(LISTENERS_MAX)]
-    assert within_limit(frozenset([*greedy, WEB])) == {WEB, *greedy[:-1]}
+    assert trim_to_limit(frozenset([*greedy, WEB])) == {WEB, *greedy[:-1]}
 
 
 def test_a_slice_expects_each_numbered_port_at_each_ipv4_address():

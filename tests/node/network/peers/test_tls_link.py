@@ -8,7 +8,7 @@ import pytest
 
 from podling.aiokit.tasks import TaskSet
 from podling.node.network.peers.streams import WINDOW
-from podling.node.network.peers.tls_link import Switchboard, TlsLink
+from podling.node.network.peers.tls_link import LinkManager, TlsLink
 from tests.node.network.conftest import TCP
 from tests.node.network.manual_clock import soon
 from tests.node.network.peers.rig import (
@@ -30,7 +30,7 @@ REMEDY = "if that node runs, allow TCP port 10251 between the machines"
 
 @pytest.fixture
 async def board(machine, loop, tmp_path):
-    made = Switchboard(credentials(tmp_path, OWN.name), lambda peer: TlsLink(peer, {"removed"}))
+    made = LinkManager(credentials(tmp_path, OWN.name), lambda peer: TlsLink(peer, {"removed"}))
     await made.stop()  # A node may stop before it knows its address.
     made.start(OWN)
     made.set_peers([PEER, LATER])
