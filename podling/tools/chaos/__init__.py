@@ -20,7 +20,7 @@ class Chaos(Injector):
     ) -> "Verdict":
         """Inject random faults under a workload, and return the verdict; see `podling chaos run`.
 
-        The same `seed` gives the same schedule. `say` is told each fault as it begins.
+        The same `seed` gives the same schedule. `say` is called with each fault as it begins.
         """
         from podling.tools.chaos import runner
 

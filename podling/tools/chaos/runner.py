@@ -37,7 +37,7 @@ from podling.tools.chaos import schedule, verdict, workload
 from podling.tools.chaos.verdict import Traffic, Verdict
 
 SECONDS_MIN, SECONDS_MAX = 1, 900
-"""The memory that the check of the history needs grows with the square of its length."""
+"""The limits of a run. The linearizability check needs memory quadratic in the history's length."""
 READY_SECONDS, RECOVERY_SECONDS, CLEANUP_SECONDS = 60.0, 90.0, 30.0
 ASK_SECONDS, POLL_SECONDS = 5.0, 0.1
 GRACE_SECONDS = 10.0
@@ -95,7 +95,7 @@ class _Run:
         """The cluster IP of the workload's Service, once there is one."""
         self._hits: list[str] = []
         self._begun: set[float] = set()
-        """When each fault of this run began, by which it is told from those of the user."""
+        """The start times of this run's faults, which distinguish them from the user's."""
 
     def judge(self, seconds: float) -> Verdict:
         cluster = self._cluster
@@ -238,7 +238,7 @@ class _Run:
             self._say(f"the namespace {self._namespace} could not be removed; delete it later")
 
     def _wait_until_well(self, seconds: float) -> str:
-        """Return "" once nothing is wrong, or else what still is after `seconds`."""
+        """Wait up to `seconds` for a healthy cluster. Return the remaining problem, or ""."""
         try:
             Deadline(seconds).wait_for(lambda: not self._problem(), str, POLL_SECONDS)
         except WaitTimeout:
@@ -271,7 +271,7 @@ class _Run:
 
 
 def _uninterrupted(action: Callable[[], Result]) -> Result:
-    """Let Ctrl-C take effect only after `action`, so that no fault is left half made or ended."""
+    """Run `action` to its end despite Ctrl-C, so that no fault is half injected or half healed."""
     with ThreadPoolExecutor(1) as pool:
         return pool.submit(action).result()
 

@@ -11,7 +11,7 @@ FAULT_SECONDS = (2.0, 8.0)
 CALM_SECONDS = (1.0, 3.0)
 DELAYS = (0.02, 0.1, 0.4)
 DOUBLE_SHARE = 0.3
-"""The share of episodes that have two faults, which may take the majority away."""
+"""The share of episodes with two simultaneous faults, which may cost the store its quorum."""
 KINDS = {CUT: 4, KILL: 3, PAUSE: 2, DELAY: 2, SLOW_DISK: 1, FULL_DISK: 1}
 """The weight of each kind of fault."""
 

@@ -14,7 +14,7 @@ NAMES_SHOWN = 5
 
 
 class Access(NamedTuple):
-    """A read of a register, a write of a value that is never written again, or a swap."""
+    """A read, a write or a compare-and-swap of a register. Each written value is unique."""
 
     key: str
     value: str | None = None
@@ -45,10 +45,11 @@ class Registers:
 
 
 def check(history: Sequence[Operation]) -> linearizability.Verdict:
-    """Check a history of `Access` requests, in which a refused swap is recorded as failed.
+    """Check `Access` requests for linearizability. A refused swap must be recorded as failed.
 
-    The search is exponential in the unknown outcomes, of which an outage leaves hundreds. A read
-    without a response explains nothing, and neither does a write whose value nobody saw.
+    The search is exponential in the operations with unknown outcomes, and an outage leaves
+    hundreds. Unanswered reads, and unanswered writes whose value nobody saw, cannot affect the
+    result and are dropped first.
     """
     seen = {each.response for each in history} | {each.request.expected for each in history}
     seen.discard(None)
@@ -89,7 +90,7 @@ class Verdict:
     acknowledged_writes: int
     """The number of objects whose creation was acknowledged."""
     lost_writes: tuple[str, ...]
-    """The names of those that a replica lacked in the end."""
+    """The names of the acknowledged objects that some replica lacked at the end."""
     linearizable: bool
     counterexample: str
     """The operations that contradict each other, if the history is not linearizable."""

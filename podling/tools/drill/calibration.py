@@ -1,4 +1,4 @@
-"""Tries the requests before any fault, to see that they reach pods, and at what rate they can."""
+"""Sends requests before any fault, to check that they reach pods and to find a sustainable rate."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -11,7 +11,7 @@ from podling.tools.drill.record import Record
 from podling.tools.drill.scenario import DrillError
 
 STEP = 4
-"""The rate of a source that fails only in part is divided by this, while it is at least this."""
+"""The divisor for the rate of a source whose requests partly fail. Lower rates are not divided."""
 
 
 def calibrate(context: RunContext, recovery: float) -> list[str]:
@@ -31,7 +31,7 @@ def calibrate(context: RunContext, recovery: float) -> list[str]:
 
 
 def unseen_commands(context: RunContext, recovery: float) -> Iterator[str]:
-    """Yield each command that reaches no pod. It runs alone, since others would hide that."""
+    """Yield each command option that reaches no pod. Each runs alone, to isolate its traffic."""
     scenario = context.scenario
     if sum(map(bool, (scenario.url, scenario.check, scenario.write))) < 2:
         return
@@ -44,7 +44,7 @@ def unseen_commands(context: RunContext, recovery: float) -> Iterator[str]:
     for name, each in alone.items():
         record = Record(Drill("", ""), 0.0, recovery, context.clock())
         with Load(replace(context, scenario=each), record).applied():
-            # A request from before may still have been on its way when the first run began.
+            # Discard the traffic until the command's first exit, which may include earlier load.
             record.traffic = [one for one in record.traffic if one.time > record.requests[0].end]
         if not evidence.involved(record):
             yield name

@@ -46,18 +46,18 @@ BROADER = {
     ),
     FAILS_IN_SHUTDOWN: CUT_OFF,
 }
-"""Whoever ignores the cause on the right also ignores its special case on the left."""
+"""The general cause for each special case. Ignoring a general cause ignores its special cases."""
 IGNORABLE = {*BROADER, *BROADER.values(), CUT_OFF, READY_TOO_SOON, ONE_REPLICA, RECREATE, ONE_NODE}
 IGNORABLE |= {NO_BUDGET, BUDGET_BLOCKS, NO_RECONNECT, RESETS_REPLICAS}
 
 UNSEEN = "unseen"
-"""The failure of a suspect that its callers reach without a proxy."""
+"""The failure kind for a pod that is called without a proxy, so that no journal has its traffic."""
 SLACK = 0.75
-"""How far the time at which a change of a pod was seen here may be from that at the proxies."""
+"""The tolerance in seconds between when the drill and the proxies see a pod change."""
 RELOAD = 2.5
-"""How long an ingress controller may take to act on a change that it has heard of."""
+"""How long an ingress controller may take to apply an endpoint change after receiving it."""
 LINGER = 1.0
-"""A server that takes requests for longer after its SIGTERM is not just finishing some."""
+"""A server that accepts requests this many seconds after SIGTERM is not merely draining."""
 QUEUED = 0.15
 """How long a new connection may wait until its server accepts it."""
 TICK = 0.005
@@ -66,7 +66,7 @@ _FAILURES = {sightings.REFUSED: REFUSED, sightings.BROKEN: BROKEN, sightings.ERR
 
 
 class Suspect(NamedTuple):
-    """A pod at which a request, or a call that was made meanwhile, has failed."""
+    """A pod at which a request, or a concurrent call between pods, has failed."""
 
     pod: Life
     failure: str
@@ -81,7 +81,7 @@ class Blame(NamedTuple):
 
 
 class Tracer:
-    """Answers questions about a finished record."""
+    """Finds the pod and the cause behind each failed request in a finished record."""
 
     def __init__(self, record: Record) -> None:
         self._record = record
@@ -91,14 +91,14 @@ class Tracer:
         self._proxied = {each.address for each in record.traffic if each.kind != sightings.ENTERED}
         self._by_client: dict[str, list[Sighting]] = defaultdict(list)
         self._failed: list[Sighting] = []
-        """The failed calls of all but the client pod, which can be told apart only by time."""
+        """Failed calls from sources other than the client pod, matched to requests by time."""
         for each in sorted(record.traffic):
             self._by_client[each.client].append(each)
             if each.kind in _FAILURES and not each.client.startswith(f"{record.client_address}:"):
                 self._failed.append(each)
 
     def blame(self, request: Request) -> Blame:
-        """Go from the most direct evidence to the least."""
+        """Return the likeliest cause of a failed request, trying direct evidence first."""
         suspects = list(self.suspects(request))
         for each in suspects:
             if found := self._while_stopping(request, each):
@@ -127,7 +127,7 @@ class Tracer:
         return next((Blame(CALLED_UNREADY, each.pod.workload, each) for each in early), None)
 
     def _earlier_gap(self, request: Request) -> Blame | None:
-        """A workload whose readiness depends on another comes back only after that one."""
+        """Blame another workload's earlier outage, on which this one's readiness may depend."""
         starts = [gaps[0][0] for name, gaps in self._gaps.items() if self._is_in_gap(request, name)]
         for workload, start in itertools.product(self._gaps, starts):
             is_earlier = self._is_in_gap(request._replace(start=start, end=start), workload)
@@ -148,7 +148,7 @@ class Tracer:
             yield own
 
     def why_not_stopped(self, pod: Life, container: str) -> str:
-        """Return what has kept a container from stopping well, if there is evidence of that."""
+        """Return the cause that kept a container from shutting down gracefully, or ""."""
         if container in pod.interior.shells:
             return SWALLOWED
         since = pod.signals[container] + LINGER
@@ -157,7 +157,10 @@ class Tracer:
         return KEEPS_CONNECTIONS if pod.has_closed_port and has_served else ""
 
     def _unseen(self, request: Request) -> Suspect | None:
-        """An ingress controller calls pods at their own addresses, so only the time can tell."""
+        """Find a stopping pod by timing alone, for callers that bypass the service proxy.
+
+        Ingress controllers do that, by connecting to pod IPs directly.
+        """
         record = self._record
         workload = record.drill.workload
         pods = record.ready(workload, record.began) if workload in record.serving else []
@@ -177,7 +180,7 @@ class Tracer:
         return has_gap and self._why_gap(workload) in (ONE_REPLICA, RECREATE)
 
     def endpoint(self, request: Request) -> Suspect | None:
-        """Return the pod to which the request's own connection led, and how it fared there."""
+        """Return the pod that received the request's connection, with the failure there, if any."""
         seen = self._by_client.get(f"{self._record.client_address}:{request.port}", ())
         earlier = [each for each in seen if each.time <= request.end + TICK]
         during = [e for e in earlier if e.time >= request.start - TICK and e.kind in _FAILURES]
@@ -189,7 +192,7 @@ class Tracer:
         return Suspect(pod, request.failure, request.end) if pod else None
 
     def _pod_at(self, address: str, time: float) -> Life | None:
-        """A pod can inherit an address, so choose the last one that the proxies had heard of."""
+        """Return the pod with an IP. If the IP was reused, prefer the newest that proxies knew."""
         heard = time - self._record.lag + SLACK
         found = [
             each for each in self._record.lives.values() if address and each.address == address
@@ -223,7 +226,7 @@ class Tracer:
         return NO_PRE_STOP, name
 
     def _has_waited(self, pod: Life, container: str) -> bool:
-        """Return whether a container got its SIGTERM only after the proxies had let go of it."""
+        """Return whether a container got SIGTERM only after the proxies removed its endpoint."""
         return pod.signals[container] > pod.leaving + self._record.lag + 2 * SLACK
 
     def _is_new(self, suspect: Suspect) -> bool:
@@ -252,7 +255,7 @@ class Tracer:
         are_deleted = all(each.deleted != NEVER for each in pods)
         are_on_node = all(each.node == record.node for each in pods)
         if not (are_deleted or are_on_node or workload == record.drill.workload):
-            return ""  # Its pods have only noticed the trouble of others.
+            return ""  # Its pods became unready only because a dependency failed.
         can_overlap = len(pods) > 1 or workload.startswith("deployment/")
         can_overlap = can_overlap and not record.is_restart_undone
         if kind in (drills.ROLLOUT, drills.COMMAND) and can_overlap:
@@ -283,9 +286,10 @@ def _early_sidecar(pod: Life, failure: str, time: float) -> str:
     main_signal = pod.signals.get(main, NEVER)
     if time < main_signal:
         return next(iter(stopping), "")
-    if failure == ERROR and others and not stopping:  # Another has answered, and so is the server.
+    # Another container sent the error response, so the first one is really the sidecar.
+    if failure == ERROR and others and not stopping:
         return main
-    # Once both have the signal, only a sidecar that serves something can be missed.
+    # If both got SIGTERM, blame the sidecar only if the pod listens on several ports.
     if failure != REFUSED and len(pod.interior.listening) > 1:
         for each in stopping:
             has_left_first = pod.exits.get(each, NEVER) < pod.exits.get(main, NEVER)

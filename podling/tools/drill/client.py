@@ -1,4 +1,4 @@
-"""The pod that requests the URLs, so that they take the way and the policies of any other pod."""
+"""The client pod, whose requests are subject to the same routing and policies as any pod's."""
 
 import contextlib
 import json
@@ -41,7 +41,10 @@ _CONCESSIONS: tuple[Object, ...] = (
     {"resources": _RESOURCES},
     {"securityContext": _RESTRICTED, "resources": _RESOURCES},
 )
-"""What admission may demand of the container. Not every node can grant it, so less comes first."""
+"""Container settings to try until admission accepts one.
+
+The fewest come first, because not every node can apply them.
+"""
 
 
 class Client:
@@ -54,7 +57,7 @@ class Client:
         paces: dict[str, tuple[float, int]],
         report: Callable[[Request], None],
     ) -> None:
-        """It adds the `paces` that are missing."""
+        """The client measures the sources that `paces` lacks, and adds them to it."""
         self._api = observer.api
         self._domain = observer.domain
         self._scenario = scenario
@@ -62,7 +65,7 @@ class Client:
         self._report = report
         self._path = ""
         self.problem = ""
-        """Why it no longer reports."""
+        """Why the client has stopped reporting requests, or "" while it works."""
 
     def start(self, node: str) -> None:
         """Raises LauncherError or ApiError."""
@@ -76,7 +79,7 @@ class Client:
             threading.Thread(target=self._follow, daemon=True).start()
 
     def placed(self, command: str) -> str:
-        """Return the shell command that runs another where the user wants it to run."""
+        """Wrap a shell command in `kubectl exec` if `--in-pod` was given."""
         if not self._scenario.in_pod:
             return command
         place = ["-n", self._scenario.namespace, self._path.rpartition("/")[2], "-c", "commands"]
@@ -181,7 +184,7 @@ def is_subject_of(event: Object) -> bool:
 
 
 def without_requests(obj: Object) -> Object:
-    """Return an object as a report may show it. A client's command has the values of headers."""
+    """Return an object without the client pod's commands, which contain request headers."""
     if CLIENT_LABEL not in meta.labels(obj) or "containers" not in obj.get("spec", ()):
         return obj
     containers = [each | {"command": []} for each in obj["spec"]["containers"]]

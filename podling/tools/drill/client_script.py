@@ -26,20 +26,20 @@ from urllib.parse import quote, urlsplit, urlunsplit
 RATE = 40.0
 """Requests a second, unless the user gives a rate. Half of them open a new connection."""
 HEADROOM = 3
-"""The application must bear this multiple of the rate, because a fault may take half its pods."""
+"""The required ratio of capacity to request rate, because a fault may remove half of the pods."""
 KEPT_CONNECTIONS = 6
 BUSY_CONNECTIONS = 8
-"""Kept connections that hardly pause, so that some request is in flight at each SIGTERM."""
+"""Keep-alive connections that hardly pause, so that a request is in flight at each SIGTERM."""
 BUSY_RATE = 160
-"""The most requests that they send together in a second."""
+"""The most requests per second on all busy connections together."""
 BUSY_PAGE_SECONDS = 0.02
-"""A quicker page cannot be kept in flight at a bearable rate."""
+"""The minimum response time for busy connections. Faster URLs would need too high a rate."""
 PAUSE_SECONDS = 0.005
-"""The time in which a server that closes a connection after its response has usually done so."""
+"""A pause after each response, long enough for a server to close the connection if it wants to."""
 CROSSING_SECONDS = 1.0
-"""A connection that ends later than this after a request was not closed as idle."""
+"""A close that comes later than this after a request is not a race with an idle close."""
 RESET_SECONDS = 0.5
-"""How long the reset may take that shows that a server has not read a request."""
+"""How long to wait for the TCP reset which proves that the server did not read a request."""
 _FAILURES: dict[tuple[type, ...], tuple[str, str]] = {
     (ConnectionRefusedError,): ("refused", "connection refused"),
     (socket.timeout,): ("timeout", "no response in time"),
@@ -68,7 +68,7 @@ class Target:
     statuses: list[int] = field(default_factory=list)
     rate: float = 0.0
     pace: tuple[float, int] | None = None
-    """The rate that the application bears, and the number of busy connections."""
+    """The rate that the application can sustain, and the number of busy connections."""
     starts: list[float] = field(default_factory=list)
     sent: int = 0
 
@@ -86,7 +86,7 @@ class Target:
             threading.Thread(target=Connection(self).report, args=(False,)).start()
 
     def measure(self) -> tuple[float, int]:
-        """Return the pace. It sends ever more requests at once, until they queue or suffice."""
+        """Measure the `pace`, raising concurrency until latency grows or throughput suffices."""
         wanted = self.rate or RATE
         if Connection(self).attempt(keep=False)[0]:
             return wanted, 0
@@ -100,10 +100,11 @@ class Target:
             if taken > 2.5 * seconds + 0.1:
                 break
         rate = min(wanted, capacity / HEADROOM)
-        if self.rate:  # Busy connections get half of it, or a single one up to three quarters.
+        # Busy connections use half of the rate, or up to three quarters if there is only one.
+        if self.rate:
             least = 1 if 1 / seconds <= 0.75 * rate else 0
             return rate, min(BUSY_CONNECTIONS, max(least, int(rate / 2 * seconds)))
-        # Busy connections overload nothing, but a request may wait for one from each of them.
+        # Busy connections cannot overload a server, but a request may queue behind all of them.
         bearable = int(min(capacity / HEADROOM * self.timeout / 4, BUSY_RATE * seconds))
         return rate, min(BUSY_CONNECTIONS, bearable) if seconds >= BUSY_PAGE_SECONDS else 0
 
@@ -120,7 +121,7 @@ class Target:
         while True:
             start = time.time()
             is_well = connection.report(keep=True)
-            # Uneven pauses keep the connections out of step.
+            # Jitter keeps the connections from synchronizing.
             time.sleep(random.uniform(1, 3) * PAUSE_SECONDS)
             if not (is_busy and is_well and connection.sock):
                 time.sleep(max(0, start + random.uniform(0.8, 1.2) * period - time.time()))
@@ -171,10 +172,11 @@ class Connection(http.client.HTTPConnection):
         return not outcome["failure"]
 
     def _on_kept_connection(self) -> dict[str, object] | None:
-        """Return None if the server has closed it as idle, so that any client would try again.
+        """Send a request on the open keep-alive connection, and return its outcome.
 
-        The kernel answers bytes that a server has not read with a reset. So a connection that
-        merely ends has been closed by a server that had taken the request.
+        Return None if the server closed the connection as idle, since any client would retry then.
+        The kernel answers unread data with a TCP reset, so a clean close means that the server had
+        already read the request.
         """
         if _has_event(self.sock, select.POLLIN, 0):
             self.close()
@@ -183,7 +185,7 @@ class Connection(http.client.HTTPConnection):
             start = time.time()
             failure, error = self.attempt(keep=True)
             end = time.time()
-            if sys.platform == "linux" and failure:  # A late acknowledgement may get a reset too.
+            if sys.platform == "linux" and failure:  # A delayed ACK could trigger a reset too.
                 copy.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
             may_have_crossed = failure == "broken" and not self._status
             may_have_crossed &= end - start < CROSSING_SECONDS

@@ -89,7 +89,7 @@ class CommandLoop:
         self._stopping = threading.Event()
         self._threads: list[threading.Thread] = []
         self.problem = ""
-        """Why it no longer reports."""
+        """Why a loop has stopped reporting requests, or "" while all work."""
 
     def start(self, name: str, texts: Iterator[str], period: float) -> None:
         thread = threading.Thread(target=self._repeat, args=(name, texts, period), daemon=True)

@@ -1,4 +1,4 @@
-"""Finds what a URL names, so that no request leaves the cluster. Pure."""
+"""Resolves a URL to a Service, Ingress or HTTPRoute, so that requests stay in the cluster. Pure."""
 
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
@@ -12,7 +12,7 @@ from podling.tools.drill.scenario import DrillError
 
 class Destination(NamedTuple):
     host: str
-    """The name that requests carry."""
+    """The name for the Host header and for TLS SNI."""
     address: str
     """The address to connect to, or the DNS name of a headless Service."""
     port: int
@@ -25,7 +25,7 @@ class Door(NamedTuple):
     hosts: Sequence[str]
     addresses: Sequence[str]
     port: int = 0
-    """An Ingress has the usual ports. A URL may name another, by which the machine reaches it."""
+    """0 for an Ingress, which uses port 80 or 443 even if the URL names a published host port."""
 
 
 def of_ingress(ingress: Object) -> Door:
@@ -49,7 +49,7 @@ def of_route(route: Object, gateways: Sequence[Object]) -> Iterator[Door]:
 def find(
     url: str, namespace: str, domain: str, services: Sequence[Object], doors: Sequence[Door]
 ) -> Destination:
-    """Look among the Services of all namespaces and the doors of one. Raises DrillError."""
+    """Resolve a URL among all Services and one namespace's entry points. Raises DrillError."""
     parts = urlsplit(url)
     host = (parts.hostname or "").removesuffix(".")
     usual_port = 443 if parts.scheme == "https" else 80

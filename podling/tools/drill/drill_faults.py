@@ -1,7 +1,7 @@
-"""The faults of `podling chaos drill`, which end with the drill however that ends.
+"""The faults of `podling chaos drill`, which are removed even if the drill crashes.
 
-Each fault is recorded with the drill's mark before it takes effect, so cleaning up needs no memory
-of this process; see `drill_traces`.
+Each fault is recorded as the drill's before it takes effect, so another process can clean it up;
+see `drill_traces`.
 """
 
 import contextlib
@@ -30,7 +30,8 @@ def _uninterrupted() -> Iterator[None]:
     caught: list[int] = []
     try:
         with contextlib.ExitStack() as handlers:
-            if threading.current_thread() is threading.main_thread():  # No other is interrupted.
+            # Only the main thread handles signals.
+            if threading.current_thread() is threading.main_thread():
                 for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
                     before = signal.signal(number, lambda got, _: caught.append(got))
                     handlers.callback(signal.signal, number, before)
@@ -75,7 +76,7 @@ class DrillFaults:
 
     @_uninterrupted()
     def lag(self, seconds: float) -> None:
-        """Make changes of endpoints that late; 0 means not at all."""
+        """Delay endpoint updates at the proxies by `seconds`. 0 removes the delay."""
         if seconds:
             self._injector.begin([dataclasses.replace(lag_fault(seconds), named=BY_DRILL)])
         else:

@@ -58,7 +58,7 @@ def drained(pods: Iterable[Object]) -> list[Object]:
 
 
 def bystander(kind: str, pods: Sequence[Object], namespace: str) -> str:
-    """Return the harm that a drill would do to the running pods of a node, or else nothing."""
+    """Describe a drill's harm to a pod without a controller or in another namespace, if any."""
     for pod in drained(pods) if kind == DRAIN else pods:
         if not _controller(pod):
             return f"that would destroy the pod {meta.key(pod)}, which has no controller"

@@ -8,11 +8,11 @@ from podling.tools.drill.client_script import BUSY_PAGE_SECONDS
 from podling.tools.drill.record import NEVER, Life, Record
 
 LOAD = "load"
-"""Stands for the address of the client pod, and of every caller that is no pod."""
+"""The placeholder address for the client pod, and for any caller that is not a pod."""
 
 
 def calls(record: Record) -> set[tuple[str, str]]:
-    """Return the addresses of each caller and each pod that it was seen to call."""
+    """Return the observed connections to pods, as pairs of caller and callee addresses."""
     pods = {each.address for each in record.lives.values() if each.address} | record.pod_addresses
     found = {(LOAD, each.peer) for each in record.client.connections}
     found |= {(LOAD, each.peer) for each in record.requests if each.status}
@@ -29,7 +29,7 @@ def calls(record: Record) -> set[tuple[str, str]]:
 
 
 def involved(record: Record, first: Iterable[str] | None = None) -> set[str]:
-    """Return the workloads that the load has reached, or calls to the addresses `first`.
+    """Return the workloads reachable from the load, or from the addresses `first` if given.
 
     Calls count in both directions, because a worker fetches what was written to its queue.
     """
@@ -69,9 +69,10 @@ def is_dependency(record: Record) -> bool:
 
 
 def stops(record: Record, sources: set[str]) -> Iterator[tuple[str, bool]]:
-    """Yield a workload for each slow request to a pod that stopped, and if it tested the stop.
+    """Yield (workload, is_tested) for the slow requests to pods that were later stopped.
 
-    It did if it outlasted the SIGTERM, or if the server had closed its kept connection by then.
+    A request has tested graceful shutdown if it was in flight at SIGTERM, or if the server had
+    closed its keep-alive connection before the signal.
     """
     served = [each for each in record.requests if not each.failure]
     slow = sources - {each.source for each in served if each.end - each.start < BUSY_PAGE_SECONDS}
@@ -96,7 +97,7 @@ def survivors(record: Record) -> list[Life]:
 
 
 def doubt(record: Record) -> str:
-    """Return why a round without findings has not passed, or nothing if it has."""
+    """Return why a round without findings is inconclusive, or "" if it has passed."""
     if not record.failures() and not involved(record):
         return "no request was seen to reach a pod of the application"
     if record.drill.kind == drills.ROLLOUT and (left := survivors(record)):
@@ -110,7 +111,7 @@ def has_changed(record: Record) -> bool:
 
 
 def remarks(record: Record) -> Iterator[str]:
-    """Yield what a round that has passed could not show."""
+    """Yield caveats about a round that has passed."""
     workload = record.drill.workload
     if workload and not record.failures() and workload not in involved(record):
         yield f"the requests do not seem to depend on {workload}"

@@ -10,7 +10,7 @@ from podling.tools.drill.record import NEVER, Life, Record
 from podling.tools.judging.report_text import counted
 
 LINES_MAX = 3
-"""For the Events, the absent pods, and the log of each container."""
+"""The most lines to show of Events, of absent pods, and of each container's log."""
 LOG_LINES_MAX = 9
 WIDTH = 240
 _ERROR = re.compile(r"(?i)(?!\s).*(error|fail|fatal|panic|exception|refused|denied|\b(err|wrn)\b)")
@@ -56,7 +56,7 @@ def log_lines(finding: Finding, record: Record, logs: Mapping[tuple[str, str], s
 
 
 def absences(record: Record) -> list[str]:
-    """Say for the pods whose absence matches best how many of the failures fall into it."""
+    """Describe the pods whose downtime overlaps with the most failed requests."""
     failures = [each for each in record.failures() if each.end < record.judged_until]
     found = []
     for pod in record.lives.values():
@@ -70,7 +70,7 @@ def absences(record: Record) -> list[str]:
 
 
 def storage(record: Record) -> Iterator[str]:
-    """Yield the claims and the other writes of each container, for a pod of each hit workload."""
+    """Describe the mounted claims and the files outside them, for one pod per affected workload."""
     for workload in sorted(record.hit()):
         pods = record.ready(workload, record.began)
         for pod in sorted(pods, key=lambda each: _absence(each, record))[:1]:

@@ -1,4 +1,4 @@
-"""Puts what went wrong in a round into words. Pure."""
+"""Builds the findings of a round from its record. Pure."""
 
 import fnmatch
 from collections import Counter, defaultdict
@@ -12,7 +12,7 @@ from podling.tools.drill.record import NEVER, REFUSED, Life, Record, Request
 from podling.tools.judging.report_text import counted
 
 CROSSINGS_MAX = 2
-"""More requests than this do not meet the closing of idle connections by chance."""
+"""The most failures that a race with the closing of idle connections can plausibly explain."""
 NOTICING_SECONDS = 5.0
 """How much later than its grace period a busy cluster may notice a lost node."""
 _GAPS = {
@@ -47,11 +47,11 @@ class Finding:
     lost: list[int] = field(default_factory=list)
     """The acknowledged values that are gone."""
     drills: list[str] = field(default_factory=list)
-    """The drills that have shown it. The texts are about the first."""
+    """The IDs of the drills that had this finding. The descriptions refer to the first."""
     fault: str = ""
     repeat: str = ""
     first: str = ""
-    """What must be done before the command can repeat it."""
+    """What the user must do before running the `repeat` command."""
     pod: str = ""
     container: str = ""
     patch: str = ""
@@ -104,7 +104,7 @@ def of_failures(record: Record) -> Iterator[Finding]:
 
 
 def weakness(record: Record) -> str:
-    """Return why a workload had no Ready pod during an outage that was short enough."""
+    """Describe the single replica or single node behind a tolerated outage, or return ""."""
     for cause, workload, *_ in map(causes.Tracer(record).blame, record.failures()):
         if cause == causes.ONE_REPLICA:
             return f"{workload} has only one replica"
@@ -114,7 +114,7 @@ def weakness(record: Record) -> str:
 
 
 def of_kills(record: Record) -> Iterator[Finding]:
-    """SIGKILL cuts off whatever is in flight, even if no request of the drill happened to be."""
+    """Yield a finding for each container that got SIGKILL, even if no request was in flight."""
     for pod in record.lives.values():
         # The pods of a lost node may be removed, and do not get their grace period on its return.
         is_lost = record.drill.kind in drills.ABRUPT and pod.node == record.node
@@ -128,7 +128,7 @@ def of_kills(record: Record) -> Iterator[Finding]:
 
 
 def of_restarts(record: Record) -> Iterator[Finding]:
-    """A restart is harmless as long as no request fails that should succeed."""
+    """Yield a finding for each pod that restarted as a side effect, if requests failed too."""
     for pod in record.casualties() if _forbidden_failures(record) else ():
         when = _period(record, [pod.restarted])
         if name := pod.probed_out:

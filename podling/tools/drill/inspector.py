@@ -21,17 +21,17 @@ from podling.node.runtime.shim.protocol import ProcessRecord
 from podling.tools.drill.record import Connection, Interior
 
 ENTRIES_MAX = 200
-"""The search for written files visits this many directories of a mount, and files of each."""
+"""The most directories per mount, and files per directory, to search for written files."""
 _KERNEL = re.compile(r"/(proc|sys|dev(?!/shm))(/|$)")
 _UPPER_LAYER = re.compile(rb"^\S+ \S+ \S+ / .* - overlay .*upperdir=([^,]+)")
 SHELLS = ("sh", "ash", "bash", "dash", "zsh")
 _ESTABLISHED, _LISTEN = "01", "0A"
 _SOCKET = re.compile(r"(\w{8}):(\w{4}) \w*?(\w{8}):\w{4} (\w\w) ")
-"""An IPv6 socket has an IPv4 address in its last eight digits."""
+"""Matches a row of /proc/net/tcp or tcp6, where an IPv4 address is the last eight hex digits."""
 
 
 def inspect(layout: Layout, pod: Object) -> Interior:
-    """Return what can be read of a pod, which is nothing if it has ended."""
+    """Return a pod's sockets and SIGTERM-swallowing shells, which are empty if it has ended."""
     found = Interior()
     address = pod["status"].get("podIP", "")
     for name, process in _containers(layout, pod).items():
@@ -106,7 +106,7 @@ def _address(digits: str) -> str:
 
 
 def _deaf_shells(first: int) -> Iterator[tuple[list[str], list[str]]]:
-    """Yield the commands of each shell without a trap for SIGTERM, and of a child that has one."""
+    """Yield the command lines of each shell without a SIGTERM handler and its child with one."""
     for pid in (first, *process_table.descendants(first)):
         with contextlib.suppress(OSError):
             if Path(_command(pid)[0]).name in SHELLS and not _catches_sigterm(pid):

@@ -1,4 +1,4 @@
-"""The steady requests during one round, and the ways to wait for the application under them."""
+"""Generates the load during one round, and waits for the application while recording it."""
 
 import contextlib
 import itertools
@@ -34,7 +34,7 @@ class FailsWithoutFault(DrillError):
 
 @dataclass(frozen=True, slots=True)
 class RunContext:
-    """What lasts from the first drill to the last."""
+    """The state that all drills of a run share."""
 
     scenario: Scenario
     layout: Layout
@@ -115,7 +115,7 @@ class Load:
         return self._observer.wait(is_met, seconds)
 
     def wait_while_moving(self, condition: Callable[[], object]) -> bool:
-        """Give up only when no pod has become Ready or has ended for the length of the timeout."""
+        """Wait for a condition, with a timeout that restarts when a pod becomes Ready or ends."""
 
         def is_stalled() -> bool:
             last = max(start, self._record.last_progress())
@@ -129,7 +129,7 @@ class Load:
         return not is_stalled()
 
     def is_calm(self) -> bool:
-        """Return whether requests succeed since the proxies have heard of each pod's readiness."""
+        """Return whether requests succeed steadily since the last change reached the proxies."""
         return self.has_been_calm(self._record.last_change())
 
     def has_been_calm(self, since: float, seconds: float = CALM_SECONDS) -> bool:
@@ -176,7 +176,7 @@ class Load:
         self._loop.start(name, map(self._client.placed, texts), 1 / rate)
 
     def _warm_up(self) -> None:
-        """An application that fails now and then by itself must not get findings for that."""
+        """Wait until requests succeed steadily. Raises FailsWithoutFault if they keep failing."""
         record = self._record
 
         def works() -> bool:
@@ -213,7 +213,7 @@ class Load:
                 record.paths |= dict.fromkeys(served, urlsplit(each.url).path or "/")
 
     def _inspect_lingering(self) -> None:
-        """Look once into each pod that still runs a second after its last SIGTERM."""
+        """Inspect, once, each pod that is still running a second after its last SIGTERM."""
         for pod in self._observer.pods:
             life = self._record.lives.get(meta.uid(pod))
             if life is None or life.later or life.signals.keys() <= life.exits.keys():

@@ -1,4 +1,4 @@
-"""Looks at the application five times a second, for whoever waits for something."""
+"""Reads the application's objects from the API, and polls five times a second during waits."""
 
 from collections.abc import Callable, Sequence
 
@@ -108,7 +108,7 @@ class Observer:
         return list(self.api.request("GET", path)["items"])
 
     def survey(self, record: Record) -> None:
-        """Add what is around the workloads to a record, before its fault."""
+        """Add the Services, disruption budgets, autoscalers and pod IPs to a record."""
         owners = {each.address: each.workload for each in record.lives.values()}
         for each in self.items(kinds.ENDPOINT_SLICE):
             behind = {owners.get(one["addresses"][0], "") for one in each.get("endpoints") or ()}

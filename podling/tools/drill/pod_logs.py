@@ -17,7 +17,7 @@ BYTES_MAX = 256 << 10
 
 
 class PodLogs:
-    """Each descriptor stays at the position at which the round's part of its file begins."""
+    """The open log files. Each file offset stays at the start of this round's output."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout

@@ -29,12 +29,12 @@ class Request(NamedTuple):
     error: str = ""
     peer: str = ""
     port: int = 0
-    """The client's port, by which a proxy's record tells the endpoint."""
+    """The client's source port, which identifies the connection in a proxy's journal."""
     may_have_crossed: bool = False
-    """Whether it may only have crossed the closing of an idle connection, on a busy machine."""
+    """Whether the failure may only be a race with the server closing an idle connection."""
     status: int = 0
     sender: int = 0
-    """Identifies a sender that keeps its connection until the server closes it."""
+    """Identifies the keep-alive client that sent it, or is 0 for a one-off connection."""
 
 
 class Connection(NamedTuple):
@@ -47,12 +47,12 @@ class Connection(NamedTuple):
 
 @dataclass(slots=True)
 class Interior:
-    """What was inside a pod at one time."""
+    """A pod's listening ports, connections and shells at one moment, as read from /proc."""
 
     listening: set[int] = field(default_factory=set)
     connections: set[Connection] = field(default_factory=set)
     shells: dict[str, tuple[list[str], list[str]]] = field(default_factory=dict)
-    """For a container, the commands of a shell and of the server from which it keeps SIGTERM."""
+    """By container, the command lines of a shell that swallows SIGTERM and of its server."""
 
     @property
     def clients(self) -> set[str]:
@@ -61,7 +61,7 @@ class Interior:
 
 @dataclass(slots=True)
 class Life:
-    """A pod's history. Its times are `NEVER` until they have come."""
+    """A pod's history. The time of an event is `NEVER` until it has happened."""
 
     name: str
     workload: str
@@ -71,7 +71,7 @@ class Life:
     restarts: int = 0
     claims: frozenset[str] = frozenset()
     readiness: list[tuple[float, bool]] = field(default_factory=list)
-    """Each change before its deletion."""
+    """The time and new value of each readiness change before the pod's deletion."""
     deleted: float = NEVER
     signals: dict[str, float] = field(default_factory=dict)
     """When each container got SIGTERM."""
@@ -82,19 +82,19 @@ class Life:
     """The containers whose exit code was not 0."""
     restarted: float = NEVER
     probed_out: str = ""
-    """A container that the kubelet has stopped in a living pod, as it does for a failed probe."""
+    """A container that the kubelet stopped without a pod deletion, as after a failed probe."""
     gone: float = NEVER
     spec: Object = field(default_factory=dict)
     interior: Interior = field(default_factory=Interior)
-    """As it was just before the fault."""
+    """The inspection from just before the fault."""
     later: Interior | None = None
-    """As it was while the pod lingered after its SIGTERM."""
+    """The inspection from after its SIGTERM, if the pod kept running."""
     written: dict[str, list[str]] = field(default_factory=dict)
     """The files that each container had written outside claims before the fault, newest first."""
 
     @property
     def containers(self) -> list[str]:
-        """The names of those that are no native sidecars. By custom, the first is the main one."""
+        """The container names, without native sidecars. By convention, the main one is first."""
         return [each["name"] for each in self.spec.get("containers", ())] or list(self.signals)
 
     @property
@@ -108,7 +108,7 @@ class Life:
 
     @property
     def leaving(self) -> float:
-        """The best estimate of its deletion, which a look may find only after the signal."""
+        """The estimated time of its deletion, which polling may notice only after the SIGTERM."""
         return min(self.deleted, self.signalled)
 
     @property
@@ -155,7 +155,7 @@ class Record:
     judged_until: float = NEVER
     """When the drill began to restart pods in search of a cause."""
     now: float = 0.0
-    """The time of the latest look at the pods."""
+    """The time of the latest poll of the pods."""
     lives: dict[str, Life] = field(default_factory=dict)
     requests: list[Request] = field(default_factory=list)
     traffic: list[Sighting] = field(default_factory=list)
@@ -164,15 +164,15 @@ class Record:
     """The workloads that are behind a Service."""
     client: Interior = field(default_factory=Interior)
     pod_addresses: set[str] = field(default_factory=set)
-    """Those of all namespaces, except the client's."""
+    """The pod IPs of all namespaces, except the client's."""
     controllers: dict[str, Object] = field(default_factory=dict)
     budgets: list[Object] = field(default_factory=list)
     autoscalers: dict[str, str] = field(default_factory=dict)
     ports: dict[str, int] = field(default_factory=dict)
     paths: dict[str, str] = field(default_factory=dict)
-    """For a workload: its autoscaler's name, its only port, and a path that it serves to anyone."""
+    """By workload, these three have its autoscaler, its only port and a path for a plain GET."""
     resets: dict[str, tuple[int, int]] = field(default_factory=dict)
-    """From and to how many replicas a manifest has lowered a workload that has an autoscaler."""
+    """The old and new replica counts of each autoscaled workload that a manifest scaled down."""
     is_disrupted: bool = False
     """Whether the fault has happened, even if no pod has come, gone or been unready."""
     is_restart_undone: bool = False
@@ -216,7 +216,7 @@ class Record:
             life.gone = min(life.gone, now)
 
     def see_nodes(self, seen: Iterable[Sighting]) -> None:
-        """Add what the nodes had seen before the latest look at the pods."""
+        """Add the entries of the nodes' journals, which must predate the latest poll of pods."""
         for each in seen:
             life = self.lives.get(each.uid)
             if not each.uid:
@@ -237,7 +237,7 @@ class Record:
                     life.kills[each.container] = each.time
 
     def casualties(self) -> list[Life]:
-        """Return the pods whose containers have restarted although the fault spared them."""
+        """Return the pods whose containers restarted although the fault did not target them."""
         is_crash = self.drill.kind == CRASH
         return [
             each
@@ -265,7 +265,7 @@ class Record:
         return min(settled.get(source, 0.0) for source in sources) - troubled
 
     def last_change(self) -> float:
-        """Return when the fault or a pod last changed, counting the time until proxies hear it."""
+        """Return when the fault or a pod last changed, including the proxies' lag."""
         times = [self.began, self.ended]
         for life in self.lives.values():
             times += [time + self.lag for time, _ in life.readiness]

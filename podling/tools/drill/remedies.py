@@ -268,7 +268,7 @@ class Adviser:
         return Remedy(text)
 
     def _unblock(self) -> Remedy:
-        """Go by what differs between the pod that waits and the pods that once started."""
+        """Suggest a remedy for a stuck workload, by comparing its waiting and its Ready pods."""
         record = self._record
         workload = self._finding.workload
         old = record.ready(workload, record.now)

@@ -21,7 +21,7 @@ class Outcome:
     result: str = "untried"
     """One of the results in `verdict`."""
     reason: str = ""
-    """Why it was left out or repeated, or why an outage that has passed was total."""
+    """Why it was skipped, repeated or inconclusive, or a caveat if it has passed."""
     requests: int = 0
     failed: int = 0
     outage: float = 0.0
@@ -31,7 +31,7 @@ class Outcome:
     is_cut_short: bool = False
     """Whether requests still failed when the time to recover was up."""
     ignored: list[str] = field(default_factory=list)
-    """The causes that it has shown, and that the user accepts."""
+    """The causes that it found, but that `--ignore` accepts."""
 
     def details(self) -> str:
         parts = []
@@ -64,9 +64,9 @@ class Report:
     seconds: float = 0.0
     notes: list[str] = field(default_factory=list)
     unseen: list[str] = field(default_factory=list)
-    """The commands that were not seen to reach a pod, beside other requests."""
+    """The command options whose traffic reached no pod, although other requests did."""
     stops: dict[str, bool] = field(default_factory=dict)
-    """For the workloads that served a slow URL at a given rate, whether a request met a stop."""
+    """By workload with a slow, rate-limited URL, whether a request tested its graceful shutdown."""
 
     def cases(self) -> list[junit.Case]:
         cases = [junit.Case(each.id, each.result, each.reason) for each in self.drills]

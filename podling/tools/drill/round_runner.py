@@ -27,7 +27,7 @@ from podling.tools.judging import known_secrets
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
 CONTROL_SECONDS = 30.0
-"""The longest time without a fault that must be clean before an unknown cause is reported."""
+"""The longest control period without a fault, which must pass before reporting an unknown cause."""
 _REFUSALS = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.INTERNAL_SERVER_ERROR)
 """The statuses of an eviction that a budget forbids, and of one that has several budgets."""
 
@@ -45,7 +45,7 @@ class RoundRunner:
         self.findings: list[Finding] = []
         self.has_recovered = False
         self.doubt = ""
-        """Why the round has not passed even if it has no findings."""
+        """Why the round is inconclusive if it has no findings, or ""."""
 
     def run(self) -> None:
         record = self._record
@@ -81,7 +81,7 @@ class RoundRunner:
         record = self._record
         explained = list(findings.of_failures(record))
         self.findings += findings.of_restarts(record)
-        if self.findings:  # What has kept it from recovering explains the rest.
+        if self.findings:  # The earlier findings account for failures without a known cause.
             explained = [each for each in explained if each.cause != causes.UNKNOWN]
         self.doubt = evidence.doubt(record)
         if any(each.cause == causes.UNKNOWN for each in explained) and self._fails_by_itself():
@@ -98,7 +98,10 @@ class RoundRunner:
             self.findings[0].seen.append(self.doubt)
 
     def _add_facts(self, earlier_events: list[Object]) -> None:
-        """Secrets are hidden before any text is cut, since a part of one is not recognized."""
+        """Attach Events, logs and storage details to the findings.
+
+        Secrets are redacted before any truncation, since a partial value would not be recognized.
+        """
         record = self._record
         secrecy = self._context.shell.secrecy
         if not self.findings:
@@ -124,7 +127,7 @@ class RoundRunner:
         return self._load.wait(lambda: record.failures(since), seconds)
 
     def _wind_down(self) -> None:
-        """The budget has ended in mid-round. Raise DrillError unless requests work again."""
+        """End the fault after the budget ran out. Raise DrillError unless requests recover."""
         record = self._record
         if not record.requests:  # The round was still quiet.
             return
@@ -162,7 +165,7 @@ class RoundRunner:
         )
 
     def _evict_in_turn(self) -> None:
-        """An upgrade of nodes waits until a pod is gone, but not for its replacement."""
+        """Evict the pods one by one, like a node upgrade, without waiting for replacements."""
         record = self._record
         workload = self._observer.workloads[record.drill.workload]
         record.fault = f"the eviction of one pod of {workload.name} after another"
@@ -180,7 +183,7 @@ class RoundRunner:
         self._evict(drills.drained(self._observer.pods_on(node)))
 
     def _evict(self, pods: Sequence[Object]) -> bool:
-        """Ask until the pods are gone, and return whether they are."""
+        """Retry the evictions until the pods are gone, and return whether they are."""
         record = self._record
         refusals = {meta.uid(pod): "" for pod in pods}
         restless = record.now
@@ -234,7 +237,7 @@ class RoundRunner:
         self._load.wait_while_moving(lambda: life.restarts > restarts or life.deleted != NEVER)
 
     def _lose_node(self) -> None:
-        """Keep the node away until the application works without it, or its time is up."""
+        """Kill or partition the node, and wait until the application recovers or times out."""
         record = self._record
         limit = record.began + record.recovery
         endpoints = self._observer.endpoints()
@@ -266,7 +269,7 @@ class RoundRunner:
                     self._find_dead_connections(lost, services)
 
     def _find_dead_connections(self, lost: Life, services: set[str]) -> None:
-        """Report who still holds a connection to a lost pod, whose Services have others now."""
+        """Report the pods that stay connected to a lost pod despite other ready endpoints."""
         record = self._record
         pods = {meta.name(each): each for each in self._observer.pods}
         for caller in record.callers(lost):
@@ -315,7 +318,7 @@ class RoundRunner:
         self._load.wait(has_effect, CATCH_UP_SECONDS)  # An operator may take time to act on it.
 
     def _recover(self) -> bool:
-        """Wait until all is well again, and return whether it is."""
+        """Wait until the pods are healthy and requests succeed, and return whether they do."""
         record = self._record
         timeout = self._context.scenario.timeout
         if record.node and not self._load.wait(
@@ -341,7 +344,7 @@ class RoundRunner:
         return False
 
     def _becomes_well(self, seconds: float) -> bool:
-        """Wait until all pods and requests are well, or one still is not after that time."""
+        """Return whether the pods and requests recover within `seconds` plus the lag."""
         record = self._record
         limit = record.now + record.lag + seconds
 
@@ -354,7 +357,7 @@ class RoundRunner:
         return not self._observer.trouble() and not record.failures(limit)
 
     def _restart_clients(self) -> bool:
-        """Find out by experiment whether a Deployment's old pods are what still fails."""
+        """Restart the stateless workloads in turn, to find one that has failed to reconnect."""
         record = self._record
         hit = record.hit()
         seconds = record.now - max(t for each in record.lives.values() for t, _ in each.readiness)

@@ -61,7 +61,7 @@ class Rounds:
             yield from self._without_traffic(self.passed[0])
 
     def _without_traffic(self, loaded: Record) -> Iterator[Round]:
-        """Requests during an outage use up the dead connections of a pool, which hides them.
+        """Yield rounds without traffic, which would flush a pool's dead connections unnoticed.
 
         Failures after a short wait may only be a slow recovery, so a long wait must confirm them.
         """
@@ -103,7 +103,7 @@ class Rounds:
                 return
 
     def _callers(self, pod: Object) -> int:
-        """Count the pods on other nodes that are connected to it, and so would miss it."""
+        """Count the pods on other nodes that have a connection open to this pod."""
         clients = inspector.inspect(self._layout, pod).clients
         node = pod_state.node_name(pod)
         others = (each for each in self._observer.pods if pod_state.node_name(each) != node)

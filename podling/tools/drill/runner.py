@@ -157,7 +157,7 @@ class Runner:
             )
 
     def _environment(self, observer: Observer) -> dict[str, str]:
-        """Commands have no cluster DNS, so they get the variables by which pods find Services."""
+        """Return the commands' environment, with Service variables in place of cluster DNS."""
         layout = self._launcher.layout
         cluster = self._launcher.load()
         hosts = addresses.unproxied(cluster)
@@ -166,10 +166,12 @@ class Runner:
         for service in observer.items(kinds.SERVICE):
             prefix = meta.name(service).upper().replace("-", "_")
             address = service["spec"].get("clusterIP", "None")
-            if address != "None" and prefix != "KUBERNETES":  # Clients would think they are pods.
+            # Clients would switch to their in-cluster configuration.
+            if address != "None" and prefix != "KUBERNETES":
                 first = service["spec"]["ports"][0]
                 address, port = ports.from_shell(address, first["port"], first["protocol"])
-                hosts.append(address)  # wget, urllib and older versions of curl know no ranges.
+                # wget, urllib and older versions of curl do not support CIDRs in NO_PROXY.
+                hosts.append(address)
                 environment[f"{prefix}_SERVICE_HOST"] = address
                 environment[f"{prefix}_SERVICE_PORT"] = str(port)
         return commands.environment_for(layout.kubeconfig, layout.root / "run", hosts) | environment

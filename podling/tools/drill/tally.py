@@ -1,4 +1,4 @@
-"""Adds the rounds of the drills up to a report. Pure."""
+"""Aggregates the rounds of the drills into a report. Pure."""
 
 import shlex
 from collections.abc import Callable, Iterator, Sequence
@@ -17,7 +17,7 @@ from podling.tools.preview.secrecy import Secrecy
 
 
 class Tally:
-    """A drill is untried until it ends, or until one of its rounds has a finding and fails it."""
+    """Builds the report. A drill counts as untried until it ends or has a finding."""
 
     def __init__(
         self,
@@ -70,7 +70,7 @@ class Tally:
             outcome.upstream_outage = max(outcome.upstream_outage or 0.0, estimate)
 
     def add_passed(self, outcome: Outcome, passed: Sequence[Record]) -> None:
-        """Tell a drill's findings which of its rounds had none, as that points to a single pod."""
+        """List a drill's passed rounds in its findings, which helps to single out one pod."""
         for finding in self.report.findings:
             if finding.drills[0] == outcome.id:
                 finding.passed = [f"{e.fault}, under traffic" for e in passed if not e.quiet]
@@ -95,14 +95,17 @@ class Tally:
                 outcome.reason = reason
 
     def close(self) -> None:
-        """An application has not passed unless at least one drill has."""
+        """Set the report's error if no drill has passed, or if `--require-all` is not met."""
         if self.report and not any(each.result == "passed" for each in self.report.drills):
             self.report.error = f"no drill was judged: {self.report.drills[0].reason}"
         elif self.report and self._scenario.require_all:
             self.report.error = verdict.shortfall(self.report.cases())
 
     def _add(self, finding: Finding, record: Record) -> None:
-        """One cause in one container is one finding. Losses and unknown causes are per drill."""
+        """Add a finding, or merge it into one with the same cause, workload and container.
+
+        Data losses merge only within a drill, and unknown or stuck ones only for the same fault.
+        """
         drill = record.drill.id
         finding.summary = self._secrecy.hide(finding.summary)
         for earlier in self.report.findings:
@@ -126,7 +129,7 @@ class Tally:
         finding.repeat = self._secrecy.command(self._repeat(drill))
         finding.first = " ".join(_before_repeat(finding, record))
         self.report.findings.append(finding)
-        # The patch that moves a sidecar must follow those that find it among the containers.
+        # A patch that moves a sidecar to `initContainers` must come after those that edit it.
         self.report.findings.sort(key=lambda e: (not e.lost, e.cause == causes.SIDECAR_FIRST))
 
 

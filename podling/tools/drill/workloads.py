@@ -74,7 +74,7 @@ class Workload:
 def group(
     controllers: Mapping[str, Object], pods: Sequence[Object], earlier: Mapping[str, Workload]
 ) -> dict[str, Workload]:
-    """Sort pods into workloads. One of an unknown kind needs as many as it had `earlier`."""
+    """Group pods by workload. An unknown kind's replica count is carried over from `earlier`."""
     found = {name: Workload(name, old.replicas) for name, old in earlier.items() if not old.obj}
     for name, obj in controllers.items():
         replicas = obj["spec"].get("replicas", obj["status"].get("desiredNumberScheduled", 0))

@@ -1,4 +1,4 @@
-"""Runs the suspects again, and the same steps without a fault."""
+"""Confirms suspected problems by repeating their schedules, and by control runs without a fault."""
 
 import contextlib
 from collections.abc import Callable
@@ -16,12 +16,12 @@ from podling.tools.explore.trying.transitions import Transitions
 from podling.tools.explore.trying.trials import Trials
 
 ROUNDS = 3
-#: What tries the schedules that have no fault.
+#: The runner for each kind of schedule that injects no fault.
 Faultless = dict[Fault, Transitions | Trials]
 
 
 class Confirmation:
-    """Each round repeats one suspect of each group, and runs to the same steps without a fault."""
+    """Each round repeats one suspect per group, and makes a control run up to its failed step."""
 
     def __init__(
         self, runs: Runs, baseline: Baseline, faultless: Faultless, verdicts: Verdicts
@@ -33,11 +33,11 @@ class Confirmation:
         self._trials: dict[Schedule, Finding | Problem | None] = {}
 
     def repeat_trial(self, schedule: Schedule, problem: Problem) -> None:
-        """A trial needs no control, so its repeat can go on beside other schedules."""
+        """Repeat a trial at once, in parallel with other schedules, as it needs no control run."""
         self._trials[schedule] = self._repeat(schedule, problem)
 
     def note_trials(self) -> None:
-        """Follow the plan's order, so that a finding's headline does not depend on timing."""
+        """Record the repeated trials in plan order, so that headlines do not depend on timing."""
         verdicts = self._verdicts
         for each in verdicts.report.schedules:
             if each in self._trials and len(verdicts.report.findings) < FINDINGS_MAX:

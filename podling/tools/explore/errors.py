@@ -1,4 +1,4 @@
-"""The ways in which an exploration, or one of its runs, ends early."""
+"""The exceptions that end an exploration, or one of its runs, early."""
 
 from collections.abc import Set
 
@@ -36,7 +36,7 @@ class Stuck(Exception):
         self.summary = summary
         self.details = details
         self.origins = origins or {summary}
-        """As `Problem.origins`."""
+        """Keys that group this with other problems of the same cause; see `Problem.origins`."""
 
 
 class Looping(Stuck):

@@ -130,7 +130,10 @@ class Explorer:
         search.verdicts.check(is_out_of_time=runs.is_out_of_time())
 
     def _subject(self, parent: ClusterFork, baseline: Baseline) -> Sample:
-        """Return the last custom object of the written step for which the operator makes most."""
+        """Choose the custom object for the trials, if the scenario has steps instead of a sample.
+
+        It is the last one from the step in which the operator creates the most objects.
+        """
         steps = [step for step, given in enumerate(baseline.given) if step and given]
         if not steps:
             raise ExploreError("trials need a step that creates a custom object")
@@ -140,7 +143,7 @@ class Explorer:
     def _try(
         self, runs: Runs, baseline: Baseline, trials: list[str] | None, faults: list[str] | None
     ) -> Search:
-        """`trials` and `faults` are patterns. An empty list chooses all, and None chooses none."""
+        """Run the trials and faults that match these patterns. [] selects all, and None none."""
         self._search = search = Search(runs, baseline, self.report, lambda: self._elapsed)
         chosen = []
         if trials is not None:
@@ -169,7 +172,7 @@ class Explorer:
             finding.scenario = self._scenario.secrecy.command(text)
 
     def _learn(self, runs: Runs, scenario: Scenario) -> Baseline:
-        """Run without faults. Raises Looping if that is enough for a finding."""
+        """Build the baseline from runs without faults. Raises Looping if they never settle."""
         self._activity = "running the steps without faults"
         runs.is_out_of_time = lambda: self._elapsed >= scenario.budget
         try:

@@ -1,4 +1,4 @@
-"""Tries each schedule within the budget, and has those confirmed that differed."""
+"""Tries the schedules within the time budget, and repeats those whose results differed."""
 
 import contextlib
 from collections.abc import Callable, Sequence
@@ -54,7 +54,7 @@ class Search:
         return [each for each in chosen if each not in report.skipped]
 
     def run(self, waiting: list[Schedule]) -> None:
-        """Time that the repeats leave goes to further schedules. Raises ExploreError."""
+        """Alternate between trying and confirming while the budget lasts. Raises ExploreError."""
         try:
             while waiting:
                 self._try_all(waiting)
@@ -76,7 +76,7 @@ class Search:
         runs.is_out_of_time = self._has_only_reserve_left
         work: list[Callable[[], None]] = [partial(self._try, each) for each in chosen]
         if not runs.patience.knows_takeover and any(each.fault in _RESTARTS for each in chosen):
-            # Restarted operators wait until this has found out how long they need.
+            # Until the lock takeover has been measured, allow restarted operators the maximum.
             runs.patience.takeover = TAKEOVER_MAX
             work.insert(0, self._time_takeover)
         runs.each(lambda each: each(), work)

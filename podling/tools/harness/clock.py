@@ -7,7 +7,7 @@ from podling.cluster.clients.admin_client import AdminClient
 
 TIMEOUT = 120.0
 MARGIN = 10.0
-"""Seconds that the client waits longer than the server, whose error says more."""
+"""Extra seconds on the client's timeout, so that the server's more detailed error arrives first."""
 
 
 class Clock:

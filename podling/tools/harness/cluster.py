@@ -37,9 +37,7 @@ UP_SECONDS = 180.0
 """The timeout of `up` in seconds, long enough for a busy machine. Exits are noticed immediately."""
 REQUEST_SECONDS = 60.0
 FAILOVER_SECONDS = 5.0
-"""The request timeout with several replicas. It is short so that a frozen replica is soon
-skipped.
-"""
+"""The request timeout with several replicas, short enough to skip a frozen one quickly."""
 
 
 class ClusterChaos(Chaos):
@@ -70,7 +68,7 @@ class TestCluster(ClusterHandle):
         self._tether = tether
         self.chaos = ClusterChaos(launcher, rng)
         self._substitutes: set[Substitute] = set()
-        """What `remove` has saved for pytest's summary."""
+        """The image substitutions that `remove` saves for pytest's summary."""
 
     def up(self, spec: ClusterSpec | None = None) -> None:
         """Start the processes that are not running and wait until all is Ready."""

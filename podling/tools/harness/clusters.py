@@ -81,7 +81,7 @@ class Clusters:
 
     @contextlib.contextmanager
     def _for_one_test(self) -> Iterator[None]:
-        """Afterwards, take the clusters that were asked for meanwhile out of NO_PROXY again."""
+        """On exit, remove the NO_PROXY entries of the clusters that the block requested."""
         lasting = self._exemptions.pop_all()
         try:
             yield
@@ -99,7 +99,7 @@ class Clusters:
 
     def _once(self, spec: ClusterSpec, prepare: Prepare | None = None) -> TestCluster:
         key = spec, prepare
-        if key in self._failed:  # the next test need not wait as long to hear the same
+        if key in self._failed:  # Fail fast instead of waiting for the same error again.
             raise LauncherError(
                 f"the cluster failed to start for an earlier test: {self._failed[key]}"
             )
@@ -116,8 +116,7 @@ class Clusters:
         if spec.sleep_ignores_sigterm is None and not spec.strict:
             # Most tests only want their pods gone.
             spec = dataclasses.replace(spec, sleep_ignores_sigterm=False)
-        # In a checkout this runs git. Do it first: if we were killed then, the directory would
-        # leak.
+        # This runs git in a checkout. Do it first, so that a kill meanwhile leaks no directory.
         version.current()
         # Keep the path short, because Unix sockets are created below it.
         root = Path(tempfile.mkdtemp(prefix="podling-"))
@@ -141,9 +140,10 @@ class Clusters:
             if self._sets_kubeconfig:
                 stack.enter_context(default_cluster.using(cluster.environment()))
             if inspect.iscoroutine(result := prepare(cluster)):
-                with ThreadPoolExecutor(1) as thread:  # This one may have an event loop.
+                # The calling thread may already run an event loop.
+                with ThreadPoolExecutor(1) as thread:
                     thread.submit(asyncio.run, result).result()
-        cluster.clock.wait_until_idle()  # Or else each fork would repeat the rest.
+        cluster.clock.wait_until_idle()  # Otherwise each fork would repeat the pending work.
 
 
 def _quiet(_: str) -> None:

@@ -66,7 +66,7 @@ def _point_official_clients() -> None:
 
 
 def _emptied(owner: str, cache: str, empty: object) -> contextlib.AbstractContextManager[object]:
-    """Set aside what a class remembers, if its module is imported."""
+    """Return a context that empties a class's cache attribute, if its module is imported."""
     module, _, name = owner.rpartition(".")
     found = getattr(sys.modules.get(module), name, None)
     return (

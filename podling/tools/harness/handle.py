@@ -48,7 +48,7 @@ class KubectlError(Exception):
 
 @contextlib.contextmanager
 def _as_probe_error() -> Iterator[None]:
-    """Programs written for earlier releases catch this error from `namespace`."""
+    """Convert API errors to ProbeError, which existing callers of `namespace` catch."""
     try:
         yield
     except errors.ApiError as error:
@@ -160,8 +160,7 @@ class ClusterHandle(ObjectHelpers):
 
     @contextlib.contextmanager
     def namespace(self) -> Iterator["ClusterNamespace[Self]"]:
-        """Yield a new namespace, and delete it afterwards without waiting for the deletion to
-        finish.
+        """Yield a new namespace, and delete it afterwards without waiting.
 
         It has its ServiceAccount and `kube-root-ca.crt`, unless their controller is turned off.
         Raises ProbeError if the cluster does not respond, or refuses.

@@ -60,7 +60,7 @@ def _objects(source: Source) -> Iterator[Object]:
 
 def _plain(value: Any) -> Any:
     """Return a value with the models in it as dicts."""
-    if names := getattr(type(value), "attribute_map", None):  # Its `to_dict` has Python's names.
+    if names := getattr(type(value), "attribute_map", None):  # Its `to_dict` uses snake_case.
         fields = {key: getattr(value, name) for name, key in names.items()}
         return {key: _plain(each) for key, each in fields.items() if each is not None}
     if isinstance(value, Mapping):

@@ -305,7 +305,7 @@ def _meets(obj: Object | None, condition: Condition) -> bool:
 
 
 def _why_not(obj: Object, condition: Condition) -> str:
-    """Return what a mistyped condition would need to be told."""
+    """Explain why an object does not meet a condition, to help spot a mistyped one."""
     if isinstance(condition, str):
         found = (obj.get("status") or {}).get("conditions") or ()
         names = ", ".join(f"{each.get('type')}={each.get('status')}" for each in found)

@@ -27,7 +27,7 @@ from podling.tools.judging.other_clusters import VARIABLES
 
 POLL_SECONDS = 0.025
 PORTS = range(12_000, 20_000)
-"""The kernel gives none of these away, so that one stays free while its operator restarts."""
+"""Ports below the ephemeral range, so that one stays free while its operator restarts."""
 CERTIFICATES = "k8s-webhook-server/serving-certs"
 """Where controller-runtime looks below $TMPDIR for the certificate of its webhooks."""
 ADVICE = {
@@ -165,7 +165,7 @@ class Operator:
     def kill(self) -> None:
         """End the process and its descendants with SIGKILL, as a crash would."""
         if self._process:
-            # A death that nobody has heard of must still be reported.
+            # `check` must still report an earlier exit that has gone unnoticed.
             self._was_killed |= self._is_reported or self._process.status is None
             self._process.kill()
 

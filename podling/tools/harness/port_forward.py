@@ -50,7 +50,7 @@ def forwarding(api: AdminClient, path: str) -> Iterator[int]:
 
 
 def _explained(failure: BaseException, api: AdminClient, path: str) -> object:
-    """aiohttp drops the body of a refused handshake, so this asks for it again."""
+    """Return a failure's details. A refused handshake is repeated, as aiohttp drops its body."""
     if isinstance(failure, aiohttp.WSServerHandshakeError):
         with contextlib.suppress(OSError), contextlib.closing(api.connect()) as connection:
             connection.request("GET", path, headers=HANDSHAKE)

@@ -22,7 +22,7 @@ def read(connect: Connect, namespace: str = "") -> state.State:
         async with connect() as client:
             return await state.read(client, namespace)
 
-    with ThreadPoolExecutor(1) as thread:  # This one may have an event loop.
+    with ThreadPoolExecutor(1) as thread:  # The calling thread may already run an event loop.
         return thread.submit(asyncio.run, connected()).result()
 
 

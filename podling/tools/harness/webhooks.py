@@ -30,7 +30,7 @@ class Redirection:
             return probe.connect_ex((LOCALHOST, self.port)) == 0
 
     def apply(self, authority: bytes, *, has_real_pods: bool) -> None:
-        """Redirect the webhooks whose Service no real pod is behind."""
+        """Redirect the webhooks whose Service has no real, ready pod."""
         for path, pointer, old in self._configs():
             service = old.get("service")
             if service and not (has_real_pods and self._has_endpoints(service)):

@@ -18,7 +18,7 @@ from podling.tools.judging import keepers, other_clusters
 from podling.tools.judging.outer_pod import sitecustomize
 
 KILL_SECONDS = 20.0
-"""How long `kill` waits for processes that the kernel does not let end, as on a hanging disk."""
+"""How long `kill` waits for processes in uninterruptible sleep, as on a hanging disk."""
 TAIL_BYTES = 64 << 10
 _COLORS = re.compile(r"\x1b\[[0-9;]*[A-Za-z]")
 
@@ -53,7 +53,7 @@ def environment_for(kubeconfig: Path, directory: Path, hosts: Sequence[str]) -> 
 
 
 def without_detours(environment: Mapping[str, str], hosts: Sequence[str]) -> dict[str, str]:
-    """Keep clients away from a proxy for `hosts`, and from the cluster of a pod that we run in."""
+    """Add `hosts` to NO_PROXY, and hide the ServiceAccount of the pod that Podling may run in."""
     changed = http_proxies.exempting(hosts, environment)
     if os.path.isdir(sitecustomize.ACCOUNT):
         given = environment.get("PYTHONPATH")
@@ -82,9 +82,9 @@ def tail(log: Path, lines: int) -> str:
 
 
 def ending(log: Path, size: int = 4 * TAIL_BYTES) -> str:
-    """Return the whole lines in the last bytes of a log, without colors.
+    """Return the whole lines in the last `size` bytes of a log, without colors.
 
-    It is for the filter of Secrets, which would not recognize the rest of a line that was cut.
+    A partial first line is dropped, because redaction would not recognize a truncated Secret.
     """
     with contextlib.suppress(FileNotFoundError), log.open("rb") as file:
         is_cut = file.seek(max(0, os.fstat(file.fileno()).st_size - size)) > 0
@@ -114,7 +114,7 @@ class Command:
         self._lock = threading.Lock()
         self._status: int | None = None
         self._final_cpu: float | None = None
-        """Set by `kill`, after which the keeper may be another command's."""
+        """Set by `kill`, after which the keeper process may be reused for another command."""
         try:
             log.touch()
             directory = os.path.realpath(cwd or ".", strict=True)
@@ -179,7 +179,8 @@ class Command:
         if self._final_cpu is not None:
             return self._final_cpu
         ticks = sum(stat.cpu_ticks for stat in map(process_table.stat, self._tree()) if stat)
-        with contextlib.suppress(OSError):  # The keeper has the time of those that have ended.
+        # Add the keeper's cutime and cstime, which cover the processes that it has reaped.
+        with contextlib.suppress(OSError):
             stat = Path(f"/proc/{self._keeper.process.pid}/stat").read_bytes()
             ticks += sum(map(int, stat.rpartition(b")")[2].split()[13:15]))
         return max(0.0, ticks / os.sysconf("SC_CLK_TCK") - self._keeper.cpu_seconds)

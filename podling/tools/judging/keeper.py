@@ -58,7 +58,7 @@ class Keeper:
         os.dup2(output, 2)
         os.close(output)
         os.chdir(cwd)
-        os.environ["PATH"] = environment.get("PATH", os.defpath)  # The search uses our own.
+        os.environ["PATH"] = environment.get("PATH", os.defpath)  # posix_spawnp searches our PATH.
         self._running = os.posix_spawnp(
             command[0],
             command,
@@ -73,7 +73,7 @@ class Keeper:
         _report(self._running)
 
     def _receive(self) -> bytes:
-        """Look after the command until a message arrives. Return nothing if this is the end."""
+        """Reap children and trim the log until a message arrives. Return b"" to shut down."""
         while 0 not in (ready := select.select([0, self._signals], [], [], LOG_SECONDS)[0]):
             if ready and set(os.read(self._signals, 1024)) != {signal.SIGCHLD}:
                 return b""
@@ -86,7 +86,8 @@ class Keeper:
 
     def _kill(self) -> None:
         victims = _victims()
-        if self._running:  # All at once, so that none of them reacts to the end of another.
+        # Kill the whole process group, so that no member can react to another's exit.
+        if self._running:
             _kill(-self._running)
         while sum(map(_kill, victims)):
             if select.select([self._signals], [], [], 0.01)[0]:

@@ -1,4 +1,4 @@
-"""Starts the program `keeper.py`, talks to it, and uses it again where commands are many."""
+"""Starts and talks to `keeper.py` processes, and optionally pools them for reuse."""
 
 import contextlib
 import marshal
@@ -14,11 +14,11 @@ PROGRAM = Path(__file__).with_name("keeper.py")
 
 _lock = threading.Lock()
 _pools: list[list["Keeper"]] = []
-"""The idle keepers of each block of `reused` that is under way."""
+"""A pool of idle keepers for each active `reused` block."""
 
 
 class Keeper:
-    """A process that runs one command at a time. Its program describes the messages."""
+    """A process that runs one command at a time. `keeper.py` documents the protocol."""
 
     def __init__(self) -> None:
         """Raises OSError."""
@@ -44,7 +44,7 @@ class Keeper:
             self._socket.sendall(len(data).to_bytes(4) + data)
 
     def reports(self, count: int, seconds: float | None) -> list[str]:
-        """Return its reports on the present command, after waiting for that many."""
+        """Wait for `count` report lines on the current command, and return those received."""
         self._socket.settimeout(seconds)
         with contextlib.suppress(OSError):
             while self._received.count(b"\n") < count and (data := self._socket.recv(4096)):
@@ -52,7 +52,7 @@ class Keeper:
         return self._received.decode().splitlines()
 
     def release(self) -> None:
-        """Give it up, once its command has ended with all descendants."""
+        """Return the keeper to the pool, or close it. Its command must have been killed."""
         self._received = b""
         with _lock:
             if _pools:
@@ -78,7 +78,7 @@ def take() -> Keeper:
 
 @contextlib.contextmanager
 def reused() -> Iterator[None]:
-    """Within the block, save the start of a Python interpreter for most commands.
+    """Pool keepers within the block, so that most commands need not start an interpreter.
 
     This is not the default, since a keeper retains the umask and limits that it was started with.
     """

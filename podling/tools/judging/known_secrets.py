@@ -8,9 +8,9 @@ from podling.kube.objects import errors, meta, secret_values
 
 
 def sent(api: AdminClient) -> list[bytes]:
-    """Return the values that clients have sent since the first call, even in vain.
+    """Return the Secret values that clients sent since the first call, even in failed requests.
 
-    Only in-memory clusters record them, and their forks go on with that.
+    Only in-memory clusters record them, and forks inherit the recording.
     """
     try:
         return list(map(base64.b64decode, api.control("GET", "sent-secrets")["values"]))

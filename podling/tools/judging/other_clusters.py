@@ -22,7 +22,7 @@ _KUBECTL = ("kubectl", "oc")
 _UNRELATED = ("grep", "egrep", "rg", "diff", "git", "docker", "echo", "printf", "redis-cli")
 """Programs for which these flags mean something else."""
 _DATA_CLIENTS = ("etcdctl", "redis-cli", "valkey-cli", "psql", "pg_isready", "pg_dump", "nats")
-"""Their flags choose a database or a queue, unless they belong to a command that these run."""
+"""Database and queue clients, whose flags are ignored unless they run a subcommand."""
 _RUNNING_COMMANDS = {"lock", "watch", "--"}
 _BEFORE_PROGRAM = re.compile(r"\w+=.*|env|exec|time(out)?|[\d.]+[sm]?|if|then|while|until|do|!")
 _SHELLS = ("sh", "bash", "dash", "zsh", "ksh")

@@ -8,7 +8,7 @@ LISTED_MAX = 10
 REPEAT = "Repeat"
 """The title of the section that holds a shell command."""
 _CONTROLS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
-"""A terminal would obey these characters, and XML cannot hold them."""
+"""Control characters and invalid code points, which are unsafe in terminals and in XML."""
 
 
 def printable(text: str) -> str:
@@ -39,6 +39,6 @@ def _section(title: str, text: str) -> str:
 
 
 def _for_shell(control: re.Match[str]) -> str:
-    """Spell a character between single quotes so that it can be printed and pasted."""
+    """Escape a control character inside a single-quoted shell word, so that it can be pasted."""
     octal = "".join(f"\\{byte:03o}" for byte in control[0].encode(errors="surrogateescape"))
     return f"'\"$(printf '{octal}')\"'"

@@ -34,7 +34,7 @@ def read(path: Path, form: type[Form], in_seconds: tuple[str, ...]) -> dict[str,
     if isinstance(content, dict):
         if content.get("version", VERSION) != VERSION:
             raise ValueError(f"the version must be {VERSION}; a later one needs a newer Podling")
-        # Only a second reading tells `null` from `"null"`, and leaves all other words as typed.
+        # Parse again to distinguish `null` from `"null"`, since the first pass keeps both as text.
         blanked = config_files.parse(text, lambda word: config_files.as_text(word) or "")
         for field in msgspec.structs.fields(form):
             key = field.encode_name

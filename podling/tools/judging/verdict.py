@@ -9,11 +9,11 @@ from podling.tools.judging.junit import Case
 
 PASSED, FAILED = "passed", "failed"
 SKIPPED = "skipped"
-"""A documented rule has left it out."""
+"""A documented rule excluded the case."""
 UNTRIED = "untried"
-"""The run has ended before it did."""
+"""The run ended before the case was finished."""
 INCONCLUSIVE = "inconclusive"
-"""It has run, but nothing shows that it tested what it was meant to."""
+"""The case ran, but there is no evidence that it tested what it was meant to."""
 REASONS_MAX = 3
 
 
@@ -45,6 +45,6 @@ def as_json(cases: Iterable[Case]) -> list[Object]:
 
 
 def shortfall(cases: Sequence[Case]) -> str:
-    """Return the error that `--require-all` makes of the cases that were not judged, if any."""
+    """Return the error message for `--require-all`, or "" if every case was judged."""
     left = len(not_judged(cases))
     return f"--require-all was given, and {left} of {len(cases)} were not judged" if left else ""

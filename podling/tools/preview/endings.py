@@ -1,7 +1,7 @@
-"""What a change does to a pod that is still there, once its kubelet or a timer acts. Pure.
+"""Predicts which remaining pods a kubelet or a timer will end or restart after a change. Pure.
 
-A copy has no kubelets, and advancing its clock would also end the pods whose time was running out
-anyway. So a limit counts if the change has set or shortened it, however far off it is.
+A copy has no kubelets, and advancing its clock would also end the pods that were about to expire
+anyway. A deadline therefore counts if the change has set or shortened it, however far off it is.
 """
 
 import math
@@ -18,7 +18,7 @@ _DEADLINE = "activeDeadlineSeconds"
 
 
 def eviction(old: Object, new: Object, before: State, after: State) -> str:
-    """Return why a pod ends in a way that its controller may make up for, or the empty string."""
+    """Return why a pod will end, after which its controller may replace it, or ""."""
     node = key_of(kinds.NODE, "", pod_state.node_name(new))
     if _deadline(new) < _deadline(old):
         return f"the pod's {_DEADLINE} ends it {_deadline(new)} s after its start"

@@ -81,7 +81,7 @@ def _without_kubelets(report: Report, before: State, after: State) -> Iterator[s
 
 
 def _intent(pod: Object) -> object:
-    """The generation shows even an image that was changed and changed back."""
+    """Return a pod's spec and its generation, which reveals even a change that was reverted."""
     return pod["spec"] | {"nodeName": ""}, pod["metadata"].get("generation")
 
 

@@ -17,11 +17,11 @@ from podling.tools.preview.state import Key, State, controller_of, key_of, of_ki
 _ROLLING = (kinds.DEPLOYMENT, kinds.STATEFUL_SET, kinds.DAEMON_SET)
 _TEMPLATED = (*_ROLLING, kinds.REPLICA_SET, kinds.REPLICATION_CONTROLLER, kinds.JOB)
 _REPLACING = (kinds.DEPLOYMENT, kinds.STATEFUL_SET, kinds.REPLICA_SET, kinds.REPLICATION_CONTROLLER)
-"""These make up for a pod that ends, on whichever node."""
+"""The kinds that replace an ended pod on any node."""
 _SIZES = re.compile(r"spec\.(replicas|ordinals|suspend|parallelism|completions)\b")
 _HASH = "pod-template-hash"
 _GENERATED = re.compile(r"controller-uid$|\[kube-api-access-|^spec\.nodeName$|/last-applied-conf")
-"""The fields that differ in a new Job or a new pod without being a cause."""
+"""Matches generated fields, which differ in every new Job or pod and are never the cause."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +37,7 @@ class PodChange:
     fields: tuple[Field, ...] = ()
     """The workload's fields that cause it."""
     reason: str = ""
-    """The cause, if it is no field."""
+    """The cause, if it is not a changed field."""
 
 
 def workload_of(pod: Object, state: State) -> Key:

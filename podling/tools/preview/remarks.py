@@ -1,4 +1,4 @@
-"""What a reader should know besides the changes: pods that will not start or not follow. Pure."""
+"""Warnings about new pods that cannot start, and old pods that miss a change. Pure."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -19,7 +19,7 @@ _SOURCES = {
 class _Use(NamedTuple):
     source: Key
     keys: list[str]
-    """The keys that the pod reads; none stands for all."""
+    """The keys that the pod reads. An empty list means all keys."""
     is_optional: bool
 
 

@@ -33,7 +33,7 @@ class Report:
     if not TYPE_CHECKING:
 
         def __getattr__(self, name: str) -> Any:
-            """An empty report would let an assertion inside the block pass."""
+            """Reject access inside the block, where an empty report would pass any assertion."""
             if name in Report.__annotations__:
                 raise AttributeError(f"the report has its {name} only after the `with` block")
             return object.__getattribute__(self, name)

@@ -30,7 +30,7 @@ class Secrecy:
 
     def __init__(self, *states: State) -> None:
         self.public_names: list[str] = []
-        """A later value that is part of one of these is shown. The gap would give it away."""
+        """Names whose substrings `add` skips, because redacting a known name would reveal them."""
         self._known: set[bytes] = set()
         self._spellings = Spellings()
         self._find = functools.lru_cache(_REMEMBERED_TEXTS)(self._spellings.find)
@@ -64,7 +64,7 @@ class Secrecy:
         return _without(str(value), spans) if spans else value
 
     def fields(self, fields: Iterable[Field], key: Key, obj: Object) -> tuple[Field, ...]:
-        """Return differences of an object as they may be shown."""
+        """Return an object's changed fields with the values of Secrets redacted."""
         maps = _SECRET_MAPS if key.is_a(kinds.SECRET) or is_release(key.kind, obj) else ()
         return tuple(
             Field(each.path, *(None if v is None else HIDDEN for v in (each.old, each.new)))
@@ -74,7 +74,7 @@ class Secrecy:
         )
 
     def object(self, obj: Object) -> Object:
-        """Return an object as it may be shown. What identifies it stays as it is."""
+        """Return an object with the values of Secrets redacted, except in its kind and name."""
         metadata = obj["metadata"]
         texts = {name: metadata[name] for name in ("labels", "annotations") if name in metadata}
         shown = obj | {"metadata": metadata | self.hide(texts)}
@@ -85,22 +85,22 @@ class Secrecy:
         return shown
 
     def output(self, text: str) -> str:
-        """Return a program's output as it may be shown."""
+        """Return a program's output with known Secret values and Secret-like data redacted."""
         known = self._spellings.find(text) + self._spellings.find_short(text)
         return _without(text, [*known, *_quoted_secrets(text)])
 
     def command(self, text: str) -> str:
-        """Return a command as it may be shown. Most have nothing to hide, and must stay usable."""
+        """Redact a command. To keep it usable, heuristics apply only if it mentions a secret."""
         return self.output(text) if "secret" in text.lower() else str(self.hide(text))
 
 
 def is_release(kind: str, obj: Object) -> bool:
-    """Helm can keep its releases, which include their Secrets, in ConfigMaps too."""
+    """Whether this is a ConfigMap with a Helm release, which includes the release's Secrets."""
     return kind == "ConfigMap" and meta.labels(obj).get("owner") == "helm"
 
 
 def _quoted_secrets(text: str) -> Iterator[Span]:
-    """Find data by its form, since a client may quote a Secret that it has never sent."""
+    """Find Secret data by its syntax, since a client may print a Secret that it never sent."""
     found = [*_DATA.finditer(text), *_LITERAL.finditer(text)]
     for document in _YAML_DOCUMENT.finditer(text):
         if _YAML_KIND.search(document[0]):

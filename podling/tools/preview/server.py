@@ -26,7 +26,7 @@ from podling.tools.preview.sources import Source
 from podling.tools.preview.state import State, custom_kinds, key_of, of_kind
 
 STOPPED = "-nodelifecycle,-cronjob,-horizontalpodautoscaling"
-"""These act on time, heartbeats and metrics, and so would change the copy beside the command."""
+"""The disabled controllers. They react to time and metrics, and would add unrelated changes."""
 POD_NETWORK = "240.0.0.0/8"
 """Reserved addresses (RFC 1112), with a range for each node of even a large cluster."""
 
@@ -54,7 +54,7 @@ async def serve(
 
 
 def _api(layout: Layout, cluster: Cluster, listener: socket.socket) -> ApiServerConfig:
-    """The copy has the system objects of its source, and must publish none of its own."""
+    """Return the settings of an API server that creates no system objects; those are copied."""
     machines = RosterWatch(layout, Shutdown().fail)
     api = api_settings.api_config(layout, cluster, cluster.replicas[0], listener.detach(), machines)
     core = replace(

@@ -1,9 +1,9 @@
-"""Finds known values in a text, however they are spelled there. Pure.
+"""Finds known values in a text, even if they are escaped or encoded. Pure.
 
-Quoting nests without end, so no list of a value's spellings is complete. Instead the text is
-decoded, one layer of escapes or of base 64 after the other. Each layer is searched as it is, and
-again without the characters that quoting, indenting and folding insert. What is found is traced
-back to its place in the original text.
+Quoting can nest to any depth, so a value's encodings cannot be listed in advance. Instead, the text
+is decoded one layer of escapes or base64 at a time. Each layer is searched as it is, and again
+without the characters that quoting, indenting and folding insert. Matches are mapped back to their
+positions in the original text.
 """
 
 import base64
@@ -18,7 +18,7 @@ from podling.tools.preview import escapes
 LENGTH_MIN = 6
 """Shorter values, such as `1` or `true`, would be found everywhere."""
 BEGINNING_MIN = 20
-"""So much of a value's beginning is recognized, since logs and errors cut long texts short."""
+"""The shortest prefix of a value that counts as a match, since logs truncate long values."""
 LAYERS_MAX = 8
 DUMPED_MAX = 8 << 10
 """The longest value whose bytes are also looked for as numbers."""
@@ -55,13 +55,13 @@ class Spellings:
                     self._long.setdefault(form[:_INDEXED], set()).add(form)
 
     def find(self, text: str) -> list[Span]:
-        """Return the places of the values, and of their lines. They may overlap."""
+        """Return the spans of the values, and of their single lines. Spans may overlap."""
         if not self._long or len(text) < _INDEXED:
             return []
         return list(_in_layers(self._in_layer, LAYERS_MAX, text))
 
     def find_short(self, text: str) -> list[Span]:
-        """Return the places at which a short value stands as a word."""
+        """Return the spans in which a short value occurs as a whole word."""
         if not (values := sorted(self._short.copy(), key=len, reverse=True)):
             return []
         words = re.compile(rf"(?<!\w)(?:{'|'.join(map(re.escape, values))})(?!\w)")
@@ -104,7 +104,7 @@ def _in_layers(search: Search, depth: int, text: str) -> Iterator[Span]:
 def _rewritten(
     text: str, pattern: re.Pattern[str], replace: Callable[[re.Match[str]], str], search: Search
 ) -> Iterator[Span]:
-    """Search the text after a substitution, and yield the places that the results had before."""
+    """Search the text after a substitution, and yield the matches' spans in the original text."""
     rewritten = pattern.sub(replace, text)
     if rewritten == text or not (found := set(search(rewritten))):
         return
@@ -125,7 +125,7 @@ def _rewritten(
 
 
 def _decodings(run: str) -> Iterator[str]:
-    """Decode base 64 from each of four offsets, since other letters may stand before it."""
+    """Decode base64 at each of four alignments, since unrelated characters may precede it."""
     # In a URL, plus signs indent the lines.
     joined = {"".join(run.split()), re.sub(r"\s[\s+]*", "", run)}
     for digits, offset in itertools.product(joined, range(4)):

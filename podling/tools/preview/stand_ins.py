@@ -1,4 +1,4 @@
-"""What responds in a copy in place of the real cluster's kubelets, pods and webhooks."""
+"""Stand-ins for the real cluster's kubelets, pods and webhooks in a preview's copy."""
 
 import contextlib
 from collections.abc import Callable, Mapping
@@ -21,7 +21,7 @@ from podling.tools.preview.state import State, of_kind
 
 USER = User("podling:preview", (AUTHENTICATED, "system:masters"))
 READY_FOR = 24 * 3600
-"""Seconds for which a new pod claims to be Ready already, so that no rollout waits for it."""
+"""How far a new pod's Ready condition is backdated, so that `minReadySeconds` delays no rollout."""
 
 #: Takes a sentence about something that was not imitated.
 Note = Callable[[str], None]

@@ -14,12 +14,13 @@ _OTHER_KINDS = [
     kind
     for kind in kinds.STORED
     if kind not in (kinds.POD, kinds.CUSTOM_RESOURCE_DEFINITION)
-    and kind.api_version not in ("autoscaling/v1", "events.k8s.io/v1")  # They are second versions.
+    # Other versions cover these.
+    and kind.api_version not in ("autoscaling/v1", "events.k8s.io/v1")
 ]
 
 
 class Key(NamedTuple):
-    """What names an object, in whichever version it is read."""
+    """The identity of an object, without its API version."""
 
     group: str
     kind: str

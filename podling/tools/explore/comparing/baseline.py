@@ -24,7 +24,7 @@ from podling.tools.explore.planning import schedules
 from podling.tools.explore.planning.schedules import Write
 
 REFERENCES = 3
-"""Runs without faults. Two could not tell a random value from a race."""
+"""The number of reference runs without faults. Two could not tell a random value from a race."""
 
 
 class Observation(NamedTuple):
@@ -38,7 +38,7 @@ class Observation(NamedTuple):
     history: History = History()
     signals: Set[Signal] = frozenset()
     passing_signals: Set[Signal] = frozenset()
-    """Those at the end of the step, and all that the run has shown on its way there."""
+    """`signals` are those at the end of the step; these include transient ones up to that point."""
     refusals: Set[str] = frozenset()
     given: Sequence[Object] = ()
     """The custom objects that the step itself has created."""
@@ -59,7 +59,7 @@ class Baseline:
         self.touched: list[set[Key]] = []
         self.always_replaced: list[set[Place]] = []
         self.ever_replaced: list[set[Place]] = []
-        """What each step has replaced in all runs, and in any."""
+        """The places that each step replaced in every reference run, and in at least one."""
         self.made: list[set[Key]] = []
         """The objects that the operator has created in each step."""
         self.refusals: list[set[str]] = []
@@ -67,7 +67,7 @@ class Baseline:
         self.declared: dict[str, Set[str]] = {}
         """The fields of the status that the CRD of each kind declares."""
         self.excused: set[Place] = set()
-        """The fields that have differed, and were let pass."""
+        """The fields that differed but were accepted. The report lists them."""
         self._runs = runs
         self.expected: list[State] = []
         self._random: set[tuple[int, Place]] = set()
@@ -93,7 +93,7 @@ class Baseline:
         return other
 
     def until(self, step: int) -> "Baseline":
-        """Return the baseline of the first steps, which adds its races and excuses to this one."""
+        """Return a baseline that ends at `step`, and shares `races` and `excused` with this one."""
         other = Baseline([run[: step + 1] for run in self._runs])
         other.declared = self.declared
         other.races = self.races
@@ -101,7 +101,11 @@ class Baseline:
         return other
 
     def usual(self, step: int) -> set[str]:
-        """Return the refusals and signals up to a step, and those of work in progress."""
+        """Return the refusals and status signals that are normal at a step, as texts.
+
+        These are all that the reference runs had up to that step, and the transient signals of any
+        step.
+        """
         early = {s for run in self._runs for s in (*run[step].signals, *run[step].passing_signals)}
         passing = {s for run in self._runs for s in run[-1].passing_signals}
         passing -= {s for run in self._runs for each in run for s in each.signals}
@@ -111,7 +115,7 @@ class Baseline:
         return (step, place) not in self._random and not self._varies(step, place)
 
     def excuse_undeclared(self, place: Place) -> bool:
-        """Let a field of a status pass if its CRD does not declare it, and return whether it does.
+        """Accept a status field that its CRD does not declare, and return whether it is one.
 
         Frameworks put the results of handlers there, and a fault changes which handlers run.
         """
@@ -131,8 +135,8 @@ class Baseline:
         return (before - self.existing(step)) & self.existing(step + 1)
 
     def replaced(self, step: int, snapshot: Snapshot, history: History) -> set[Place]:
-        """Return the objects, pods and generated values that a run has replaced since its mark."""
-        # What an operator makes for itself, such as a lock or a certificate, may be new each time.
+        """Return the objects, pods and generated values replaced since `History.mark`."""
+        # Objects from the operator's startup, such as locks and certificates, may be recreated.
         own = self.touched[0]
         return {
             place
@@ -157,12 +161,13 @@ class Baseline:
             if not self._varies(step, each.place)
             and (each.actual is None or (step, each.place) not in self._random)
         ]
-        if all(each.is_excused for each in found):  # Otherwise nothing has passed.
+        # Record excused fields only if they are the reason why the run passes.
+        if all(each.is_excused for each in found):
             self.excused.update(each.place for each in found)
         return [each for each in found if not each.is_excused]
 
     def add_races(self, step: int, differences: Iterable[Difference]) -> None:
-        """Take note of differences that no fault has caused."""
+        """Record differences that occurred without a fault, and exclude them from comparisons."""
         for each in self.unexplained(step, differences):
             self.races[step, each.place] = each
             self._varying.add((step, each.place))
@@ -180,7 +185,7 @@ class Baseline:
         # If each run has a key in some map that no other run has, then its keys are random.
         self._varying |= {(step, at) for at, runs in holders.items() if len(runs) == len(seen)}
         self.add_races(step, differences)
-        # Three runs in three states are a race too, although that looks like a random value.
+        # A phase or condition that differs in every run looks random, but is reported as a race.
         self.races |= {
             (step, e.place): e
             for e in differences
@@ -188,7 +193,7 @@ class Baseline:
         }
 
     def _has_identity(self, step: int, place: Place) -> bool:
-        """Return whether a replacement there is lost on a comparison of states, and matters."""
+        """Return whether replacing this place matters, but is invisible in the masked state."""
         key, path = place
         values = self.expected[step].now.get(key)
         if excuses.is_revision(key, values or {}):

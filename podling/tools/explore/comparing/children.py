@@ -1,4 +1,4 @@
-"""What an operator has made for one object, and what a second object must not do to that. Pure."""
+"""Analyzes the child objects that an operator creates for one custom object. Pure."""
 
 import re
 from collections import Counter
@@ -11,18 +11,18 @@ from podling.tools.explore.observing.fields import READY, Fields, Key, Path, is_
 from podling.tools.explore.observing.states import CLAIM, STORES, Difference, Objects, Place
 
 DATA = (*STORES, "PersistentVolume", "VolumeSnapshot", "Namespace")
-"""An operator may keep these after a deletion, since they could not be made again."""
+"""The kinds that hold irreplaceable data. An operator may keep them after deleting their owner."""
 _EDITED = (
     r"spec\.replicas",
     r"spec\.(.*\.)?containers\[[^]]*\]\.image",
     r"data\..*|spec\.selector\.(?!match).*|spec\.rules\[0\]\.host|subjects\[[^]]*\]\.name"
     r"|rules\[0\]\.verbs|spec\.(minAvailable|maxUnavailable|maxReplicas)",
 )
-"""The first field that matches each is changed. Except for `replicas`, none has a default."""
+"""A trial edits the first field that matches each pattern. Only `replicas` has an API default."""
 
 
 def is_restorable(key: Key, values: Fields) -> bool:
-    """Return whether it would do no harm to make a child again, unlike data or finished work."""
+    """Return whether a child can safely be recreated, unlike stored data or a finished Job."""
     is_finished = values.get(("status", "phase")) == "Succeeded"
     is_unique = key.kind in (CLAIM, "PersistentVolume", "Namespace", "Job")
     return not (is_finished or is_unique or excuses.is_revision(key, values))
@@ -39,13 +39,13 @@ def edited(key: Key, values: Fields, owner: Fields) -> Iterator[Path]:
 
 
 def is_made_for(owner: Key, key: Key, values: Fields) -> bool:
-    """Return whether a child names its object. Otherwise, all such objects may share it."""
+    """Return whether a child mentions its owner's name. If not, several owners may share it."""
     name = re.compile(rf"(?<![a-z0-9]){re.escape(owner.name)}(?![a-z0-9])")
     return any(name.search(str(each)) for each in (key.name, *values.values()))
 
 
 def census(children: Mapping[Key, Fields]) -> Counter[str]:
-    """Count children in terms that do not depend on their names."""
+    """Count the children and their Ready pods by kind, regardless of their names."""
     counts: Counter[str] = Counter()
     for key, values in children.items():
         counts[key.kind] += 1
@@ -54,7 +54,7 @@ def census(children: Mapping[Key, Fields]) -> Counter[str]:
 
 
 def taken(before: Mapping[Key, Fields], now: Objects, first: Key, second: Key) -> list[Difference]:
-    """Return the first object's children that are gone, or that name the second in its place."""
+    """Return how the children of `first` were deleted, or changed to refer to `second`."""
     found = []
     for key, values in before.items():
         after = now.get(key)
@@ -70,7 +70,7 @@ def taken(before: Mapping[Key, Fields], now: Objects, first: Key, second: Key) -
             renamed = str(old).replace(first.name, second.name)
             moved = str(old).replace(first.namespace, second.namespace)
             is_owner = path[:2] == ("metadata", "ownerReferences") and path[-1] in ("name", "uid")
-            # Two items of one name are both numbered, and so a field may only seem to be gone.
+            # List items with equal names are keyed by index, so the value may only have moved.
             is_replaced = old not in after.values() and (is_owner or new in (renamed, moved))
             if new != old and is_replaced:
                 found.append(Difference(Place(key, path), "different", old, new))
@@ -94,7 +94,7 @@ def selectors(children: Mapping[Key, Fields]) -> dict[tuple[str, str], Key]:
 
 
 def with_other_names(value: Any, names: set[str]) -> Any:
-    """Return a spec in which the children that it names, or whose names it begins, have others."""
+    """Return a spec with `-2` appended to each string that is a child's name or name prefix."""
     if isinstance(value, dict):
         return {name: with_other_names(each, names) for name, each in value.items()}
     if isinstance(value, list):

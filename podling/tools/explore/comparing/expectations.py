@@ -18,7 +18,7 @@ from podling.tools.explore.planning.schedules import Fault, Schedule
 
 
 class Expectations:
-    """Without a schedule, a run must go exactly as the baseline does."""
+    """Compares a run with the baseline, and allows the differences that its fault justifies."""
 
     def __init__(self, baseline: Baseline, schedule: Schedule | None = None) -> None:
         self._baseline = baseline
@@ -31,7 +31,7 @@ class Expectations:
         replaced = baseline.replaced(step, snapshot, history)
         explained = {each.place.key for each in found if not each.place.path}
         events = [e for e in self._of_history(step, replaced) if e.place.key not in explained]
-        # Of an object that is new as a whole, all values and pods are new too.
+        # If a whole object was recreated, do not report its new values and pods separately.
         whole = {each.place.key for each in events if each.place.path == IDENTITY}
         events = [e for e in events if e.place.path == IDENTITY or e.place.key not in whole]
         return found + baseline.unexplained(step, events)
@@ -46,7 +46,7 @@ class Expectations:
             first = schedule.last_step + 1
         allowed = set[Place]().union(*baseline.ever_replaced[first : step + 1])
         if schedule and not schedule.is_at_rest:
-            # An operator that cannot know how far it had come may run the step's pods once more.
+            # An operator that has lost track of its progress may rerun the step's pods.
             for key in set[Key]().union(*baseline.touched[schedule.step : schedule.last_step + 1]):
                 allowed.add(Place(key, IDENTITY if key.kind in ("Pod", "Job") else PODS))
         if schedule and step == schedule.last_step:
@@ -65,7 +65,7 @@ class Expectations:
         yield from (Difference(place, "kept") for place in sorted(required - replaced))
 
     def _is_remnant(self, difference: Difference, state: State) -> bool:
-        """Return whether this only lacks the traces of a step that the operator has missed."""
+        """Return whether a difference is a harmless side effect of a restart or a missed step."""
         schedule = self._schedule
         # A restart runs further handlers, and a missed step runs other ones.
         is_other_way = schedule and (difference.expected is None or schedule.misses_step)

@@ -13,21 +13,21 @@ from podling.tools.explore.planning.schedules import Fault, Schedule, Write
 
 @dataclass(slots=True)
 class Problem:
-    """How a step has ended, if not as it does without faults."""
+    """How the result of a step differs from the baseline."""
 
     step: int
     differences: list[Difference] = field(default_factory=list)
     stuck: Stuck | None = None
     seconds_idle: float = 0.0
     is_unrepeated: bool = False
-    """Whether the fault failed a write, and the operator has not made it again."""
+    """Whether the fault made a write fail, and the operator has not retried it."""
     patience: float = PATIENCE_MAX
     origins: Set[object] = frozenset()
-    """Where the run has parted from a correct one. Problems that share an origin have one cause."""
+    """Keys for where the run diverged. Problems that share one are assumed to have one cause."""
     reaction: object = None
-    """What the operator has done after the fault, in place of its usual writes."""
+    """A key for how the operator's writes after the fault differ from the baseline's."""
     commands: Sequence[str] = ()
-    """What shows a problem that needs no fault on any cluster."""
+    """The shell commands that reproduce the problem on any cluster, if it needs no fault."""
 
     @property
     def loses_data(self) -> bool:
@@ -39,7 +39,7 @@ class Problem:
         return self.stuck.summary if self.stuck else _symptom(self.ranked()[0][0])
 
     def needs_longer(self, patience: float) -> bool:
-        """Whether the run has waited much less than is now known to be needed."""
+        """Whether the run gave up much sooner than `patience`, and so should be repeated."""
         return 1.25 * self.patience < min(patience, PATIENCE_MAX)
 
     def cause(self, schedule: Schedule) -> object:
@@ -48,7 +48,7 @@ class Problem:
             return frozenset(self.origins)
         kinds = {(at.key.kind, at.path, change) for at, change in map(_symptom, self.differences)}
         symptom = frozenset(kinds) or (self.stuck and self.stuck.summary)
-        # Each step's deletions come from other code.
+        # Different code handles each step's deletions, so keep their old-view faults apart.
         view = schedule.step if schedule.fault is Fault.OLD_VIEW else None
         return (
             symptom,
@@ -69,9 +69,9 @@ class Problem:
         return replace(self, differences=differences, stuck=self.stuck if is_stuck else None)
 
     def ranked(self) -> list[tuple[Difference, int]]:
-        """Return the differences, the most telling first.
+        """Return the differences, most important first, each with a count of omitted children.
 
-        An object that is missing or left over stands for those that it owns, and has their number.
+        Children that are missing or left over together with their owner are counted, not listed.
         """
         whole = {_subject(each) for each in self.differences if not each.place.path}
         owned: Counter[tuple[str, str, str]] = Counter()
@@ -86,7 +86,7 @@ class Problem:
 
 
 def never_updates(key: Key) -> object:
-    """Return the origin of all problems in which the operator leaves a child as it is."""
+    """Return the origin key for problems in which the operator never updates this child."""
     return "never updates", key
 
 
@@ -116,11 +116,11 @@ def parting(
 
 
 def _symptom(difference: Difference) -> tuple[Place, str]:
-    """Return what is wrong where, without the details that one cause can vary."""
+    """Return the place and kind of a difference, normalized so that one cause compares equal."""
     key, path = difference.place
     is_absent = difference.change == "missing" and key.kind in STORES
     if is_absent or (difference.loses_data and path[:1] == ("metadata",)):
-        # Its pod decides whether a deleted claim is terminating, gone, or already back.
+        # Depending on its pod's timing, a deleted claim is terminating, gone or recreated.
         return Place(key, ()), "lost"
     if path[:2] == ("spec", "volumeClaimTemplates"):  # They can only be replaced as a whole.
         return Place(key, path[:2]), difference.change
@@ -132,7 +132,7 @@ def _subject(difference: Difference) -> tuple[str, str, str]:
 
 
 def _rank(difference: Difference) -> int:
-    """Return a lower number for a difference that is nearer to the harm."""
+    """Return a sort key that puts the most harmful and direct differences first."""
     path = difference.place.path
     if difference.loses_data:
         return 1 if path else 0
@@ -140,7 +140,8 @@ def _rank(difference: Difference) -> int:
         return 2
     if "volumeClaimTemplates" in path:  # To change them, the StatefulSet has to be replaced.
         return 3
-    if difference.change != "different":  # What was not replaced follows from a field that differs.
+    # A missing replacement is usually the consequence of another field's difference.
+    if difference.change != "different":
         return 4 if difference.change == "replaced" else 9
     if path[0] == "status" and path[-1] in ("message", "reason"):  # They describe another field.
         return 8

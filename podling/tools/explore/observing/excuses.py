@@ -1,8 +1,9 @@
-"""Tells an operator's records of its work from the results of that work. Pure.
+"""Recognizes the fields that may differ between runs of a correct operator. Pure.
 
-A correct operator reaches the same result in every run, but by different ways, and it may write
-down which one it took. Where no structure shows that, only a field's name does. The reference lists
-these names, and a report lists the fields that they have let pass.
+A correct operator always reaches the same result, but it may also record how it got there, in retry
+counters, histories and messages. Some of these fields can be recognized by their structure, and the
+others only by their names. The reference lists those names, and a report lists the fields that were
+accepted because of them.
 """
 
 import re
@@ -14,13 +15,13 @@ _COUNTER = re.compile(
     r"|reconciles|reconciliations|syncs|updates"
     r"|(retry|restart|failure|error|reconcile|sync) count)$"
 )
-"""A fault makes an operator try more often."""
+"""Matches the names of counters, which a fault increases by causing retries."""
 _HISTORY = re.compile(
     r"\b(history|events|transitions|duration|elapsed|uptime)\b|^previous\b"
     r"|\blast (\w+ )?(error|failure|action|operation|event|applied|handled)\b"
 )
 _PASSING = re.compile(r"degraded|stalled|error|fail|progress|reconciling|updating|upgrading|scal")
-"""The types of conditions for which False means that nothing is going on."""
+"""Matches the condition types for which False means the same as an absent condition."""
 _WORDING = re.compile(r"\b(message|msg|reason|description)$")
 _ALLOCATED = ("nodePort", "healthCheckNodePort", "nodeName", "volume.kubernetes.io/selected-node")
 
@@ -35,14 +36,15 @@ def by_structure(path: Path, expected: Fields, actual: Fields) -> bool:
     """Return whether two versions of an object mean the same although this field differs."""
     if path[-1] in _ALLOCATED or path[:2] == ("status", "loadBalancer"):
         return path in expected and path in actual
-    # Only one run has had a reason to note a time, or to withdraw something.
+    # Accept a timestamp, or a cleared status field, that only this run has written.
     is_new_time = path not in expected and actual[path] == "<time>"
     if path[0] != "status":
         return is_new_time and path[-3:-2] == ("metadata",)
     if is_new_time or (path not in expected and not actual[path]):
         return True
     if expected.get(path) == "<outdated>" and path in actual:
-        return True  # Only this run has had a reason to look at it again.
+        # The fault may have caused an extra reconcile, which updates observedGeneration.
+        return True
     status = (*path[:-1], "status")
     if path[-1] in ("reason", "message") and status in expected:  # A condition's status decides.
         return bool(expected[status] == actual.get(status))
@@ -50,7 +52,7 @@ def by_structure(path: Path, expected: Fields, actual: Fields) -> bool:
 
 
 def by_name(path: Path, expected: Fields, actual: Fields) -> bool:
-    """Return whether the name of a field says that it records the way, and not the result."""
+    """Return whether a field's name marks it as a counter, history or message that may differ."""
     is_metadata = path[-3:-2] == ("metadata",)
     if path[0] != "status" and not is_metadata:
         return False

@@ -15,7 +15,7 @@ _BOOKKEEPING = {("", "Event"), ("events.k8s.io", "Event"), ("coordination.k8s.io
 _LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader"
 _ALWAYS_DERIVED = {"IPAddress", "VolumeAttachment"}
 _MANAGERS = ("endpoint-controller", ".k8s.io")
-"""How the built-in controllers' values of a label `managed-by` end."""
+"""The suffixes of the `managed-by` label values that the built-in controllers set."""
 _WORKLOADS = {"Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job", "CronJob"}
 _KEPT_STATUS = {
     "Pod": ("phase",),
@@ -30,14 +30,14 @@ _KEPT_STATUS = {
     "Node": (),
     "PodDisruptionBudget": (),
 }
-"""The rest of these built-in kinds' status tells of their history, which a fault may change."""
+"""The status fields to compare for built-in kinds. The rest is history, which faults change."""
 _KEPT_METADATA = ("labels", "annotations", "finalizers", "ownerReferences", "deletionTimestamp")
 _DROPPED = {
     ("metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration"),
     ("metadata", "annotations", "deployment.kubernetes.io/revision"),
     ("metadata", "annotations", "deprecated.daemonset.template.generation"),
 }
-"""Each is a tool's copy of the rest of the object, or counts its versions."""
+"""Annotations that only copy the rest of the object, or count its revisions."""
 _ORDERED = ("command", "args", "nameservers", "searches", "ipFamilies")
 READY = (("status", "readyReplicas"), ("status", "numberReady"))
 _MEANS_ALL = re.compile(r"\[\d+\]|selector|(?!node)\w+Selector")
@@ -45,7 +45,7 @@ _MEANS_ALL = re.compile(r"\[\d+\]|selector|(?!node)\w+Selector")
 
 
 class Key(NamedTuple):
-    """Which object."""
+    """The identity of an object, without its API version."""
 
     kind: str
     group: str
@@ -63,7 +63,7 @@ class Key(NamedTuple):
 
 
 def is_bookkeeping(obj: Object) -> bool:
-    """Whether the object only records what has happened, or who is alive."""
+    """Whether the object is an Event, a Lease, a leader lock or the garbage collector's state."""
     key = Key.of(obj)
     is_own = key == ("ConfigMap", "", "kube-system", "garbage-collector-owner-kinds.v1")
     return is_own or (key.group, key.kind) in _BOOKKEEPING or is_leader_lock(obj)
@@ -81,7 +81,8 @@ def is_derived(obj: Object) -> bool:
     if not is_built_in(key.group):
         return False
     if key.name.startswith("podling:") or meta.key(obj).startswith("kube-system/podling-"):
-        return True  # The first Ingress or route brings these about, and some outlive the last.
+        # Podling creates these for the first Ingress or route, and keeps some after the last.
+        return True
     if key.kind == "PersistentVolume":
         return "pv.kubernetes.io/provisioned-by" in (metadata.get("annotations") or {})
     if key.kind in ("Endpoints", "EndpointSlice"):
@@ -89,7 +90,7 @@ def is_derived(obj: Object) -> bool:
         return str((metadata.get("labels") or {}).get(label)).endswith(_MANAGERS)
     owners = (each for each in metadata.get("ownerReferences") or () if each.get("controller"))
     if key.kind in ("PersistentVolumeClaim", "ResourceClaim"):
-        # An ephemeral one is named after its pod, unlike a StatefulSet's that a pod takes along.
+        # An ephemeral claim is named after its pod, unlike a StatefulSet's claim that a pod owns.
         return any(each["kind"] == "Pod" and key.name.startswith(each["name"]) for each in owners)
     return key.kind in _ALWAYS_DERIVED or (
         key.kind in ("Pod", "ReplicaSet", "ControllerRevision", "Job")
@@ -112,7 +113,7 @@ def of(obj: Object) -> Fields:
     fields = {path: value for path, value in _leaves(kept, ()) if path not in _DROPPED}
     for path, value in list(fields.items()):
         if path[:2] == ("metadata", "annotations") and str(value).startswith('{"spec":'):
-            del fields[path]  # It is a framework's copy of what it has handled.
+            del fields[path]  # Frameworks such as kopf store the last handled spec there.
         # A fault may add a generation. What matters is whether the last one was observed.
         if path[-1] == "observedGeneration":
             fields[path] = "<current>" if value == metadata.get("generation") else "<outdated>"

@@ -1,4 +1,4 @@
-"""What a run has replaced on its way, which its final state does not show. Pure."""
+"""Tracks the objects, pods and values that a run replaced, which its final state hides. Pure."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -15,14 +15,15 @@ _RESTARTABLE = ("ReplicaSet", "StatefulSet", "DaemonSet")
 
 @dataclass(slots=True)
 class History:
-    """Compares the present with a mark, at which the cluster was at rest.
+    """Compares the current objects with a checkpoint that `mark` takes when the cluster is idle.
 
-    What was made after the mark may be made again without harm, as after a crash. That ends for a
-    claim or a Secret when a pod runs with it, so it is then added to the mark.
+    Objects that were created after the checkpoint may be recreated without harm, as after a crash.
+    A claim or Secret joins the checkpoint as soon as a running pod uses it, because recreating it
+    would then lose data.
     """
 
     _uids: dict[str, Place] = field(default_factory=dict)
-    """The objects that exist. The place of a built-in workload's pod is that workload's `PODS`."""
+    """The place of each existing object by UID. A workload's pods share the workload's `PODS`."""
     _values: dict[Key, Fields] = field(default_factory=dict)
     _marked_uids: dict[str, Place] = field(default_factory=dict)
     _marked_values: dict[Key, Fields] = field(default_factory=dict)
@@ -37,7 +38,7 @@ class History:
         )
 
     def note(self, old: Object | None, new: Object | None, values: Fields | None) -> None:
-        """Take a write. `values` are the new fields of an object that is compared."""
+        """Record a write. `values` are the object's new fields, or None if it is not compared."""
         obj = new or old or {}
         key = Key.of(obj)
         uid = meta.uid(obj)
@@ -52,7 +53,7 @@ class History:
             self._mark_used(key.namespace, set(_texts(new["spec"])))
 
     def replaced(self, masking: Masking) -> set[Place]:
-        """Return where something of the mark has given way to another object, pod or value."""
+        """Return the places whose object, pod or value has been replaced since the checkpoint."""
 
         def masked(places: dict[str, Place], others: dict[str, Place]) -> set[Place]:
             own = (place for uid, place in places.items() if uid not in others)

@@ -1,4 +1,4 @@
-"""Follows the writes in the cluster of one run: what they leave, and which are the operator's."""
+"""Follows the writes in one run's cluster, to track its objects and the operator's requests."""
 
 import contextlib
 import hmac
@@ -23,7 +23,7 @@ from podling.tools.preview import secrecy
 SHOWN_MAX = 3
 DIGEST = "<digest "
 _DIGEST_KEY = ids.random_word(32).encode()
-"""Without it, a short value could be guessed from its digest."""
+"""A random HMAC key, without which a short Secret value could be guessed from its digest."""
 _MASKING = Masking({})
 
 
@@ -50,7 +50,7 @@ class Journal:
         self.locks: set[Key] = set()
         """The ConfigMaps that serve as Leases."""
         self.signals: set[Signal] = set()
-        """All that statuses have shown so far, even for a moment."""
+        """All status signals seen so far, including transient ones."""
         self.creations: dict[int, Object] = {}
         """The objects that this step has created, by their revisions."""
         self._api = api
@@ -75,7 +75,7 @@ class Journal:
 
     @property
     def recreations(self) -> int:
-        """How often one and the same object has been created in this step, at most."""
+        """The highest number of times that any one object was created in this step."""
         return max(Counter(map(Key.of, self.creations.values())).values(), default=0)
 
     def begin_step(self, step: int) -> None:
@@ -86,7 +86,10 @@ class Journal:
         self._changed.clear()
 
     def poll(self) -> tuple[int, bool]:
-        """Return how many new writes count, and whether one is an object's first in this step."""
+        """Read new writes. Return the number of relevant ones, and whether they made progress.
+
+        Progress means that an object changed for the first time in this step.
+        """
         count = 0
         known = len(self._changed)
         for record in self._trace("writes", self._revision):
@@ -129,7 +132,7 @@ class Journal:
         return [orjson.loads(line) for line in text.split("\n") if line]
 
     def _take(self, record: Object) -> bool:
-        """Note one write, and return whether it shows that the cluster is not at rest."""
+        """Record one write, and return whether it counts as activity in the cluster."""
         old = record["old"]
         new = record["new"]
         obj = new or old
@@ -170,7 +173,7 @@ class Journal:
     def _fields(self, obj: Object, source: AdminClient) -> Fields:
         key = Key.of(obj)
         if (key.group, key.kind) == ("", "Secret"):
-            with contextlib.suppress(errors.NotFound):  # A later write will tell of its deletion.
+            with contextlib.suppress(errors.NotFound):  # A later trace record reports its deletion.
                 obj = _with_digests(source.request("GET", kinds.SECRET.path(*key[2:])))
         elif secrecy.is_release(key.kind, obj):
             obj = _with_digests(obj)
@@ -192,13 +195,13 @@ class Journal:
 
 
 def _is_heartbeat(key: Key, before: Fields, after: Fields) -> bool:
-    """Return whether a write only renews the times in an object of a kind that serves as a lock."""
+    """Return whether a write only renews the timestamps of a lock object."""
     is_lock = key.kind in ("ConfigMap", "Endpoints") or key.kind.endswith(("Peering", "Lock"))
     return is_lock and _MASKING.objects({key: before}) == _MASKING.objects({key: after})
 
 
 def _with_digests(secret: Object) -> Object:
-    """The trace hides the values of a Secret. Digests compare them without showing them."""
+    """Replace a Secret's values with digests, which can be compared without revealing them."""
     # Tools copy a Secret's data into its annotations.
     for values in (secret.get("data") or {}, secret["metadata"].get("annotations") or {}):
         for name, value in values.items():

@@ -1,4 +1,4 @@
-"""The fields of a custom object's status by which an operator tells its user of trouble. Pure."""
+"""Extracts signals from a custom object's status: its conditions, phase and error fields. Pure."""
 
 import re
 from collections.abc import Iterator
@@ -12,14 +12,14 @@ SUMMARIES = ("phase", "state", "status", "conditions")
 _ALARM = re.compile(
     r"\[((Ready|Available|Synced|\w*Success)\]False|(Failed|Degraded|Stalled)\]True)"
 )
-"""The conditions whose meaning is the same for all operators."""
+"""Matches the conditions that indicate a failure for any operator."""
 
 
 class Signal(NamedTuple):
-    """It tells of trouble if it is an alarm, or if no run without faults has ever shown it."""
+    """A status value or Warning Event. It indicates trouble if it is an alarm or is unexpected."""
 
     text: str
-    """It lacks the object's name, so that it is the same for a second object."""
+    """A description without the object's name, so that it is equal for a second object."""
     is_alarm: bool
 
 

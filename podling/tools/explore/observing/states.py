@@ -14,10 +14,10 @@ Objects = dict[Key, Fields | None]
 
 IDENTITY: Path = ("metadata", "uid")
 PODS: Path = ("<pods>",)
-"""The paths at which an object as a whole, and the pods of a workload, count as replaced."""
+"""The pseudo-paths that stand for the replacement of a whole object, and of a workload's pods."""
 CLAIM = "PersistentVolumeClaim"
 STORES = (CLAIM, "Secret")
-"""The kinds whose content cannot be made again."""
+"""The kinds whose content is lost if they are recreated."""
 
 _MASKS = {
     "uid": r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}",
@@ -37,7 +37,7 @@ class Snapshot:
     before: Objects = field(default_factory=dict)
     """The same objects as they were when the run began."""
     aliases: dict[str, str] = field(default_factory=dict)
-    """What to write for the names and addresses that the cluster has chosen in this run."""
+    """The placeholder for each generated name and IP address of this run."""
 
     def copy(self) -> "Snapshot":
         return Snapshot(dict(self.now), dict(self.before), dict(self.aliases))
@@ -63,7 +63,7 @@ class Masking:
         return key._replace(namespace=self.text(key.namespace), name=self.text(key.name))
 
     def objects(self, objects: Objects) -> Objects:
-        """Objects that get the same name are numbered, in the order of their content."""
+        """Mask keys and fields. Objects whose masked names collide are numbered by content."""
         masked: Objects = {key: None for key, fields in objects.items() if fields is None}
         existing = [
             (self.key(key), {tuple(map(self.text, at)): self._value(v) for at, v in fields.items()})
@@ -86,9 +86,9 @@ class Masking:
 
 
 class RandomNames:
-    """The names that an operator makes up, as learned from several runs.
+    """The patterns of the random names that an operator generates, learned from several runs.
 
-    A word of a name is random if only one run has it, and other runs have the same name around it.
+    A word in a name is random if it occurs in only one run, while the rest of the name recurs.
     """
 
     def __init__(self, runs: Sequence[Snapshot]) -> None:
@@ -126,7 +126,7 @@ class RandomNames:
 
 
 class State(NamedTuple):
-    """A snapshot without what is different in each run."""
+    """A snapshot in which random names, UIDs, timestamps and addresses are masked."""
 
     now: Objects
     before: Objects
@@ -146,7 +146,7 @@ class Difference(NamedTuple):
 
     place: Place
     change: Literal["missing", "left over", "different", "replaced", "kept"]
-    """The last two mean that only this run has replaced it, or that only this one has not."""
+    """`replaced`: only this run replaced it. `kept`: only the reference runs replaced it."""
     expected: Any = None
     actual: Any = None
     is_old: bool = False
@@ -167,7 +167,7 @@ class Difference(NamedTuple):
 
 def compare(expected: State, actual: State) -> Iterator[Difference]:
     for key in sorted(expected.now.keys() | actual.now.keys()):
-        # A run that has not touched an object has it as the other run found it.
+        # If only one run changed an object, the other still has its initial version.
         wanted = expected.now.get(key, actual.before.get(key))
         found = actual.now.get(key, expected.before.get(key))
         versions = (each for each in (wanted, found) if each is not None)

@@ -9,11 +9,11 @@ from podling.tools.explore.errors import ExploreError
 
 
 class Continuation(msgspec.Struct, frozen=True):
-    """IDs of schedules. Nothing passes because of them, since the operator may have changed."""
+    """The schedule IDs of earlier runs. They never count as passed: the operator may differ now."""
 
     version: Literal[1] = 1
     tried: tuple[str, ...] = ()
-    """The one that was tried longest ago is first."""
+    """Ordered from the least to the most recently tried."""
     failed: tuple[str, ...] = ()
 
 

@@ -1,4 +1,4 @@
-"""The kubectl commands that do on any cluster what a run has done through the API. Pure."""
+"""Builds the kubectl commands that reproduce a run's API requests on any cluster. Pure."""
 
 import json
 import shlex
@@ -17,7 +17,7 @@ def patch(key: Key, change: Object | list[Object]) -> str:
 
 
 def about(verb: str, key: Key, *options: str) -> str:
-    """A name that is random in each run is left out, so that `get` shows all such objects."""
+    """Return a kubectl command for an object. A random name is omitted, so `get` lists them all."""
     kind = f"{key.kind.lower()}.{key.group}".rstrip(".")
     name = () if set(key.name) & set("*<") else (key.name,)
     namespace = ("-n", key.namespace) if key.namespace else ()

@@ -1,4 +1,4 @@
-"""How long an operator may be silent before that means something. Pure."""
+"""Estimates how long to wait for an idle operator before a wrong state counts as final. Pure."""
 
 from podling.tools.explore.scenario import Scenario
 
@@ -8,16 +8,16 @@ MARGIN = 1.5
 
 
 class Patience:
-    """What all runs of an exploration learn together. Their threads only assign to it."""
+    """Timings that all runs share. Their threads make only atomic updates, so it has no lock."""
 
     def __init__(self, scenario: Scenario) -> None:
         self._given = scenario.patience
         self.least = scenario.patience or max(PATIENCE_MIN, 2 * scenario.settle)
-        """`seconds` for an operator that is in no back-off."""
+        """The lower bound of `seconds`, which suffices if the operator is not backing off."""
         self.back_offs: list[float] = []
-        """How long the operator has taken to repeat writes that failed."""
+        """The observed delays before the operator retried a failed write."""
         self.awaited: dict[object, float] = {}
-        """How long each run has been waiting for such a repeat. It may yet come."""
+        """How long each run has been waiting for a retry that has not happened yet."""
         self.takeover = 0.0
         """How long a restarted operator waits for the lock of its predecessor."""
         self.knows_takeover = False
@@ -29,7 +29,7 @@ class Patience:
         return self._given or max(self.least, min(PATIENCE_MAX, MARGIN * longest))
 
     def in_step(self, longest_pause: float, *, awaits_repeat: bool) -> float:
-        """Return `seconds`, or more if the operator has paused in this step or owes a write."""
+        """Return `seconds`, or more if the operator paused in this step or a retry is pending."""
         own = PATIENCE_MAX if awaits_repeat else MARGIN * longest_pause
         return self._given or max(self.seconds, own)
 

@@ -33,12 +33,12 @@ class Sample:
     def __init__(
         self, cluster: ClusterFork, scenario: Scenario, obj: Object, step: int = CREATED
     ) -> None:
-        """`step` is the one that creates it."""
+        """`step` is the number of the step that creates the object."""
         self._scenario = scenario
         self._kind, self._schema = _definition(cluster, obj)
         self.step = step
         self.namespace = meta.namespace(obj) or "default"
-        # An object that was exported from a cluster has more, which a creation must not have.
+        # An exported object has server-set metadata, which a create request must not include.
         kept = ("name", "labels", "annotations", "finalizers")
         metadata = {name: value for name, value in obj["metadata"].items() if name in kept}
         if self._kind.namespaced:
@@ -77,13 +77,13 @@ class Sample:
         return [each for each in found if each.value != spec_changes.other({}, _RARELY)]
 
     def has(self, place: Place) -> bool:
-        """Return whether a field is in the spec that we write, and that an operator may respell."""
+        """Return whether a field is in the sample's own spec, which an operator may normalize."""
         key, path = place
         is_own = (key.kind, key.name) == (self.obj["kind"], meta.name(self.obj))
         return is_own and bool(path) and path[0] not in spec_changes.NOT_SPEC
 
     def life(self) -> list[Step]:
-        """Return the steps at which faults are tried."""
+        """Return the steps in which faults are injected: create, change, delete and recreate."""
 
         def change(cluster: ClusterFork) -> None:
             for each in self.changes:
@@ -102,7 +102,7 @@ class Sample:
         return [create, change, delete, create]
 
     def writing(self, old: Object, new: Object, refusals: list[str]) -> Step:
-        """Return a step that gives the object a new spec, or notes why the API has refused that."""
+        """Return a step that applies a new spec, and appends any API error to `refusals`."""
 
         def write(cluster: ClusterFork) -> None:
             if refusal := self._write(cluster, old, new):
@@ -111,7 +111,7 @@ class Sample:
         return write
 
     def schedules(self) -> list[Schedule]:
-        """A change that `only` spells out is tried even if it is not among the generated ones."""
+        """Return a schedule for each generated change, and for each that `only` spells out."""
         changes = list(self.changes)
         for name in self._scenario.only:
             with contextlib.suppress(ValueError):
@@ -120,7 +120,7 @@ class Sample:
         return [Schedule(CHANGED, Fault.CHANGE, change=text) for text in texts]
 
     def _why_invalid(self, fork: ClusterFork) -> str:
-        """Ask the API without the webhooks, since no operator serves them yet."""
+        """Return the validation error of a dry run, or "". Deletes the fork's unserved webhooks."""
         removed = [fork.api.request("DELETE", each.path()) for each in webhooks.ADMISSION]
         path = f"{self._kind.path(self.namespace)}?dryRun=All&fieldValidation=Strict"
         try:
@@ -132,7 +132,7 @@ class Sample:
         return ""
 
     def _postpone(self, value: object, path: str) -> None:
-        """An operator follows a cron schedule in real time, which differs from run to run."""
+        """Make cron schedules fire only on February 29, so that no run depends on the time."""
         if isinstance(value, dict):
             for name, each in value.items():
                 self._postpone(each, f"{path}.{name}")
@@ -144,7 +144,7 @@ class Sample:
                     )
 
     def _write(self, cluster: ClusterFork, old: Object, new: Object) -> str:
-        """Keep others' defaults, as `kubectl apply` does. Return the API's refusal, if any."""
+        """Patch or create the object, keeping defaulted fields. Return the API's error, or ""."""
         patch = merge_patch(old, new)
         try:
             try:

@@ -1,4 +1,4 @@
-"""Which fault falls where. Pure."""
+"""Plans the schedules, each of which injects one fault at one point of a scenario. Pure."""
 
 import enum
 import re
@@ -15,7 +15,7 @@ from podling.tools.explore.observing.states import Masking
 
 
 class Fault(enum.StrEnum):
-    """They are tried in this order, which begins with those that find the most."""
+    """The kinds of schedule. Faults are tried in this order, the most productive first."""
 
     CRASH = "crash"
     RESTART = "restart"
@@ -75,7 +75,7 @@ _IN_STEP = {
 
 @dataclass(frozen=True, slots=True)
 class Schedule:
-    """One fault, which falls either at a write or on a whole step."""
+    """One test case: a fault at a write or during a whole step, a spec change, or a trial."""
 
     step: int
     fault: Fault
@@ -100,7 +100,7 @@ class Schedule:
 
     @property
     def is_at_rest(self) -> bool:
-        """Whether the fault comes only when its last step is over."""
+        """Whether the fault is injected only after its last step has settled."""
         return self.fault in (Fault.RESTART, Fault.OLD_VIEW)
 
     @property
@@ -160,10 +160,10 @@ def writes(requests: Sequence[Request], masking: Masking) -> list[Write]:
 
 
 def plan(steps: Sequence[Sequence[Write]], existing: Sequence[Set[Key]] = ()) -> list[Schedule]:
-    """Return all schedules for the writes of each step, and the objects that exist after each.
+    """Return all schedules, given each step's writes and the objects that exist after it.
 
-    Writes of each kind take turns, so that a budget that ends early has covered every kind. A
-    turn begins with the deletions and the faults of whole steps, which are few and do most harm.
+    The order is round-robin over the kinds of write, so that a short budget covers every kind. Each
+    round starts with deletions and whole-step faults, which are few and do the most harm.
     """
     turns: Counter[object] = Counter()
     ranked: list[tuple[int, bool, int, int, Schedule]] = []
@@ -202,7 +202,10 @@ def _of_step(step: int, made: Sequence[Write], *, is_last: bool) -> Iterator[Sch
 def _old_views(
     step: int, made: Sequence[Write], existing: Sequence[Set[Key]]
 ) -> Iterator[Schedule]:
-    """An old view does harm if it has the operator delete the successor of what it once deleted."""
+    """Yield a stale-read fault for each deletion of an object that is recreated later.
+
+    An operator that sees the old state again may delete the new object.
+    """
     for write in made:
         if write.verb.startswith("delete"):
             for later, keys in enumerate(existing):
@@ -212,7 +215,7 @@ def _old_views(
 
 
 def _is_kind_of(write: Write, key: Key) -> bool:
-    """A plural may change the last letter of its kind."""
+    """Match a resource to a kind, ignoring the last letter, which the plural may change."""
     return write.resource.startswith(key.kind.lower()[:-1])
 
 

@@ -1,4 +1,4 @@
-"""Another value for each field of a sample's spec, from its schema and from known types. Pure."""
+"""Generates another value for each field of a sample, from its schema and known types. Pure."""
 
 import base64
 import copy
@@ -53,13 +53,13 @@ _KNOWN: dict[str, tuple[Any, ...]] = {
     "volumemode": ("Block", "Filesystem"),
     "volumes": ([{"name": WORD, "emptyDir": {}}],),
 }
-"""Values that Kubernetes accepts and can schedule, by how a field's path ends."""
+"""Valid and schedulable values for Kubernetes' own types, by the suffix of a field's path."""
 _LEFT_ALONE = re.compile(
     r"\b(paused?|suspend(ed)?|stopped|hibernat\w+|freeze|frozen|dry run|(skip|disable) reconcil\w+"
     r"|unmanaged|managed by|management state|node name|scheduler name|selector$"
     r"|bootstrap$|restore|data source|initial(?! delay)|ttl|deadline|interval)\b"
 )
-"""These tell an operator or Kubernetes not to act, to act only at creation, or to act by time."""
+"""Matches the fields to leave unchanged: they pause work, apply only at creation, or set timers."""
 _FIXED = re.compile(r"is immutable|can ?not be (changed|modified)|only \w+ (at|on|during) creation")
 _VOLUME = re.compile(r"storage|volume|disk|persist|capacity|size")
 _BASE64 = re.compile(r"([\w+/]{4})*[\w+/]{2}[\w+/=]=")
@@ -68,7 +68,7 @@ _LAST_NUMBER = re.compile(r"\d+(?=\D*$)")
 
 
 class Change(NamedTuple):
-    """As text, it is like `spec.ports[0].name="http"`. The value None removes the field."""
+    """A new value for a field, written like `spec.ports[0].name="http"`. None removes the field."""
 
     path: Path
     value: Any
@@ -93,7 +93,7 @@ class Change(NamedTuple):
         return Change(tuple(name or int(index) for index, name in parts), json.loads(value))
 
     def applied(self, obj: Object) -> Object:
-        """Raises ExploreError if the path leads through something that is not there."""
+        """Return a copy of the object with this change. Raises ExploreError for an invalid path."""
         changed = copy.deepcopy(obj)
         parent: Any = changed
         try:
@@ -106,7 +106,7 @@ class Change(NamedTuple):
 
 
 def of_object(schema: Object, obj: Object) -> list[Change]:
-    """A kind without a `spec` has those fields at its top, as a Secret does."""
+    """Return the changes of an object's `spec`, or of its top-level fields if it has none."""
     properties = schema.get("properties", {})
     if "spec" in obj or "spec" in properties:
         return of(properties.get("spec", {}), obj.get("spec") or {})
@@ -114,7 +114,10 @@ def of_object(schema: Object, obj: Object) -> list[Change]:
 
 
 def of(schema: Object, spec: Object, root: Path = ("spec",)) -> list[Change]:
-    """Return the changes, first of counts, then of the sample's own fields, then of outer ones."""
+    """Return the changes of a spec, with those of the fields that the sample sets first.
+
+    Within both groups, replica counts come first, and then the less deeply nested fields.
+    """
 
     def rank(change: Change) -> tuple[bool, bool, int]:
         is_count = change.path[-1] in ("replicas", "size", "instances", "count")
@@ -144,7 +147,7 @@ def _at(schema: Object, value: Any, path: Path) -> Iterator[Change]:
     elif _LEFT_ALONE.search(words(str(path[-1]))):
         return
     elif kind == "object":
-        # A field that is added alone would lack those that are required beside it.
+        # A new object needs all of its required fields, so they cannot be added one by one.
         needed = _example(schema, path) if value is None and schema.get("required") else None
         if needed or (schema.get("additionalProperties") and path[-2:-1] != ("resources",)):
             yield Change(path, (value or {}) | (needed or _example(schema, path)))
@@ -175,7 +178,7 @@ def _known(schema: Object, value: Any, path: Path) -> Any:
             return None if _LAST_NUMBER.search(str(value)) and name.endswith("storage") else each
         if isinstance(each, list):
             return None if value and name.endswith("containers") else _extended(value, each)
-        # The resources of a claim have their own keys, and so may those of the sample.
+        # Do not add CPU and memory to `resources` that the sample sets, which may be a claim's.
         is_given = name.endswith("resources") and value
         if not is_given and each.keys() <= (schema.get("properties") or each).keys():
             return (value or {}) | each
@@ -201,8 +204,9 @@ def other(schema: Object, value: Any) -> Any:
     if schema.get("x-kubernetes-int-or-string") and value is None:
         return "1"
     if schema.get("format") == "byte" or _BASE64.fullmatch(value or ""):
-        return base64.b64encode(b"other-bytes").decode()  # In a Secret, `WORD` would get hidden.
-    # A version, a quantity or a duration stays one if only its last number changes.
+        # Avoid `WORD`: as the value of a Secret, it would be redacted throughout the report.
+        return base64.b64encode(b"other-bytes").decode()
+    # Incrementing the last number keeps a version, quantity or duration valid.
     raised = _LAST_NUMBER.sub(lambda number: str(int(number[0]) + 1), value or "")
     choices = [raised, f"{value}-{WORD}" if value else WORD, "1", "1s", "1.0.0"]
     return next((e for e in choices if e and e != value and _matches(schema, e)), value)
@@ -211,7 +215,7 @@ def other(schema: Object, value: Any) -> Any:
 def _matches(schema: Object, text: str) -> bool:
     try:
         return bool(re.search(schema.get("pattern", ""), text))
-    except re.error:  # Go has classes that Python lacks. The API server decides then.
+    except re.error:  # Python lacks some of Go's regex syntax. Leave validation to the API server.
         return True
 
 

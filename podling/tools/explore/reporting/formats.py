@@ -118,7 +118,7 @@ def _remarks(report: Report) -> dict[str, set[str]]:
 
 
 def _skipped(report: Report) -> str:
-    """What follows a colon or a parenthesis quotes one run, and the first stands for the others."""
+    """Describe the skipped schedules, grouped by their reasons without the run-specific details."""
     alike: dict[str, list[Schedule]] = {}
     for schedule, reason in report.skipped.items():
         alike.setdefault(re.split(r": | \(", reason)[0], []).append(schedule)
@@ -179,7 +179,7 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
 
 
 def _commands(problem: Problem) -> list[str]:
-    """Return the commands that bring a problem about, and one that shows it."""
+    """Return the commands that reproduce a problem, and a `kubectl get` that shows it."""
     shown = problem.ranked()[:1] if problem.commands else []
     return [*problem.commands, *(kubectl.about("get", e.place.key, "-o", "yaml") for e, _ in shown)]
 

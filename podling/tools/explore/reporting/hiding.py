@@ -1,7 +1,7 @@
-"""Removes the values of Secrets from a finished report. Pure.
+"""Redacts the values of Secrets from a finished report. Pure.
 
-The output of programs is filtered where it is read, before it is cut. Objects must be compared as
-they are, and so their differences are filtered here.
+Program output is redacted when it is read, before any truncation. Objects must be compared
+unredacted, so their differences are redacted here.
 """
 
 import shlex

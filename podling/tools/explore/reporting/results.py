@@ -19,7 +19,7 @@ class Finding:
 
     problem: Problem
     schedules: dict[Schedule, Problem]
-    """The first was repeated, and the others ended alike. It is empty if no fault is needed."""
+    """The schedules with this problem; only the first was repeated. Empty if no fault is needed."""
     log: str
     """The last lines of the operator's log."""
     log_file: Path
@@ -43,7 +43,7 @@ class Finding:
             return False
         if self.cause == other.cause or self._origins() & other._origins():
             return True
-        # Many bugs can leave the same object wrong, so the headline alone does not tell.
+        # Different bugs can damage the same object, so an equal headline is not enough.
         shared = set(self._occasions()) & set(other._occasions())
         return bool(shared) and self.problem.title == other.problem.title
 
@@ -51,7 +51,7 @@ class Finding:
         return {origin for each in self.schedules.values() for origin in each.origins}
 
     def _occasions(self) -> Iterator[object]:
-        """Yield values that are equal for faults which put the same code to the same test."""
+        """Yield keys that are equal for faults which exercise the same code in the same way."""
         for each, problem in self.schedules.items():
             if each.misses_step:
                 yield "missed", each.last_step
@@ -77,7 +77,7 @@ class Report:
     """The skipped schedules that have run, but could not be compared."""
     cut_short: set[Schedule] = field(default_factory=set, kw_only=True)
     remarks: dict[str, set[str]] = field(default_factory=dict, kw_only=True)
-    """What may be by design: a title, with the objects or fields to which it applies."""
+    """Behavior that may be intended: the affected objects or fields, by the remark's title."""
     left_out: list[str] = field(default_factory=list, kw_only=True)
     """What `only` leaves out, such as "3 trials"."""
     earlier: Continuation = field(default=Continuation(), kw_only=True)

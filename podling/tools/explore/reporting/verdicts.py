@@ -18,17 +18,18 @@ Group = dict[Schedule, Problem]
 
 
 class Verdicts:
-    """Fills the report. A schedule that has differed is a suspect until a repeat decides.
+    """Fills the report. A schedule whose run differed is a suspect until it has been repeated.
 
-    A suspect that is confirmed takes its group along. One that passes leaves the group. One that
-    ends in a third way, or whose step no run without a fault has reached, stays a suspect.
+    If the repeat confirms the problem, the suspect's whole group becomes a finding. If it passes,
+    only that suspect is cleared. A suspect remains one if its repeat has a different problem, or if
+    no control run has reached its step.
     """
 
     def __init__(self, report: Report, baseline: Baseline, patience: Patience) -> None:
         self.report = report
         self.suspects: dict[Schedule, Problem] = {}
         self.controls: dict[int, Problem | None] = {}
-        """How a step has ended in a run without a fault that waited as long as for a finding."""
+        """The result of each step's control run, which has no fault but waits equally long."""
         self._baseline = baseline
         self._patience = patience
         self._unsteady: list[Schedule] = []
@@ -54,7 +55,7 @@ class Verdicts:
                 self._unsteady.append(schedule)
 
     def hasty(self) -> list[Schedule]:
-        """Return the suspects whose runs had less patience than is now known to be needed."""
+        """Return the suspects whose runs gave up sooner than the current patience allows."""
         seconds = self._patience.seconds
         return [each for each, problem in self.suspects.items() if problem.needs_longer(seconds)]
 
@@ -81,7 +82,7 @@ class Verdicts:
         return groups[: FINDINGS_MAX - len(self.report.findings)]
 
     def steps_to_control(self, groups: list[Group]) -> set[int]:
-        """Only a fault needs a control. A change or a trial has no run without it."""
+        """Return the steps that still need a control run. Spec changes and trials need none."""
         firsts = map(first_of, groups)
         steps = {problem.step for schedule, problem in firsts if schedule.is_fault}
         return steps - self.controls.keys()
@@ -106,7 +107,7 @@ class Verdicts:
                 del self.suspects[each]
 
     def forget_hasty(self) -> None:
-        """Count those suspects as untried that have never had enough patience."""
+        """Treat the suspects whose runs gave up too soon as untried."""
         for schedule in self.hasty():
             del self.suspects[schedule]
 
@@ -120,7 +121,7 @@ class Verdicts:
             self.report.remarks.setdefault(EXCUSED, set()).add(f"{key.kind}:{dotted(path)}")
 
     def check(self, *, is_out_of_time: bool) -> None:
-        """Raise ExploreError if there are no findings, but too little shows that there are none."""
+        """Raise ExploreError if there are no findings, but too little evidence to pass."""
         report = self.report
         if report.findings:
             return
@@ -137,7 +138,7 @@ class Verdicts:
             raise ExploreError("too few of the schedules ran as planned")
 
     def _needs_fault(self, finding: Finding) -> bool:
-        """Take out what a control has shown too, and return whether anything is left."""
+        """Remove the differences that the control run had too, and return whether any remain."""
         problem = finding.problem
         problem.differences = self._baseline.unexplained(problem.step, problem.differences)
         if (control := self.controls.get(problem.step)) and control.stuck:
@@ -150,7 +151,7 @@ class Verdicts:
 
     def _add(self, finding: Finding) -> None:
         findings = self.report.findings
-        # A repeat leaves out what differed by chance, which may show that two groups are one.
+        # A repeat filters out chance differences, so separate groups may now turn out to match.
         alike = [*filter(finding.is_like, findings), finding]
         findings.append(finding)
         first, *others = sorted(alike, key=lambda each: not each.problem.loses_data)

@@ -1,4 +1,4 @@
-"""Runs one step in the background, since a step may wait for the operator that a fault holds up."""
+"""Runs one step in the background, since it may block on an operator that a fault has stopped."""
 
 import asyncio
 import inspect
@@ -25,7 +25,7 @@ class Action(Protocol):
         """Return the end of its output, which may have the values of Secrets."""
 
     def is_busy(self) -> bool:
-        """Return whether it is known to compute or to wait for a CPU."""
+        """Return whether it is known to be running on a CPU or waiting for one."""
 
     def kill(self) -> None:
         """End it, and all that it has started."""
@@ -46,7 +46,7 @@ class _Command(Command):
 
 
 class _Function:
-    """A thread cannot be killed. One that hangs is left, and fails once its cluster is gone."""
+    """Runs a function in a daemon thread. It cannot be killed, but fails once its fork is gone."""
 
     def __init__(self, step: Callable[[ClusterFork], object], cluster: ClusterFork) -> None:
         self.status: int | None = None

@@ -1,4 +1,4 @@
-"""How much room this machine has for further runs."""
+"""Measures the CPUs, load and free memory, which limit the number of parallel runs."""
 
 import contextlib
 import os
@@ -11,7 +11,7 @@ _CGROUPS = (
     ("/sys/fs/cgroup/memory.max", "anon"),
     ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "total_rss"),
 )
-"""The limit of a container with each version of cgroups, and its use in `memory.stat`."""
+"""For cgroup v2 and v1, the memory limit's file and the key of the usage in `memory.stat`."""
 
 
 def cpus() -> int:

@@ -9,7 +9,7 @@ from podling.tools.harness.operators import Operator
 
 
 class Companions:
-    """Each has all rights. A placeholder such as {port2} is the same for them and the operator."""
+    """One run's companions. They have all rights, and share the operator's port placeholders."""
 
     def __init__(self, cluster: ClusterFork, scenario: Scenario, operator: Operator) -> None:
         self.programs = [

@@ -4,14 +4,16 @@ from dataclasses import dataclass
 
 POLL_SECONDS_MIN, POLL_SECONDS_MAX = 0.2, 1.0
 BUSY_WEIGHT = 0.1
-"""How much a moment counts in which the operator computes or waits for a CPU. It is not zero, so
-that every wait ends even if the operator spins."""
+"""The weight of time in which the operator is runnable.
+
+It is above zero, so that every wait ends even if the operator spins.
+"""
 HOT_CHANGES = 100
 
 
 @dataclass(slots=True)
 class Pace:
-    """The clocks of one step. They run only between polls, so a slow cluster slows them too."""
+    """The timers of one step. They exclude the time spent polling, to tolerate a slow cluster."""
 
     elapsed: float = 0.0
     idle: float = 0.0
@@ -19,9 +21,9 @@ class Pace:
     longest_pause: float = 0.0
     """The longest time without a change that was followed by one."""
     stalled: float = 0.0
-    """Seconds since an object changed that had not changed in this step before."""
+    """Seconds since the last progress, which is an object's first change in this step."""
     repeats: int = 0
-    """The changes in that time."""
+    """The number of changes since the last progress."""
     changes: int = 0
 
     @property
@@ -30,15 +32,15 @@ class Pace:
         return min(POLL_SECONDS_MAX, max(POLL_SECONDS_MIN, self.idle / 2))
 
     def is_hot(self, seconds: float) -> bool:
-        """Return whether the same objects have been written over and over for that long."""
+        """Return whether a hot loop has been rewriting the same objects for `seconds`."""
         return not self.idle and self.repeats >= HOT_CHANGES and self.stalled >= seconds
 
     def begin_again(self) -> None:
-        """Give the operator its full time, after something has happened that is not a change."""
+        """Reset the idle and stall timers after an event other than a write, such as a restart."""
         self.idle = self.stalled = self.repeats = 0
 
     def advance(self, changes: int, *, is_progress: bool, is_busy: bool) -> None:
-        """Take the result of a poll that followed a wait of `interval`."""
+        """Advance the timers by one `interval`, given the result of the poll that followed it."""
         seconds = self.interval * (BUSY_WEIGHT if is_busy and not changes else 1)
         self.elapsed += seconds
         self.changes += changes

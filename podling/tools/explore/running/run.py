@@ -27,19 +27,19 @@ from podling.tools.ui.export_of_test import Recording
 
 CHANGES_MAX = 20_000
 RECREATIONS_MAX = 20
-"""A recreated object gets new pods or addresses, which look like progress, so this is counted."""
+"""Detects a loop of recreations, whose new pods and addresses would otherwise count as progress."""
 SHOWN_LINES = 20
 
 
 class StepState(enum.Enum):
     RUNNING = enum.auto()
     AWAITING_OPERATOR = enum.auto()
-    """Its command has failed for lack of the operator, and runs again when that is back."""
+    """The step failed while the operator was down, and is retried when it is back."""
     ENDED = enum.auto()
 
 
 class Run:
-    """Carries out steps, and waits while it looks after the operator and the step.
+    """Runs steps, and monitors the operator and the step's command during each wait.
 
     Step 0 is the operator's first start. A step is done when its state is ENDED and the operator is
     not coming up. After a fault, a step that fails gets a second attempt. Every wait raises Stuck
@@ -56,7 +56,7 @@ class Run:
         self.step = 0
         self.step_state = StepState.ENDED
         self.is_computing = True
-        """Whether it has needed a CPU at the latest poll."""
+        """Whether the latest poll found a runnable process or a new write."""
         self.pace = Pace()
         self.step_seconds = 0.0
         self.seconds_max = scenario.timeout + 2 * scenario.settle
@@ -66,9 +66,9 @@ class Run:
         self.usual_seconds: Sequence[float] = ()
         """How long the command of each step takes without faults, if that is known."""
         self.failure: Stuck | None = None
-        """How the step has failed after a fault. It may only have been too impatient."""
+        """The step's failure after a fault. It may only have timed out before the recovery."""
         self.remarks: list[tuple[str, str]] = []
-        """What may be by design, each with a title and the object or field."""
+        """Behavior that may be intended, as pairs of a title and an object or field."""
         self._changes_at_failure = 0
         self._stop = stop
         self._action: Action | None = None
@@ -162,9 +162,10 @@ class Run:
         return self.is_step_done and self.pace.idle >= seconds
 
     def has_settled(self) -> bool:
-        """Return whether the operator is done, where no expected state can tell.
+        """Return whether the operator seems done, for runs without an expected state.
 
-        A pause of just the settle time must not pass for the end, so this waits twice as long.
+        This requires twice the settle time, so that a pause of exactly that length is not mistaken
+        for the end.
         """
         return self.is_resting(2 * self.scenario.settle)
 
@@ -174,7 +175,7 @@ class Run:
             self._check_limits()
 
     def hanging(self) -> Stuck:
-        """Return the error for a step that has had enough time."""
+        """Return the error for a step or an operator start that has timed out."""
         if self._action:
             return Stuck("the step does not end", self.shown(self._action.output()))
         wanted = "lists or watches anything"
@@ -191,7 +192,7 @@ class Run:
     def _learn_secrets(self) -> None:
         secrecy = self.scenario.secrecy
         secrecy.add(known_secrets.sent(self.cluster.api))
-        # In a difference, a UID, a time or an address within a value is masked.
+        # Differences contain masked values, so the masked form of each Secret is redacted too.
         mask = Masking(self.journal.snapshot.aliases).text
         secrecy.add(mask(each.decode(errors="replace")).encode() for each in secrecy.values)
 
@@ -219,7 +220,7 @@ class Run:
             *self._companions.programs,
         ]
         is_busy = any(each.is_busy() for each in programs if each is not None)
-        # This order makes the poll see all that a step or a start has done once it is over.
+        # Check the processes before the journal, so that it has all writes of one that has ended.
         has_new_state = self.supervised.check(self.pace.interval, may_exit=self.has_fault)
         has_ended = self._check_action()
         changes, is_progress = self.journal.poll()
@@ -275,7 +276,7 @@ class Run:
             raise Looping("the cluster never comes to rest", "\n".join(busiest), origins)
 
     def _goes_on_alone(self) -> bool:
-        """Stop the operator, and return whether the changes outlast what it had set in motion."""
+        """Kill the operator, and return whether the cluster keeps changing without it."""
         self.crash()
         rest = max(self.scenario.settle, 1.5 * self.pace.longest_pause)
         end = self.pace.elapsed + 3 * rest

@@ -1,4 +1,4 @@
-"""Carries out runs side by side, and keeps the files that a finding needs from one."""
+"""Executes runs in parallel, and saves the log and the timeline of each finding."""
 
 import contextlib
 import resource
@@ -37,8 +37,8 @@ Result = TypeVar("Result")
 class Runs:
     """The runs of one exploration, each in a thread and in a fork of `parent`.
 
-    Most of a run is waiting. So another one begins whenever few are computing, as long as half of
-    the memory is left that was free at first.
+    A run mostly waits. Another one therefore starts whenever few are using the CPU, as long as half
+    of the initially free memory remains.
     """
 
     def __init__(self, parent: ClusterFork, scenario: Scenario, timelines: Path | None) -> None:
@@ -49,7 +49,7 @@ class Runs:
         most = min(PARALLEL_MAX, files // FILES_PER_RUN) if self._memory else PARALLEL_BLIND
         self.parallel = 1 if str(scenario.webhook_port).isdigit() else scenario.parallel or most
         self.done = self.total = 0
-        """The counts of the latest call of `each`."""
+        """The progress of the latest call of `each`."""
         self.is_out_of_time: Callable[[], bool] = bool
         """Once this returns true, the runs of that call raise Interrupted."""
         self.scenario = scenario
@@ -71,7 +71,7 @@ class Runs:
                 self._running.remove(run)
 
     def each(self, work: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
-        """Do the work in parallel. If one part fails, or on Ctrl-C, all have ended on return."""
+        """Map `work` over `items` in threads. An error or Ctrl-C stops and joins all of them."""
         waiting = deque(items)
         begun: list[futures.Future[Result]] = []
         active: set[futures.Future[Result]] = set()
@@ -96,7 +96,7 @@ class Runs:
         return [future.result() for future in begun]
 
     def _has_room(self, active: int) -> bool:
-        # Under overload, a run that has only just fallen silent may be waiting for its server.
+        # Under overload, a run that has only just become idle may be waiting for its API server.
         pause = OVERLOADED_PAUSE if capacity.is_overloaded() else 0
         resting = sum(not e.is_computing and e.pace.idle >= pause for e in list(self._running))
         if active >= self.parallel or active - resting >= (2 if pause else 3) * capacity.cpus():
@@ -107,12 +107,12 @@ class Runs:
         """End the operator of a run, and save its log and the timeline."""
         run.crash()  # Or else a hot loop would go on while the timeline is written.
         secrecy = self.scenario.secrecy
-        # Hiding secrets keeps the interpreter so busy that the requests of other exports time out.
+        # Export one at a time: redaction holds the GIL so long that other exports would time out.
         with self._lock:
             log = run.log(LOG_LINES)
             self._timelines = self._timelines or Path(tempfile.mkdtemp(prefix="podling-explore-"))
             timeline = None
-            # On a busy machine, the fork may answer too late. That must not cost the finding.
+            # On a busy machine the export may time out. Keep the finding without its timeline.
             with contextlib.suppress(LauncherError):
                 timeline = run.record().export(self._timelines, name, secrecy.object)
             log_file = (timeline or self._timelines / ids.random_word(8)).with_suffix(".log")

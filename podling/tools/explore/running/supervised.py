@@ -25,7 +25,7 @@ class OperatorState(enum.Enum):
 
 
 class Supervised:
-    """`start` leads through the states in their order, and `crash` back to the first."""
+    """The operator's state machine. After `start`, `check` advances it, and `crash` resets it."""
 
     def __init__(self, operator: Operator, patience: Patience, api: AdminClient) -> None:
         self.state = OperatorState.DOWN
@@ -54,7 +54,7 @@ class Supervised:
         self.state = OperatorState.STARTING
 
     def check(self, seconds: float, *, may_exit: bool) -> bool:
-        """Let time pass, and return whether the state has changed. Raises Exited."""
+        """Update the state after `seconds`, and return whether it changed. Raises Exited."""
         before = self.state
         if before is not OperatorState.DOWN and (status := self._operator.status) is not None:
             self.exits += 1

@@ -1,4 +1,4 @@
-"""Runs the steps: to observe the operator, to time its lock, to try a fault, and as a control."""
+"""Runs a scenario's steps: for the baseline, with a fault, as a control, or to time a takeover."""
 
 from collections.abc import Callable
 
@@ -28,8 +28,8 @@ def observe(run: Run, shift: int) -> list[Observation]:
     journal = run.journal
     run.record()
     for step in range(len(run.scenario.steps) + 1):
-        # Rules take revisions too. An operator that copies resource versions must not find the
-        # same ones in each of these runs, or they would be expected under a fault.
+        # Offset each reference run's resource versions by adding and removing fault rules. A field
+        # that copies a resource version then differs in every run, and counts as random.
         for _ in range(shift):
             run.cluster.faults.drop_watch(user="nobody").remove()
         journal.history.mark()
@@ -65,7 +65,7 @@ class Comparison:
         self._baseline = baseline
         self._expectations = Expectations(baseline)
         self._failed: Write | None = None
-        """The write that a fault has failed, until the operator repeats it."""
+        """The write that the fault made fail, until the operator retries it."""
         self._after_fault: list[Write] = []
         """The writes of the step that has had the fault."""
         self._compared: tuple[tuple[int, int], list[Difference]] | None = None
@@ -190,7 +190,8 @@ class Comparison:
         for step in steps:
             self._run.begin(step)
             if problem := self._judge(BRIEF_SECONDS):
-                if not problem.stuck:  # What a run that broke off lacks must still be compared.
+                # An aborted run is incomplete, so its differences are not races.
+                if not problem.stuck:
                     self._baseline.add_races(step, problem.differences)
                 what = problem.stuck.summary if problem.stuck else "the run differs"
                 is_exit = isinstance(problem.stuck, Exited)
@@ -198,7 +199,7 @@ class Comparison:
                 raise Skipped(f"{what} before the fault{log}", is_chance=True)
 
     def _judge(self, seconds: float) -> Problem | None:
-        """Wait until the expected state has lasted for `seconds`, or patience is at an end."""
+        """Wait until the expected state has lasted for `seconds`, or else return the problem."""
         run = self._run
 
         def is_over() -> bool:
@@ -219,7 +220,7 @@ class Comparison:
         return None
 
     def _is_final(self) -> bool:
-        """Return whether the state is right. No wait brings back what was replaced on the way."""
+        """Return whether no differences remain except replacements, which waiting cannot undo."""
         return all(each.change == "replaced" for each in self._differences())
 
     def _time_back_off(self) -> None:

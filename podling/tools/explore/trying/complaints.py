@@ -1,4 +1,4 @@
-"""The signs that an operator could not do its work: refusals, and what it tells its user."""
+"""Detects that an operator could not do its work, from refused requests, statuses and Events."""
 
 from collections.abc import Callable, Iterator, Sequence, Set
 from typing import NamedTuple
@@ -17,11 +17,11 @@ from podling.tools.explore.running.supervised import SCANNED
 QUOTE_MAX = 400
 DISPENSABLE = "These requests are refused, but the operator continues without them"
 _CONFLICT = "the object has been modified"
-"""The API's own words for a conflict, which any write may meet by chance."""
+"""The API server's message for an update conflict, which any write may get by chance."""
 
 
 class Refusal(NamedTuple):
-    """A request that the operator has not got past since."""
+    """A request of the operator that the API refused, and that has not succeeded since."""
 
     verb: str
     resource: str
@@ -31,7 +31,7 @@ class Refusal(NamedTuple):
 
     @property
     def lacks_right(self) -> bool:
-        """These are RBAC's own words. Admission answers with 403 too."""
+        """Whether RBAC denied it. This checks the message, since admission also returns 403."""
         words = (f" cannot {self.verb} resource ", "attempting to grant RBAC permissions")
         return self.code == 403 and any(each in self.message for each in words)
 
@@ -49,7 +49,7 @@ def refusals(run: Run, usual: Set[str] = frozenset()) -> list[Refusal]:
 
 
 def shown(run: Run) -> set[Signal]:
-    """Return what `kubectl describe` shows of the state of custom objects."""
+    """Return the current status signals and Warning Events of the custom objects."""
     snapshot = run.journal.snapshot
     found = {each for key, values in snapshot.now.items() for each in signals.of(key, values or {})}
     events = run.cluster.api.request("GET", f"{kinds.EVENT.path()}?fieldSelector=type!=Normal")
@@ -64,13 +64,13 @@ def shown(run: Run) -> set[Signal]:
 
 
 def told(run: Run, usual: Set[str]) -> Signal | None:
-    """Return the clearest new sign by which the user learns that something is amiss."""
+    """Return a signal that is not in `usual`, preferably an alarm, or None if there is none."""
     new = (each for each in shown(run) if each.text not in usual)
     return max(new, key=lambda each: (each.is_alarm, each.text), default=None)
 
 
 def require_rights(run: Run, usual: Set[str], is_dispensable: Callable[[Refusal], bool]) -> None:
-    """Raise Stuck if the work needs a missing right, which no user can make up for."""
+    """Raise Stuck if RBAC denied a request that the operator needs. Others become remarks."""
     lacking = []
     for each in refusals(run, usual):
         if each.lacks_right and (each.resource.split(".")[0] == "events" or is_dispensable(each)):
@@ -78,7 +78,7 @@ def require_rights(run: Run, usual: Set[str], is_dispensable: Callable[[Refusal]
         elif each.lacks_right:
             lacking.append(each)
     if lacking:
-        # The headline should not blame what kopf asks for first, and can do without.
+        # Keep kopf's optional listing of namespaces and CRDs out of the headline.
         lacking.sort(
             key=lambda each: each.verb == "list" and each.resource.split(".")[0] in SCANNED
         )
@@ -88,9 +88,10 @@ def require_rights(run: Run, usual: Set[str], is_dispensable: Callable[[Refusal]
 
 
 def judge(run: Run, usual: Set[str], *, is_done: bool = False) -> str:
-    """Raise Stuck for a missing right or a silent refusal. Describe any other new refusal.
+    """Check the refused requests that are not in `usual`, and describe one, or return "".
 
-    `is_done` says that the result looks right. A refused write is still work that was not done.
+    Raises Stuck if RBAC denied a request, or if no status or Event reports the refusal. `is_done`
+    means that the result looks right, which excuses denied reads but not denied writes.
     """
     require_rights(run, usual, lambda each: is_done and each.verb in ("get", "list", "watch"))
     refused = [each for each in refusals(run, usual) if not each.lacks_right]
@@ -104,7 +105,7 @@ def judge(run: Run, usual: Set[str], *, is_done: bool = False) -> str:
     is_quoted = any(first.message in str(each) for each in values)
     if first.code >= 500 or is_quoted or told(run, usual):
         return f"{first} (the operator got: {message})"
-    # A creation fails for a bad value, which only needs reporting. Each update needs its own fix.
+    # Refused creations share one cause, an unreported bad value. Each update is a separate bug.
     origin = "a bad value" if first.verb == "create" else str(first)
     raise Stuck(f"{first}, and no status or Event says so", message, {origin})
 
@@ -130,7 +131,10 @@ def obstacles(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
 
 
 def _quoted(run: Run, message: str) -> str:
-    """The middle of a long message is usually a whole object, or a traceback."""
+    """Return a message on one line, redacted and masked, for quoting in a report.
+
+    A long message loses its middle, which is usually a whole object or a traceback.
+    """
     text = " ".join(run.shown(message, 100).split()).rstrip(".")
     text = Masking(run.journal.snapshot.aliases).text(text)
     half = QUOTE_MAX // 2

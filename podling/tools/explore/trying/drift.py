@@ -30,7 +30,7 @@ def delete(child: Key, subject: Subject) -> Problem | None:
     subject.user.delete(key)
     if _is_restored(subject, str(child), lambda: count() < before):
         return None
-    if is_generated and key.kind == "Secret":  # A new password would not open the old data.
+    if is_generated and key.kind == "Secret":  # A new password would not match the stored data.
         subject.remark("Secrets with generated values are not made again", child)
         return None
     stuck = Stuck(f"{child} is not created again after its deletion")
@@ -60,7 +60,7 @@ def edit(place: Place, subject: Subject) -> Problem | None:
 
 
 def labels(subject: Subject) -> Problem | None:
-    """Insist on a label and an annotation, as a policy engine or a deployment tool does."""
+    """Keep adding a label and an annotation to the children, as a policy engine would."""
     user = subject.user
     lacking = list(subject.create())
     maps = ("labels", "annotations")
@@ -87,7 +87,7 @@ def labels(subject: Subject) -> Problem | None:
 
 
 def sidecar(subject: Subject) -> None:
-    """An operator that fights the webhook never comes to rest, or has its updates refused."""
+    """Inject a sidecar into new pods. An operator that reverts it loops or gets API errors."""
 
     def is_missing() -> bool:
         pods = subject.run.cluster.api.request("GET", kinds.POD.path())["items"]
@@ -114,14 +114,14 @@ def _is_restored(subject: Subject, what: str, is_wrong: Callable[[], object]) ->
     subject.settle()
     if not is_wrong():
         return True
-    # Some operators ignore changed metadata, and others their own start, so this has both.
+    # Force a reconcile by both an annotation and a restart, since some operators ignore either.
     subject.user.patch(subject.sample.key, {"metadata": {"annotations": {MARK: "look"}}})
     subject.user.commands.append("# Restart the operator.")
     run.wait(lambda: run.is_resting(run.scenario.settle / 3))
     run.has_fault = True
     run.crash()
     run.restart()
-    subject.user.patience = run.patience.least  # A new process is in no back-off.
+    subject.user.patience = run.patience.least  # A new process is not backing off.
     subject.settle(is_wrong)
     if not is_wrong():
         subject.remark("These are restored only at the next reconcile", what)

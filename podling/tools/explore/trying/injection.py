@@ -13,13 +13,14 @@ from podling.tools.explore.running.run import Run, StepState
 LAG_SECONDS = 1.0
 DISCONNECTED_SECONDS = 0.5
 ABSENT_SECONDS = 1.0
-"""How long the cluster must be at rest before an operator that is down or deaf comes back."""
+"""How long the cluster must be idle before a stopped operator or its blocked watches resume."""
 
 
 def inject(run: Run, schedule: Schedule, revision: int) -> None:
-    """Begin the schedule's step with its fault, unless that comes at rest, and end the fault.
+    """Inject a schedule's fault, and return when it has ended.
 
-    `revision` is the one that an old view shows. Raises Skipped, and what `Run.wait` raises.
+    This also begins the schedule's step, unless the fault comes after it. `revision` is the
+    resource version that an old view shows. Raises Skipped, and what `Run.wait` raises.
     """
     if schedule.is_at_rest:
         _restart(run, revision)
@@ -44,7 +45,7 @@ def _restart(run: Run, revision: int) -> None:
     with run.cluster.faults.stale(at=str(revision), user=user, only_cached=True):
         run.restart()
         run.wait(lambda: run.is_step_done)
-        # On such a view it may repeat a write without end, so the cluster need not come to rest.
+        # With stale reads it may retry a write forever, so wait only until progress stops.
         run.wait(lambda: run.pace.stalled >= run.scenario.settle)
     run.pace.begin_again()
 
@@ -116,13 +117,13 @@ def _in_watches(run: Run, schedule: Schedule) -> None:
 
 
 def _wait_for_step(run: Run, rest: float) -> None:
-    """Wait for the step's end and some rest, unless it is blocked, as `kubectl delete` may be."""
+    """Wait for `rest` idle seconds, or longer while the step runs, as `kubectl delete` may."""
     blocked = run.scenario.settle + run.usual_seconds[run.step]
     run.wait(lambda: run.pace.idle >= (blocked if run.step_state is StepState.RUNNING else rest))
 
 
 def _touch(run: Run, write: Write) -> None:
-    """A real conflict comes from somebody else's write, of which the operator gets an event.
+    """Update the object, so that the operator gets the watch event that a real conflict implies.
 
     This write only adds a field manager, so there is nothing for the operator to act upon.
     """

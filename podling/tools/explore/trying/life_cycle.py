@@ -17,7 +17,7 @@ from podling.tools.explore.trying.subject import Subject
 from podling.tools.explore.trying.user import POLICY
 
 PROBES_MAX = 2
-"""An operator may ask this often at its start for something that it can do without."""
+"""A request from the operator's startup that is refused at most this often is a feature probe."""
 CHANGES_MAX = 3
 BAD = "explore-bad-change"
 _LABEL_AS_BAD = f"""has(object.metadata.labels)
@@ -29,7 +29,7 @@ _ORDERED = "A StatefulSet does not replace a pod that is not Ready. The operator
 
 
 def create(subject: Subject, *, needs_no_rights: bool = False) -> None:
-    """Judge what the other runs take as usual."""
+    """Create the object, and check the refusals that all other runs accept as their baseline."""
     run = subject.run
     user = subject.user
     subject.create()
@@ -157,7 +157,7 @@ def _delete(subject: Subject, doomed: Key, made: dict[Key, Fields]) -> Problem |
         return [e for e in made if objects.get(e) is not None and e.kind not in children.DATA]
 
     def own() -> list[Key]:
-        # What an operator shares within one namespace is made for that namespace.
+        # A child that refers to the deleted namespace counts too, even if several objects share it.
         owners = subject.sample.key, doomed
         return [e for e in left() if any(children.is_made_for(o, e, made[e]) for o in owners)]
 

@@ -38,7 +38,10 @@ def long_name(subject: Subject) -> None:
 
 
 def create_copy(subject: Subject, key: Key, existing: dict[Key, Fields]) -> str:
-    """Create the object under another key, and describe what it lacks without saying so."""
+    """Create a copy of the object under `key`, and describe its missing children, if any.
+
+    Raises Declined if the operator reports why they are missing.
+    """
     sample = subject.sample
     user = subject.user
     objects = subject.baseline.expected[sample.step].now
@@ -47,12 +50,12 @@ def create_copy(subject: Subject, key: Key, existing: dict[Key, Fields]) -> str:
 
     def lacking() -> Counter[str]:
         made = subject.children()
-        # It may have become a further owner of a child that exists.
+        # The copy may have become an additional owner of an existing child.
         now = {each: subject.objects[each] or {} for each in existing}
         made |= {each: values for each, values in now.items() if values != existing[each]}
         return children.census(own) - children.census(made)
 
-    # Two objects that ask for a child of one name are the user's own mistake.
+    # Rename the children that the spec names, since such a collision would be the user's error.
     is_moved = key.namespace != sample.key.namespace
     names = {e.name for e in existing if not is_moved or e.namespace != sample.key.namespace}
     spec = {name: value for name, value in sample.obj.items() if name not in NOT_SPEC}
@@ -86,7 +89,7 @@ def _beside(subject: Subject, other: Key) -> Problem | None:
                 raise Stuck("the Services of two objects select each other's pods", details)
         summary = "the deletion of a second object harms a child of the first"
         subject.user.delete(other)
-        subject.user.wait(taken)  # Its refusals are the matter of the trial `delete`.
+        subject.user.wait(taken)  # The trial `delete` checks the refused requests.
     if not taken():
         return None
     return Problem(subject.run.step, taken(), Stuck(summary), origins=_COLLISION)

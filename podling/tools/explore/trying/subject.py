@@ -13,7 +13,7 @@ from podling.tools.explore.trying.user import User
 
 
 class Subject:
-    """A trial begins with either `create` or `prepare`."""
+    """The sample and its children in one run. A trial first calls `create` or `prepare`."""
 
     def __init__(self, run: Run, baseline: Baseline, sample: Sample) -> None:
         self.run = run

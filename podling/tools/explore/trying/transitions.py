@@ -1,4 +1,7 @@
-"""Tries one change of a spec: changing A to B must end as creating B does, and back as A did."""
+"""Tests one change of a spec from A to B.
+
+Updating A to B must give the same state as creating B, and reverting it the same as creating A.
+"""
 
 import contextlib
 import dataclasses
@@ -32,7 +35,7 @@ _KEPT_ON_PURPOSE = (*STORES, "Job")
 
 
 class Transitions:
-    """The baseline's step `CREATED` is the creation of the sample."""
+    """Runs the spec changes. The baseline's step `CREATED` must create the sample."""
 
     def __init__(self, runs: Runs, baseline: Baseline, sample: Sample) -> None:
         self.sample = sample
@@ -102,7 +105,7 @@ class Transitions:
     def _there_and_back(
         self, user: User, change: Change, created: Baseline | None, refusals: list[str]
     ) -> Problem | None:
-        """`created` is how the creation with the other value ends, unless it is of no use."""
+        """Apply and revert the change. `created` is the baseline for creating B, if usable."""
         run = user.run
         first = self.sample.obj
         user.commands += self.sample.commands
@@ -123,7 +126,7 @@ class Transitions:
                 raise Inconclusive(trouble)
             if differences():
                 return self._problem(user, change, differences())
-            # What it has said of a bad value does not excuse it once that is undone.
+            # Errors that were reported for the new value must not excuse a failed revert.
             user.usual |= {each.text for each in complaints.shown(run)}
             user.usual |= set(map(str, complaints.refusals(run)))
         effects = self._baseline.differences(CREATED, created.expected[CREATED]) if created else []
@@ -140,7 +143,7 @@ class Transitions:
         left = source.expected[CREATED] if source else None
         if any(self.sample.has(e.place) and is_old_default(e, left, change) for e in found):
             if any(e.place.path[: len(change.path)] == change.path for e in found):
-                return []  # The API has refused the change, or the operator has respelled it.
+                return []  # The API has refused the change, or the operator has normalized it.
             raise Inconclusive(
                 "the changed spec has kept a default from before, so it cannot be compared with a "
                 "new object"
@@ -149,7 +152,7 @@ class Transitions:
         return [each for each in found if not self._baseline.excuse_undeclared(each.place)]
 
     def _problem(self, user: User, change: Change, differences: list[Difference]) -> Problem:
-        """Its origins are the objects that the operator did not write, or left a field in."""
+        """Build the problem, with an origin for each object that was not updated or cleaned up."""
         run = user.run
         masking = self._baseline.names.masking(run.journal.snapshot)
         written = {masking.key(each.key) for each in run.requests()}
@@ -167,18 +170,18 @@ class Transitions:
 
 
 def is_old_default(difference: Difference, source: State | None, change: Change) -> bool:
-    """Return whether a field of the spec has kept a default on which the change has a bearing."""
+    """Return whether a spec field has kept an old default that the change might affect."""
     key, path = difference.place
     if difference.expected is None and path[:2] != change.path[:2]:
-        return False  # An operator does not always write down the defaults that it uses.
+        return False  # An operator does not always store the defaults that it uses.
     before = (source.now.get(key) if source else None) or {}
     return path in before and before[path] == difference.actual
 
 
 def comparable(differences: list[Difference]) -> list[Difference]:
-    """Leave out what differs because a creation has stopped at a pending claim or pod.
+    """Drop the differences that arise because creating B stalled on a pending claim or pod.
 
-    A changed object goes on running with its old claims and pods, and has good reason to.
+    An updated object correctly keeps running with its old claims and pods.
     """
     if any(each.place.key.kind == CLAIM and each.expected == "Pending" for each in differences):
         return [each for each in differences if "volumeClaimTemplates" in each.place.path]
@@ -188,9 +191,9 @@ def comparable(differences: list[Difference]) -> list[Difference]:
 
 
 def matters(difference: Difference, source: State | None) -> bool:
-    """Return whether this is more than a trace of there having been a change.
+    """Return whether a difference is a real error, not a harmless trace of the update.
 
-    `source` is how the creation of the spec before the change ends.
+    `source` is the state that creating the previous spec produces.
     """
     key, path = difference.place
     if difference.change == "left over":
@@ -201,7 +204,7 @@ def matters(difference: Difference, source: State | None) -> bool:
     if key.kind == "Job" or (key.kind, before.get(("status", "phase"))) == ("Pod", "Succeeded"):
         return False  # What runs once is not run again for a new spec.
     if key.kind == CLAIM and path[:2] != ("spec", "resources"):
-        return False  # Nothing else of a claim follows its template.
+        return False  # Only a claim's size can be updated to match its template.
     if path[0] == "status" or "metadata" in path or difference.actual == "<time>":
         # Operators record their work there, so only what is left from the old spec is wrong.
         old = before.get(path) if source else difference.expected

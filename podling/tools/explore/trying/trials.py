@@ -1,4 +1,4 @@
-"""Plans and runs the trials: what happens to every object in ordinary life, without any fault."""
+"""Plans and runs the trials, which test everyday events in an object's life without any fault."""
 
 import contextlib
 import dataclasses
@@ -49,7 +49,7 @@ class Trials:
             trial = partial(life_cycle.create, needs_no_rights=self._ends_alike_with_all_rights())
         with self._runs.new(scenario) as run:
             subject = Subject(run, self._baseline, self._sample)
-            if is_repeat:  # No fault has yet shown how long the operator backs off.
+            if is_repeat:  # The operator's longest back-off may still be unknown.
                 subject.user.patience = scenario.patience or PATIENCE_MAX
             try:
                 problem = trial(subject)

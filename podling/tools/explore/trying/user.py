@@ -1,4 +1,4 @@
-"""Acts in a run as the operator's user, and keeps the commands that do the same."""
+"""Makes API requests as the operator's user, and records the equivalent kubectl commands."""
 
 from collections.abc import Callable
 from typing import Any
@@ -17,12 +17,12 @@ POLICY = Key(kinds.MUTATING_ADMISSION_POLICY.kind, "admissionregistration.k8s.io
 
 
 class User:
-    """A request that the API refuses raises Declined."""
+    """The simulated user of one run. A request that the API refuses raises Declined."""
 
     def __init__(self, run: Run, usual: set[str]) -> None:
         self.run = run
         self.usual = usual
-        """The refusals and signals that are no news."""
+        """The texts of the expected refusals and signals, which the checks ignore."""
         self.commands: list[str] = []
         self.patience = run.patience.seconds
 
@@ -44,7 +44,7 @@ class User:
         self._request("DELETE", key, {"propagationPolicy": "Background"})
 
     def copy_namespace(self, source: str, name: str) -> None:
-        """Create a namespace with what the setup has put into another for an object to refer to."""
+        """Create a namespace with the Secrets, ConfigMaps and ServiceAccounts of `source`."""
         self.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
         for kind in (kinds.SECRET, kinds.CONFIG_MAP, kinds.SERVICE_ACCOUNT):
             for each in self.run.parent.api.request("GET", kind.path(source))["items"]:
@@ -55,7 +55,7 @@ class User:
         self.commands.append(f"# Copy the Secrets and ConfigMaps that it needs from {source}.")
 
     def mutate_new_pods(self, change: str) -> None:
-        """Do what a mutating webhook does, to all pods that keep running. `change` is in CEL."""
+        """Mutate new pods with `restartPolicy: Always`, like a webhook. `change` is in CEL."""
         rule = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}
         mutation = {"patchType": "JSONPatch", "jsonPatch": {"expression": change}}
         spec = {

@@ -17,7 +17,7 @@ ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 
 class Hiding:
-    """A context in which those files are missing for `open` and `os.path.exists`."""
+    """A context in which `open` and `os.path.exists` do not find the ServiceAccount's files."""
 
     def __init__(self) -> None:
         self._exists = os.path.exists
@@ -44,7 +44,7 @@ class Hiding:
 
 if __name__ == "sitecustomize":
     Hiding().__enter__()
-    # Make way for the module that this one has shadowed. Python ignores the error if there is none.
+    # Import the sitecustomize that this one shadows. Python ignores the error if there is none.
     sys.path.remove(os.path.dirname(__file__))
     del sys.modules[__name__]
     import sitecustomize  # type: ignore[import-not-found]  # noqa: F401
