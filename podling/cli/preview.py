@@ -99,13 +99,13 @@ def _preview(
 ) -> tuple[Report, str]:
     """Return the report, and what went wrong with the command, if anything."""
     with copies.running(source) as copy:
-        secrecy.add(known_secrets.sent(copy.api))
+        secrecy.add(known_secrets.sent_values(copy.api))
         before, log = previews.read(copy.client), copy.directory / "command.log"
         with commands.Command(command, copy.environment(), log) as running:
             failure = _wait(running, timeout)
-        secrecy.add(known_secrets.sent(copy.api))
+        secrecy.add(known_secrets.sent_values(copy.api))
         copy.clock.wait_until_idle(min(max(timeout, clock.TIMEOUT), SETTLE_MAX))
-        after, printed = previews.read(copy.client), commands.ending(log)
+        after, printed = previews.read(copy.client), commands.read_log_end(log)
         notes = sorted(set(copy.notes.read_text().splitlines()))
     report = Report()
     report.fill(before, after, secrecy)

@@ -53,7 +53,7 @@ class LinkRules:
         inner += [each for each in self._between(first, last) if each.pods and each not in outer]
         return _in_series(inner) if is_filtered else _in_series(outer, inner)
 
-    def ways(self, *, cut: bool) -> Iterator[tuple[AddressSet, AddressSet]]:
+    def paths(self, *, cut: bool) -> Iterator[tuple[AddressSet, AddressSet]]:
         """Yield the sources and destinations of the packets that are cut, or else only slowed."""
         everybody = AddressSet.union(list(self._addresses.values()))
         known = self._addresses | {faults.EVERYBODY: everybody}

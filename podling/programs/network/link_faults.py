@@ -62,7 +62,7 @@ class LinkFaults:
         if self._tables is not None:
             try:
                 self._tables.replace(
-                    FaultyPaths(list(rules.ways(cut=True)), list(rules.ways(cut=False)))
+                    FaultyPaths(list(rules.paths(cut=True)), list(rules.paths(cut=False)))
                 )
             except OSError as error:
                 self._stop.fail(self.name, error)

@@ -61,7 +61,7 @@ def run(launcher: LocalCluster, seconds: float, seed: int, say: Callable[[str], 
     if (lock := try_lock(launcher.layout.busy("chaos-run"))) is None:
         raise ChaosError("another `podling chaos run` is using this cluster")
     with lock:
-        return _Run(launcher, seed, say).judge(seconds)
+        return _Run(launcher, seed, say).run(seconds)
 
 
 @contextlib.contextmanager
@@ -97,7 +97,7 @@ class _Run:
         self._begun: set[float] = set()
         """The start times of this run's faults, which distinguish them from the user's."""
 
-    def judge(self, seconds: float) -> Verdict:
+    def run(self, seconds: float) -> Verdict:
         cluster = self._cluster
         if in_force := self._chaos.list():
             raise ChaosError(f"a fault is in force ({in_force[0]}); end it: podling chaos heal")
@@ -119,9 +119,9 @@ class _Run:
                 for episode in episodes:
                     self._play(episode, start)
                 healed = system_stopwatch()
-                problem = self._wait_until_well(RECOVERY_SECONDS)
+                problem = self._wait_until_healthy(RECOVERY_SECONDS)
                 end = system_stopwatch()
-            lost, silent = clients.lost()
+            lost, silent = clients.find_lost_writes()
         if episodes and not self._begun:
             raise ChaosError(f"no fault could be injected: {self._hits[0]}")
         problem = problem or ", ".join(f"{name} did not list the writes" for name in silent)
@@ -217,7 +217,7 @@ class _Run:
                     self._service = f"{address}:{port}"
             except ProbeError as error:
                 raise ChaosError(f"cannot create the workload: {error.message}") from error
-            if problem := self._wait_until_well(READY_SECONDS):
+            if problem := self._wait_until_healthy(READY_SECONDS):
                 raise ChaosError(f"the workload did not start: {problem}")
             yield
 
@@ -237,7 +237,7 @@ class _Run:
         except WaitTimeout:
             self._say(f"the namespace {self._namespace} could not be removed; delete it later")
 
-    def _wait_until_well(self, seconds: float) -> str:
+    def _wait_until_healthy(self, seconds: float) -> str:
         """Wait up to `seconds` for a healthy cluster. Return the remaining problem, or ""."""
         try:
             Deadline(seconds).wait_for(lambda: not self._problem(), str, POLL_SECONDS)

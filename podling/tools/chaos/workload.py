@@ -107,7 +107,9 @@ class Workload:
             clients.append(partial(self._create, replica))
             # One client only reads, so that reads go on while writes wait for their timeouts.
             for share in (0.6, 0.0):
-                clients.append(partial(self._use, replica, share, Random(self._rng.random())))
+                clients.append(
+                    partial(self._access_registers, replica, share, Random(self._rng.random()))
+                )
         if service_address:
             clients.append(partial(self._request_service, service_address))
         with ThreadPoolExecutor(len(clients)) as pool:
@@ -119,7 +121,7 @@ class Workload:
         for client in started:
             client.result()
 
-    def lost(self) -> tuple[list[str], list[str]]:
+    def find_lost_writes(self) -> tuple[list[str], list[str]]:
         """Read everything again from every replica.
 
         Returns the acknowledged objects that one lacks, and the replicas that did not respond.
@@ -146,12 +148,12 @@ class Workload:
                 try:
                     session.request("POST", replica.address, replica.api_port, self._path, body)
                 except ProbeError:
-                    self._ended("write", False)
+                    self._record_result("write", False)
                 else:
                     self.acknowledged.append(name)
-                    self._ended("write", True)
+                    self._record_result("write", True)
 
-    def _use(self, replica: ReplicaEntry, write_share: float, rng: Random) -> None:
+    def _access_registers(self, replica: ReplicaEntry, write_share: float, rng: Random) -> None:
         known: dict[str, tuple[str, str]] = {}
         with self._probe.session(REQUEST_SECONDS) as session:
             while not self._stop.wait(ACCESS_PAUSE):
@@ -190,17 +192,17 @@ class Workload:
                     record = self.recorder.failed if conflict else self.recorder.unknown
                     record(number, error.message)
             if not conflict:
-                self._ended(kind, False)
+                self._record_result(kind, False)
             return None
         with self._lock:
             self.recorder.returned(number, found["data"]["value"])
-        self._ended(kind, True)
+        self._record_result(kind, True)
         return found["data"]["value"], found["metadata"]["resourceVersion"]
 
     def _request_service(self, address: str) -> None:
         while not self._stop.wait(SERVICE_PAUSE):
-            self._ended("service", service_responds(address))
+            self._record_result("service", service_responds(address))
 
-    def _ended(self, kind: str, succeeded: bool) -> None:
+    def _record_result(self, kind: str, succeeded: bool) -> None:
         if not self._stop.is_set():
             self.ends[kind].append((system_stopwatch(), succeeded))

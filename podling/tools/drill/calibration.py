@@ -43,18 +43,20 @@ def unseen_commands(context: RunContext, recovery: float) -> Iterator[str]:
         alone[WRITE] = replace(scenario, check="")
     for name, each in alone.items():
         record = Record(Drill("", ""), 0.0, recovery, context.clock())
-        with Load(replace(context, scenario=each), record).applied():
+        with Load(replace(context, scenario=each), record).running():
             # Discard the traffic until the command's first exit, which may include earlier load.
             record.traffic = [one for one in record.traffic if one.time > record.requests[0].end]
-        if not evidence.involved(record):
+        if not evidence.reached_workloads(record):
             yield name
 
 
 def _try(context: RunContext, record: Record) -> None:
     load = Load(context, record)
-    with load.applied():
+    with load.running():
         for source, statuses in _statuses(record).items():
-            if not evidence.involved(record, evidence.entrances(record, source)):
+            if not evidence.reached_workloads(
+                record, evidence.responding_addresses(record, source)
+            ):
                 raise DrillError(
                     f"no request reached a pod of the application: {source} got the status "
                     f"{min(statuses)} from somewhere else, such as an Ingress that redirects"

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from podling.cluster.state import sightings
 from podling.cluster.state.sightings import Sighting
 from podling.tools.drill import drills
-from podling.tools.drill.record import BROKEN, ERROR, NEVER, REFUSED, Life, Record, Request
+from podling.tools.drill.record import BROKEN, ERROR, NEVER, REFUSED, PodHistory, Record, Request
 
 NO_PRE_STOP = "no-prestop"
 CUT_OFF = "cut-off-by-sigterm"
@@ -68,7 +68,7 @@ _FAILURES = {sightings.REFUSED: REFUSED, sightings.BROKEN: BROKEN, sightings.ERR
 class Suspect(NamedTuple):
     """A pod at which a request, or a concurrent call between pods, has failed."""
 
-    pod: Life
+    pod: PodHistory
     failure: str
     time: float
 
@@ -101,7 +101,7 @@ class Tracer:
         """Return the likeliest cause of a failed request, trying direct evidence first."""
         suspects = list(self.suspects(request))
         for each in suspects:
-            if found := self._while_stopping(request, each):
+            if found := self._shutdown_cause(request, each):
                 return Blame(found[0], each.pod.workload, each, found[1])
             if each.pod.signalled <= request.end and self._has_no_successor(each.pod.workload):
                 return Blame(self._why_gap(each.pod.workload), each.pod.workload)
@@ -109,8 +109,8 @@ class Tracer:
         for each in new:
             if each.failure == REFUSED:
                 return Blame(READY_TOO_SOON, each.pod.workload, each)
-        if unseen := self._unseen(request):
-            name = _signalled(unseen.pod, request.end)
+        if unseen := self._unproxied_suspect(request):
+            name = _signalled_container(unseen.pod, request.end)
             cause = STALE_ADDRESS if self._has_waited(unseen.pod, name) else NO_PRE_STOP
             return Blame(cause, unseen.pod.workload, unseen, name)
         for workload in self._gaps:
@@ -120,9 +120,9 @@ class Tracer:
             if self._has_warmed_up(each):
                 return Blame(READY_TOO_SOON, each.pod.workload, each)
         unknown = Blame(UNKNOWN, self._record.drill.workload, next(iter(suspects), None))
-        return self._earlier_gap(request) or self._called_unready(suspects) or unknown
+        return self._earlier_gap(request) or self._blame_unready_pod(suspects) or unknown
 
-    def _called_unready(self, suspects: list[Suspect]) -> Blame | None:
+    def _blame_unready_pod(self, suspects: list[Suspect]) -> Blame | None:
         early = (each for each in suspects if each.time < each.pod.first_ready - SLACK)
         return next((Blame(CALLED_UNREADY, each.pod.workload, each) for each in early), None)
 
@@ -147,7 +147,7 @@ class Tracer:
         if own is not None:
             yield own
 
-    def why_not_stopped(self, pod: Life, container: str) -> str:
+    def why_not_stopped(self, pod: PodHistory, container: str) -> str:
         """Return the cause that kept a container from shutting down gracefully, or ""."""
         if container in pod.interior.shells:
             return SWALLOWED
@@ -156,7 +156,7 @@ class Tracer:
         has_served = any(each and each.pod is pod for each in map(self.endpoint, later))
         return KEEPS_CONNECTIONS if pod.has_closed_port and has_served else ""
 
-    def _unseen(self, request: Request) -> Suspect | None:
+    def _unproxied_suspect(self, request: Request) -> Suspect | None:
         """Find a stopping pod by timing alone, for callers that bypass the service proxy.
 
         Ingress controllers do that, by connecting to pod IPs directly.
@@ -191,7 +191,7 @@ class Tracer:
         pod = self._pod_at(connected[-1].address if connected else request.peer, request.end)
         return Suspect(pod, request.failure, request.end) if pod else None
 
-    def _pod_at(self, address: str, time: float) -> Life | None:
+    def _pod_at(self, address: str, time: float) -> PodHistory | None:
         """Return the pod with an IP. If the IP was reused, prefer the newest that proxies knew."""
         heard = time - self._record.lag + SLACK
         found = [
@@ -200,7 +200,7 @@ class Tracer:
         known = [each for each in found if each.first_ready <= heard]
         return known[-1] if known else next(iter(found), None)
 
-    def _while_stopping(self, request: Request, suspect: Suspect) -> tuple[str, str] | None:
+    def _shutdown_cause(self, request: Request, suspect: Suspect) -> tuple[str, str] | None:
         """Return the cause and the container, if the pod's stopping explains the failure."""
         pod = suspect.pod
         if request.end < pod.signalled or self._has_no_successor(pod.workload):
@@ -214,7 +214,7 @@ class Tracer:
                 return self.why_not_stopped(pod, name) or IGNORES_SIGTERM, name
         if sidecar := _early_sidecar(pod, suspect.failure, request.end):
             return SIDECAR_FIRST, sidecar
-        name = _signalled(pod, request.end)
+        name = _signalled_container(pod, request.end)
         has_waited = self._has_waited(pod, name)
         if suspect.failure == REFUSED:
             return STALE_ADDRESS if has_waited else NO_PRE_STOP, name
@@ -225,12 +225,12 @@ class Tracer:
             return self.why_not_stopped(pod, name) or usual, name
         return NO_PRE_STOP, name
 
-    def _has_waited(self, pod: Life, container: str) -> bool:
+    def _has_waited(self, pod: PodHistory, container: str) -> bool:
         """Return whether a container got SIGTERM only after the proxies removed its endpoint."""
         return pod.signals[container] > pod.leaving + self._record.lag + 2 * SLACK
 
     def _is_new(self, suspect: Suspect) -> bool:
-        if suspect.pod in self._record.casualties():
+        if suspect.pod in self._record.collateral_restarts():
             return False
         return self._record.began < suspect.pod.ready_since(suspect.time + SLACK) < NEVER
 
@@ -273,13 +273,13 @@ class Tracer:
         return max(each.deleted for each in old) == self._gaps[workload][0][0]
 
 
-def _signalled(pod: Life, time: float) -> str:
+def _signalled_container(pod: PodHistory, time: float) -> str:
     """Return the first container that had got its SIGTERM by then."""
     names = (*pod.containers, *pod.signals)
     return next(each for each in names if pod.signals.get(each, NEVER) <= time)
 
 
-def _early_sidecar(pod: Life, failure: str, time: float) -> str:
+def _early_sidecar(pod: PodHistory, failure: str, time: float) -> str:
     """Return a container whose stopping has failed a request that another could have served."""
     main, *others = pod.containers
     stopping = [each for each in others if pod.signals.get(each, NEVER) <= time]

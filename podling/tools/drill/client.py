@@ -35,7 +35,7 @@ _RESOURCES = {
     "requests": {"cpu": "10m", "memory": "32Mi"},
     "limits": {"cpu": "250m", "memory": "128Mi"},
 }
-_CONCESSIONS: tuple[Object, ...] = (
+_ADMISSION_VARIANTS: tuple[Object, ...] = (
     {},
     {"securityContext": _RESTRICTED},
     {"resources": _RESOURCES},
@@ -78,7 +78,7 @@ class Client:
         if self._scenario.url:
             threading.Thread(target=self._follow, daemon=True).start()
 
-    def placed(self, command: str) -> str:
+    def wrap_command(self, command: str) -> str:
         """Wrap a shell command in `kubectl exec` if `--in-pod` was given."""
         if not self._scenario.in_pod:
             return command
@@ -102,11 +102,13 @@ class Client:
     def _targets(self, services: list[Object]) -> Iterator[Object]:
         scenario = self._scenario
         namespace = scenario.namespace
-        doors = list(map(destinations.of_ingress, self._items(kinds.INGRESS.path(namespace))))
+        entry_points = list(
+            map(destinations.of_ingress, self._items(kinds.INGRESS.path(namespace)))
+        )
         for route in self._items(f"{GATEWAY_API}/namespaces/{namespace}/httproutes"):
-            doors += destinations.of_route(route, self._items(f"{GATEWAY_API}/gateways"))
+            entry_points += destinations.of_route(route, self._items(f"{GATEWAY_API}/gateways"))
         for each in scenario.requests():
-            found = destinations.find(each.url, namespace, self._domain, services, doors)
+            found = destinations.find(each.url, namespace, self._domain, services, entry_points)
             yield found._asdict() | {
                 "source": each.source,
                 "url": each.url,
@@ -135,7 +137,7 @@ class Client:
         if scenario.in_pod:
             idle = ["sh", "-c", "while :; do sleep 3600; done"]
             containers.append({"name": "commands", "image": scenario.in_pod, "command": idle})
-        for concession in _CONCESSIONS:
+        for variant in _ADMISSION_VARIANTS:
             pod = {
                 "metadata": {
                     "generateName": NAME_PREFIX,
@@ -146,7 +148,7 @@ class Client:
                     "restartPolicy": "Never",
                     "automountServiceAccountToken": False,
                     "tolerations": [{"operator": "Exists"}],
-                    "containers": [each | concession for each in containers],
+                    "containers": [each | variant for each in containers],
                 },
             }
             try:

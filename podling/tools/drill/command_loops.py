@@ -10,7 +10,7 @@ from pathlib import Path
 from podling.cluster.waiting import Deadline
 from podling.tools.drill.record import ERROR, TIMEOUT, Request
 from podling.tools.drill.scenario import NUMBER
-from podling.tools.judging.commands import Command, CommandError, ending
+from podling.tools.judging.commands import Command, CommandError, read_log_end
 from podling.tools.preview.secrecy import Secrecy
 
 CHECK, WRITE, READ = "--check", "--write", "--read"
@@ -36,7 +36,7 @@ class Shell:
         if (status := command.status) == 0:
             return ""
         problem = "it did not end in time" if status is None else f"exit status {status}"
-        output = " ".join(self.secrecy.output(ending(command.log)).split())
+        output = " ".join(self.secrecy.output(read_log_end(command.log)).split())
         return f"{problem}: {output[-ERROR_MAX:]}" if output else problem
 
 

@@ -18,7 +18,7 @@ class Destination(NamedTuple):
     port: int
 
 
-class Door(NamedTuple):
+class EntryPoint(NamedTuple):
     """An Ingress, or an HTTPRoute at one listener of a Gateway."""
 
     name: str
@@ -28,12 +28,12 @@ class Door(NamedTuple):
     """0 for an Ingress, which uses port 80 or 443 even if the URL names a published host port."""
 
 
-def of_ingress(ingress: Object) -> Door:
+def of_ingress(ingress: Object) -> EntryPoint:
     hosts = [rule.get("host") or "localhost" for rule in ingress["spec"].get("rules") or [{}]]
-    return Door(meta.name(ingress), hosts, _addresses(ingress))
+    return EntryPoint(meta.name(ingress), hosts, _addresses(ingress))
 
 
-def of_route(route: Object, gateways: Sequence[Object]) -> Iterator[Door]:
+def of_route(route: Object, gateways: Sequence[Object]) -> Iterator[EntryPoint]:
     parents = {
         meta.join_key(each.get("namespace") or meta.namespace(route), each["name"])
         for each in route["spec"].get("parentRefs", ())
@@ -43,11 +43,15 @@ def of_route(route: Object, gateways: Sequence[Object]) -> Iterator[Door]:
         addresses = [each["value"] for each in listed if each.get("type") != "Hostname"]
         for listener in gateway["spec"]["listeners"]:
             hosts = route["spec"].get("hostnames") or [listener.get("hostname", "localhost")]
-            yield Door(meta.name(route), hosts, addresses, listener["port"])
+            yield EntryPoint(meta.name(route), hosts, addresses, listener["port"])
 
 
 def find(
-    url: str, namespace: str, domain: str, services: Sequence[Object], doors: Sequence[Door]
+    url: str,
+    namespace: str,
+    domain: str,
+    services: Sequence[Object],
+    entry_points: Sequence[EntryPoint],
 ) -> Destination:
     """Resolve a URL among all Services and one namespace's entry points. Raises DrillError."""
     parts = urlsplit(url)
@@ -57,12 +61,12 @@ def find(
     for service in services:
         if found := _of_service(service, host, parts.port or usual_port, namespace, domain):
             return found
-    for door in doors:
-        is_open = door.port in (0, parts.port or usual_port)
-        if is_open and (found := _of_door(door, host, door.port or usual_port)):
+    for entry in entry_points:
+        is_open = entry.port in (0, parts.port or usual_port)
+        if is_open and (found := _of_entry_point(entry, host, entry.port or usual_port)):
             return found
     known = {meta.name(each) for each in services if meta.namespace(each) == namespace}
-    known |= {f"{each.name}:{each.port}" if each.port else each.name for each in doors}
+    known |= {f"{each.name}:{each.port}" if each.port else each.name for each in entry_points}
     raise DrillError(
         f"{url} names no Service, Ingress or HTTPRoute; the namespace {namespace} has: "
         f"{', '.join(sorted(known)) or 'none'}"
@@ -86,14 +90,14 @@ def _of_service(
     return Destination(host, address, port)
 
 
-def _of_door(door: Door, host: str, port: int) -> Destination | None:
-    if host == door.name and host not in door.hosts:
-        host = door.hosts[0].replace("*", "drill")
-    if not any(fnmatchcase(host, each) for each in (*door.hosts, *door.addresses)):
+def _of_entry_point(entry: EntryPoint, host: str, port: int) -> Destination | None:
+    if host == entry.name and host not in entry.hosts:
+        host = entry.hosts[0].replace("*", "drill")
+    if not any(fnmatchcase(host, each) for each in (*entry.hosts, *entry.addresses)):
         return None
-    if not door.addresses:
+    if not entry.addresses:
         raise DrillError(f"the Ingress or Gateway of {host} has no IP address in its status")
-    return Destination(host, door.addresses[0], port)
+    return Destination(host, entry.addresses[0], port)
 
 
 def _addresses(obj: Object) -> list[str]:

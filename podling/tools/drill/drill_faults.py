@@ -89,7 +89,7 @@ class DrillFaults:
     @_uninterrupted()
     def kill(self, node: str) -> None:
         """Kill a node silently. Neither `up` nor the supervisor starts it before `restore`."""
-        hit = self._running(node)
+        hit = self._running_node(node)
         self._cluster.check_startable()
         fault = Fault(faults.KILL, node, faults.EVERYBODY, named=BY_DRILL, processes=hit.processes)
         self._injector.begin([fault], ends=self._targets.addresses())
@@ -98,7 +98,7 @@ class DrillFaults:
     @_uninterrupted()
     def cut(self, node: str) -> None:
         """Cut a node off from everybody."""
-        self._running(node)
+        self._running_node(node)
         fault = Fault(faults.CUT, node, faults.EVERYBODY, loss=1.0, named=BY_DRILL)
         self._injector.begin([fault], ends=self._targets.addresses())
 
@@ -131,7 +131,7 @@ class DrillFaults:
         except LauncherError as error:
             raise ChaosError(f"{error}; end what the drill left with: podling up") from error
 
-    def _running(self, node: str) -> Target:
+    def _running_node(self, node: str) -> Target:
         hit = self._targets.resolve(node)
         if hit.node != node or not all(map(self._cluster.pid, hit.processes)):
             raise ChaosError(f"{node} is not a running node; see: podling status")

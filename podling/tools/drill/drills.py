@@ -52,14 +52,14 @@ def plan(workloads: Iterable[Workload], scenario: Scenario) -> list[Drill]:
     return [each for each in drills if each in chosen]
 
 
-def drained(pods: Iterable[Object]) -> list[Object]:
+def pods_to_drain(pods: Iterable[Object]) -> list[Object]:
     """Return the pods that `kubectl drain --ignore-daemonsets` would have to evict."""
     return [pod for pod in pods if _controller(pod) not in ("DaemonSet", "Node")]
 
 
-def bystander(kind: str, pods: Sequence[Object], namespace: str) -> str:
+def collateral_damage(kind: str, pods: Sequence[Object], namespace: str) -> str:
     """Describe a drill's harm to a pod without a controller or in another namespace, if any."""
-    for pod in drained(pods) if kind == DRAIN else pods:
+    for pod in pods_to_drain(pods) if kind == DRAIN else pods:
         if not _controller(pod):
             return f"that would destroy the pod {meta.key(pod)}, which has no controller"
         if meta.namespace(pod) != namespace:

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from podling.cluster.state import sightings
 from podling.tools.drill import causes, drills
 from podling.tools.drill.client_script import BUSY_PAGE_SECONDS
-from podling.tools.drill.record import NEVER, Life, Record
+from podling.tools.drill.record import NEVER, PodHistory, Record
 
 LOAD = "load"
 """The placeholder address for the client pod, and for any caller that is not a pod."""
@@ -28,7 +28,7 @@ def calls(record: Record) -> set[tuple[str, str]]:
     return {(caller, called) for caller, called in found if called in pods}
 
 
-def involved(record: Record, first: Iterable[str] | None = None) -> set[str]:
+def reached_workloads(record: Record, first: Iterable[str] | None = None) -> set[str]:
     """Return the workloads reachable from the load, or from the addresses `first` if given.
 
     Calls count in both directions, because a worker fetches what was written to its queue.
@@ -43,7 +43,7 @@ def involved(record: Record, first: Iterable[str] | None = None) -> set[str]:
     return {each.workload for each in record.lives.values() if each.address in reached}
 
 
-def entrances(record: Record, source: str) -> set[str]:
+def responding_addresses(record: Record, source: str) -> set[str]:
     """Return the addresses that the responses to a URL have come from."""
     requests = [each for each in record.requests if each.source == source]
     clients = {f"{record.client_address}:{each.port}" for each in requests}
@@ -68,7 +68,7 @@ def is_dependency(record: Record) -> bool:
     return bool(callers - {drilled, None})
 
 
-def stops(record: Record, sources: set[str]) -> Iterator[tuple[str, bool]]:
+def shutdown_coverage(record: Record, sources: set[str]) -> Iterator[tuple[str, bool]]:
     """Yield (workload, is_tested) for the slow requests to pods that were later stopped.
 
     A request has tested graceful shutdown if it was in flight at SIGTERM, or if the server had
@@ -77,7 +77,7 @@ def stops(record: Record, sources: set[str]) -> Iterator[tuple[str, bool]]:
     served = [each for each in record.requests if not each.failure]
     slow = sources - {each.source for each in served if each.end - each.start < BUSY_PAGE_SECONDS}
     tracer = causes.Tracer(record)
-    latest: dict[int, Life] = {}
+    latest: dict[int, PodHistory] = {}
     for each in served:
         if each.source not in slow or not (endpoint := tracer.endpoint(each)):
             continue
@@ -90,15 +90,15 @@ def stops(record: Record, sources: set[str]) -> Iterator[tuple[str, bool]]:
         latest[each.sender] = pod
 
 
-def survivors(record: Record) -> list[Life]:
+def survivors(record: Record) -> list[PodHistory]:
     """Return the pods of the drilled workload from before the fault that were not deleted."""
     before = record.ready(record.drill.workload, record.began)
     return [each for each in before if each.deleted == NEVER]
 
 
-def doubt(record: Record) -> str:
+def why_inconclusive(record: Record) -> str:
     """Return why a round without findings is inconclusive, or "" if it has passed."""
-    if not record.failures() and not involved(record):
+    if not record.failures() and not reached_workloads(record):
         return "no request was seen to reach a pod of the application"
     if record.drill.kind == drills.ROLLOUT and (left := survivors(record)):
         return f"{left[0].name} was not replaced"
@@ -113,7 +113,7 @@ def has_changed(record: Record) -> bool:
 def remarks(record: Record) -> Iterator[str]:
     """Yield caveats about a round that has passed."""
     workload = record.drill.workload
-    if workload and not record.failures() and workload not in involved(record):
+    if workload and not record.failures() and workload not in reached_workloads(record):
         yield f"the requests do not seem to depend on {workload}"
     if record.quiet and record.failures():
         yield f"requests failed {record.quiet:.0f} s after a restart without traffic"

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from podling.kube.objects.meta import Object
 from podling.tools.drill import causes, drills
 from podling.tools.drill.findings import Finding
-from podling.tools.drill.record import NEVER, Life, Record
+from podling.tools.drill.record import NEVER, PodHistory, Record
 from podling.tools.judging.report_text import counted
 
 LINES_MAX = 3
@@ -31,7 +31,7 @@ def log_lines(finding: Finding, record: Record, logs: Mapping[tuple[str, str], s
     `logs` has the round's output by the pod's UID and the container. Lines that differ only in
     numbers count once, where they first appear, so that an access log does not bury the rest.
     """
-    concerned = {finding.workload, record.drill.workload} - {""} or record.hit()
+    concerned = {finding.workload, record.drill.workload} - {""} or record.affected_workloads()
 
     def distance(key: tuple[str, str]) -> tuple[bool, ...]:
         pod = record.lives[key[0]]
@@ -71,7 +71,7 @@ def absences(record: Record) -> list[str]:
 
 def storage(record: Record) -> Iterator[str]:
     """Describe the mounted claims and the files outside them, for one pod per affected workload."""
-    for workload in sorted(record.hit()):
+    for workload in sorted(record.affected_workloads()):
         pods = record.ready(workload, record.began)
         for pod in sorted(pods, key=lambda each: _absence(each, record))[:1]:
             for name, claims in pod.claim_mounts().items():
@@ -81,7 +81,7 @@ def storage(record: Record) -> Iterator[str]:
                 yield f"{pod.name}/{name} mounts {mounts or 'no claim'}{outside}"
 
 
-def _absence(pod: Life, record: Record) -> tuple[float, float]:
+def _absence(pod: PodHistory, record: Record) -> tuple[float, float]:
     """Return when a pod from before the fault left, and when it or a replacement was Ready."""
     if pod.ready_since(record.began) == NEVER:
         return NEVER, NEVER

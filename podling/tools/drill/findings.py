@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from podling.cluster.config.timings import PROFILES, Timings
 from podling.tools.drill import causes, drills, evidence
 from podling.tools.drill.causes import Blame, Suspect
-from podling.tools.drill.record import NEVER, REFUSED, Life, Record, Request
+from podling.tools.drill.record import NEVER, REFUSED, PodHistory, Record, Request
 from podling.tools.judging.report_text import counted
 
 CROSSINGS_MAX = 2
@@ -91,19 +91,21 @@ def of_failures(record: Record) -> Iterator[Finding]:
             )
         elif cause == causes.UNKNOWN:
             is_outage = record.drill.kind in drills.ABRUPT
-            summary = _unexplained(record, record.failures() if is_outage else [*group], suspects)
+            summary = _describe_unknown(
+                record, record.failures() if is_outage else [*group], suspects
+            )
             seen += history(record)
         elif cause in _WHY_NOT_STOPPED and container in suspects[0].pod.kills:
-            summary = _killed(cause, suspects[0].pod, container)
+            summary = _describe_kill(cause, suspects[0].pod, container)
         else:
-            summary = _at_pods(cause, suspects, container)
+            summary = _describe_pod_failures(cause, suspects, container)
         if record.drill.kind in drills.ABRUPT:
             summary = f"Requests did not succeed again within {record.recovery:g} s: {summary}"
         pod = suspects[0].pod.name if suspects else ""
         yield Finding(cause, workload, summary, seen, pod=pod, container=container)
 
 
-def weakness(record: Record) -> str:
+def missing_redundancy(record: Record) -> str:
     """Describe the single replica or single node behind a tolerated outage, or return ""."""
     for cause, workload, *_ in map(causes.Tracer(record).blame, record.failures()):
         if cause == causes.ONE_REPLICA:
@@ -123,13 +125,13 @@ def of_kills(record: Record) -> Iterator[Finding]:
         # When a shell ends, the server under it is killed at once.
         for name in sorted(pod.kills.keys() | (pod.unclean & pod.interior.shells.keys())):
             cause = causes.Tracer(record).why_not_stopped(pod, name) or causes.IGNORES_SIGTERM
-            summary = _killed(cause, pod, name)
+            summary = _describe_kill(cause, pod, name)
             yield Finding(cause, pod.workload, summary, pod=pod.name, container=name)
 
 
 def of_restarts(record: Record) -> Iterator[Finding]:
     """Yield a finding for each pod that restarted as a side effect, if requests failed too."""
-    for pod in record.casualties() if _forbidden_failures(record) else ():
+    for pod in record.collateral_restarts() if _forbidden_failures(record) else ():
         when = _period(record, [pod.restarted])
         if name := pod.probed_out:
             summary = f"A failing probe restarted the container {name} of {pod.name} {when}."
@@ -167,7 +169,9 @@ def of_lost(record: Record, lost: Mapping[int, float]) -> Finding:
     seen = [f"the first is {min(lost)}, and the last is {max(lost)}", *history(record)]
     workload = record.drill.workload
     cause = causes.LOST_DATA
-    if (hit := record.hit()) and all(evidence.is_worker(record, each) for each in hit):
+    if (hit := record.affected_workloads()) and all(
+        evidence.is_worker(record, each) for each in hit
+    ):
         workload = workload or min(hit)
         cause = causes.DROPS_JOBS
         summary += (
@@ -223,7 +227,7 @@ def upstream_outage(record: Record, timings: Timings) -> float | None:
     if seconds < timings.node_monitor_grace_period / 2:  # It did not wait for Kubernetes.
         return seconds
     new = [each for each in record.lives.values() if record.began < each.created < record.ended]
-    if new and weakness(record):
+    if new and missing_redundancy(record):
         return seconds + eviction_delay(upstream) - eviction_delay(timings)
     if seconds > timings.node_monitor_grace_period + record.lag + NOTICING_SECONDS:
         return None  # It waited for something else, such as the application's own failover.
@@ -245,7 +249,7 @@ def _forbidden_failures(record: Record) -> list[Request]:
     return [] if kind == drills.RESTART_ALL else failures
 
 
-def _at_pods(cause: str, suspects: Sequence[Suspect], container: str) -> str:
+def _describe_pod_failures(cause: str, suspects: Sequence[Suspect], container: str) -> str:
     """Describe the failures at the first pod, and count those at its siblings."""
     pod = suspects[0].pod
     own = [each for each in suspects if each.pod is pod]
@@ -280,7 +284,7 @@ def _at_pods(cause: str, suspects: Sequence[Suspect], container: str) -> str:
     return f"{counted(len(own), 'request')} {verb} {pod.name} {text}"
 
 
-def _killed(cause: str, pod: Life, container: str) -> str:
+def _describe_kill(cause: str, pod: PodHistory, container: str) -> str:
     if container not in pod.kills:
         return f"The container {container} of {pod.name} ended abruptly.{_WHY_NOT_STOPPED[cause]}"
     time = pod.kills[container]
@@ -291,7 +295,9 @@ def _killed(cause: str, pod: Life, container: str) -> str:
     )
 
 
-def _unexplained(record: Record, failures: Sequence[Request], suspects: Sequence[Suspect]) -> str:
+def _describe_unknown(
+    record: Record, failures: Sequence[Request], suspects: Sequence[Suspect]
+) -> str:
     pods = ", ".join(sorted({each.pod.name for each in suspects}))
     where = f" at {pods}" if pods else ""
     when = _period(record, [each.start for each in failures])

@@ -18,7 +18,7 @@ from podling.node import mount_table
 from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.process_files import ProcessFiles, StateError
 from podling.node.runtime.shim.protocol import ProcessRecord
-from podling.tools.drill.record import Connection, Interior
+from podling.tools.drill.record import Connection, Inspection
 
 ENTRIES_MAX = 200
 """The most directories per mount, and files per directory, to search for written files."""
@@ -30,20 +30,20 @@ _SOCKET = re.compile(r"(\w{8}):(\w{4}) \w*?(\w{8}):\w{4} (\w\w) ")
 """Matches a row of /proc/net/tcp or tcp6, where an IPv4 address is the last eight hex digits."""
 
 
-def inspect(layout: Layout, pod: Object) -> Interior:
+def inspect(layout: Layout, pod: Object) -> Inspection:
     """Return a pod's sockets and SIGTERM-swallowing shells, which are empty if it has ended."""
-    found = Interior()
+    found = Inspection()
     address = pod["status"].get("podIP", "")
     for name, process in _containers(layout, pod).items():
         with contextlib.suppress(OSError):
             if not found.listening:
                 _read_sockets(process.pid, address, found)
-        for shell in _deaf_shells(process.pid):
+        for shell in _shells_swallowing_sigterm(process.pid):
             found.shells[name] = shell
     return found
 
 
-def written(
+def written_files(
     layout: Layout, pod: Object, claims: Mapping[str, Collection[str]]
 ) -> dict[str, list[str]]:
     """Return the files that each container has written outside its claims' paths, newest first."""
@@ -89,7 +89,7 @@ def _files(pid: int, claims: Collection[str]) -> Iterator[tuple[int, str]]:
                         yield status.st_mtime_ns, str(inside / name)
 
 
-def _read_sockets(pid: int, address: str, found: Interior) -> None:
+def _read_sockets(pid: int, address: str, found: Inspection) -> None:
     for table in Path(f"/proc/{pid}/net").glob("tcp*"):
         for local, port, remote, state in _SOCKET.findall(table.read_text()):
             is_own = _address(local) == address
@@ -105,7 +105,7 @@ def _address(digits: str) -> str:
     return socket.inet_ntoa(struct.pack("=I", int(digits, 16)))
 
 
-def _deaf_shells(first: int) -> Iterator[tuple[list[str], list[str]]]:
+def _shells_swallowing_sigterm(first: int) -> Iterator[tuple[list[str], list[str]]]:
     """Yield the command lines of each shell without a SIGTERM handler and its child with one."""
     for pid in (first, *process_table.descendants(first)):
         with contextlib.suppress(OSError):

@@ -62,7 +62,7 @@ class Load:
         self.logs = PodLogs(context.layout)
 
     @contextlib.contextmanager
-    def applied(self) -> Iterator[None]:
+    def running(self) -> Iterator[None]:
         """Send requests during the block, which begins when they succeed.
 
         In a quiet round, they are sent only from `end_quiet` on.
@@ -82,7 +82,7 @@ class Load:
 
     def end_quiet(self) -> None:
         """When all pods have been Ready for the quiet time, send each source's first request."""
-        if self.wait_while_moving(lambda: not self._observer.trouble()):
+        if self.wait_while_progressing(lambda: not self._observer.why_unhealthy()):
             self.wait(lambda: False, self._record.quiet)
         self._start()
         self.wait(lambda: {e.source for e in self._record.requests} == set(self._sources), NEVER)
@@ -102,7 +102,7 @@ class Load:
     def wait(self, condition: Callable[[], object], seconds: float) -> bool:
         def is_met() -> object:
             seen = self._context.faults.sightings()
-            self._observer.look()
+            self._observer.refresh()
             self._record.see_pods(self._observer.pods, self._context.clock())
             self._record.see_workloads(self._observer.workloads.values())
             self._record.see_nodes(seen)
@@ -114,7 +114,7 @@ class Load:
 
         return self._observer.wait(is_met, seconds)
 
-    def wait_while_moving(self, condition: Callable[[], object]) -> bool:
+    def wait_while_progressing(self, condition: Callable[[], object]) -> bool:
         """Wait for a condition, with a timeout that restarts when a pod becomes Ready or ends."""
 
         def is_stalled() -> bool:
@@ -133,7 +133,7 @@ class Load:
         return self.has_been_calm(self._record.last_change())
 
     def has_been_calm(self, since: float, seconds: float = CALM_SECONDS) -> bool:
-        return self._record.calm(self._sources, since) >= seconds
+        return self._record.calm_seconds(self._sources, since) >= seconds
 
     def finish(self, command: Command) -> str:
         """Wait for a command, and return its error. Raises DrillError if it hangs."""
@@ -155,7 +155,7 @@ class Load:
         fewest = NEVER
         while self._scenario.read:
             is_last = not deadline.remaining
-            error = self.finish(shell.start(READ, self._client.placed(self._scenario.read)))
+            error = self.finish(shell.start(READ, self._client.wrap_command(self._scenario.read)))
             missing = ledger.missing(shell.logs / READ)
             if not (error or missing):
                 break
@@ -173,7 +173,7 @@ class Load:
         wanted = url_requests.per_second(self._scenario.rate) or COMMANDS_PER_SECOND
         rate, _ = self._context.paces.setdefault(name, (wanted, 0))
         self._sources.append(name)
-        self._loop.start(name, map(self._client.placed, texts), 1 / rate)
+        self._loop.start(name, map(self._client.wrap_command, texts), 1 / rate)
 
     def _warm_up(self) -> None:
         """Wait until requests succeed steadily. Raises FailsWithoutFault if they keep failing."""
@@ -205,10 +205,12 @@ class Load:
             elif life := record.lives.get(meta.uid(pod)):
                 life.interior = inspector.inspect(self._context.layout, pod)
                 if self._scenario.write:
-                    life.written = inspector.written(self._context.layout, pod, life.claim_mounts())
+                    life.written = inspector.written_files(
+                        self._context.layout, pod, life.claim_mounts()
+                    )
         for each in self._scenario.requests():
             if each.method == "GET" and not (each.header or each.expect_status):
-                first = evidence.entrances(record, each.source)
+                first = evidence.responding_addresses(record, each.source)
                 served = (one.workload for one in record.lives.values() if one.address in first)
                 record.paths |= dict.fromkeys(served, urlsplit(each.url).path or "/")
 

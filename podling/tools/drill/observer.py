@@ -15,7 +15,7 @@ from podling.tools.drill.drill_faults import CLIENT_LABEL
 from podling.tools.drill.record import Record
 from podling.tools.drill.workloads import Workload
 
-LOOK_SECONDS = 0.2
+POLL_SECONDS = 0.2
 _SETTINGS = kinds.SERVICE, kinds.SECRET, kinds.CONFIG_MAP, kinds.INGRESS, kinds.NETWORK_POLICY
 _LOST = ("node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready")
 
@@ -38,7 +38,7 @@ class Observer:
     def items(self, kind: Kind) -> list[Object]:
         return list(self.api.request("GET", kind.path(self._namespace))["items"])
 
-    def look(self) -> None:
+    def refresh(self) -> None:
         # Controllers come first, so that the pods are never older than a status that counts them.
         controllers = {
             f"{name}/{meta.name(each)}": each
@@ -57,12 +57,12 @@ class Observer:
             return bool(condition())
 
         try:
-            return Deadline(seconds).wait_for(is_met, str, LOOK_SECONDS)
+            return Deadline(seconds).wait_for(is_met, str, POLL_SECONDS)
         except WaitTimeout:
             return False
 
-    def trouble(self) -> str:
-        return "; ".join(filter(None, (each.trouble() for each in self.workloads.values())))
+    def why_unhealthy(self) -> str:
+        return "; ".join(filter(None, (each.why_unhealthy() for each in self.workloads.values())))
 
     def ready_nodes(self, *, schedulable: bool = False) -> list[str]:
         """Return the real nodes that are in contact with the API."""

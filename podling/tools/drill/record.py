@@ -46,7 +46,7 @@ class Connection(NamedTuple):
 
 
 @dataclass(slots=True)
-class Interior:
+class Inspection:
     """A pod's listening ports, connections and shells at one moment, as read from /proc."""
 
     listening: set[int] = field(default_factory=set)
@@ -60,7 +60,7 @@ class Interior:
 
 
 @dataclass(slots=True)
-class Life:
+class PodHistory:
     """A pod's history. The time of an event is `NEVER` until it has happened."""
 
     name: str
@@ -85,9 +85,9 @@ class Life:
     """A container that the kubelet stopped without a pod deletion, as after a failed probe."""
     gone: float = NEVER
     spec: Object = field(default_factory=dict)
-    interior: Interior = field(default_factory=Interior)
+    interior: Inspection = field(default_factory=Inspection)
     """The inspection from just before the fault."""
-    later: Interior | None = None
+    later: Inspection | None = None
     """The inspection from after its SIGTERM, if the pod kept running."""
     written: dict[str, list[str]] = field(default_factory=dict)
     """The files that each container had written outside claims before the fault, newest first."""
@@ -156,13 +156,13 @@ class Record:
     """When the drill began to restart pods in search of a cause."""
     now: float = 0.0
     """The time of the latest poll of the pods."""
-    lives: dict[str, Life] = field(default_factory=dict)
+    lives: dict[str, PodHistory] = field(default_factory=dict)
     requests: list[Request] = field(default_factory=list)
     traffic: list[Sighting] = field(default_factory=list)
     client_address: str = ""
     serving: set[str] = field(default_factory=set)
     """The workloads that are behind a Service."""
-    client: Interior = field(default_factory=Interior)
+    client: Inspection = field(default_factory=Inspection)
     pod_addresses: set[str] = field(default_factory=set)
     """The pod IPs of all namespaces, except the client's."""
     controllers: dict[str, Object] = field(default_factory=dict)
@@ -196,7 +196,7 @@ class Record:
         self.now = now
         present = {meta.uid(pod): pod for pod in pods if workloads.owner(pod)}
         for uid, pod in present.items():
-            life = self.lives.setdefault(uid, Life(meta.name(pod), workloads.owner(pod), now))
+            life = self.lives.setdefault(uid, PodHistory(meta.name(pod), workloads.owner(pod), now))
             life.node = pod_state.node_name(pod)
             life.address = pod["status"].get("podIP") or life.address
             if now > self.began and pod_state.restarts(pod) > life.restarts:
@@ -236,7 +236,7 @@ class Record:
                 if each.kind == sightings.KILLED:
                     life.kills[each.container] = each.time
 
-    def casualties(self) -> list[Life]:
+    def collateral_restarts(self) -> list[PodHistory]:
         """Return the pods whose containers restarted although the fault did not target them."""
         is_crash = self.drill.kind == CRASH
         return [
@@ -248,7 +248,7 @@ class Record:
             and not (is_crash and each.workload == self.drill.workload)
         ]
 
-    def callers(self, pod: Life) -> list[Life]:
+    def callers(self, pod: PodHistory) -> list[PodHistory]:
         """Return the pods of other workloads that had a connection to it just before the fault."""
         clients = pod.interior.clients
         others = (each for each in self.lives.values() if each.workload != pod.workload)
@@ -257,7 +257,7 @@ class Record:
     def failures(self, since: float = 0.0) -> list[Request]:
         return [each for each in self.requests if each.failure and each.start >= since]
 
-    def calm(self, sources: Sequence[str], since: float) -> float:
+    def calm_seconds(self, sources: Sequence[str], since: float) -> float:
         """Return for how long, after `since`, all requests are known to have succeeded."""
         requests = list(self.requests)  # Other threads add to it.
         settled = {each.source: each.settled for each in requests}
@@ -277,7 +277,7 @@ class Record:
         times = [time for each in self.lives.values() for time in (each.first_ready, each.gone)]
         return max((time for time in times if time != NEVER), default=0.0)
 
-    def hit(self) -> set[str]:
+    def affected_workloads(self) -> set[str]:
         """Return the workloads that the fault has hit."""
         return {self.drill.workload} - {""} | {
             each.workload
@@ -285,7 +285,7 @@ class Record:
             if each.created > self.began or (self.node and each.node == self.node)
         }
 
-    def ready(self, workload: str, time: float) -> list[Life]:
+    def ready(self, workload: str, time: float) -> list[PodHistory]:
         own = (each for each in self.lives.values() if each.workload == workload)
         return [each for each in own if each.ready_since(time) != NEVER]
 

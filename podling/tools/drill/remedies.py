@@ -11,7 +11,7 @@ from podling.kube.objects import label_selectors, meta
 from podling.kube.objects.meta import Object
 from podling.tools.drill import causes, drills
 from podling.tools.drill.findings import Finding
-from podling.tools.drill.record import NEVER, Life, Record
+from podling.tools.drill.record import NEVER, PodHistory, Record
 
 SHORT_GRACE_SECONDS = 3.0
 GRACE_SECONDS = 30
@@ -60,11 +60,11 @@ class Adviser:
         self._sleep = math.ceil(lag) + 3
         self._pods = [each for each in record.lives.values() if each.workload == finding.workload]
         named = (each for each in self._pods if each.name == finding.pod)
-        self._pod = next(named, Life("", "", 0.0))
+        self._pod = next(named, PodHistory("", "", 0.0))
         self._controller = record.controllers.get(finding.workload)
         template = self._controller["spec"]["template"] if self._controller else {}
         self._spec: Object = template.get("spec") or self._pod.spec
-        self._container = _named(self._spec, finding.container)
+        self._container = _find_container(self._spec, finding.container)
         self._budgets = [
             each
             for each in record.budgets
@@ -106,7 +106,7 @@ class Adviser:
     def _pre_stop(self) -> Remedy:
         name = self._finding.container
         hook = _hook(self._container)
-        if hook and hook != _hook(_named(self._pod.spec, name)):
+        if hook and hook != _hook(_find_container(self._pod.spec, name)):
             return Remedy(
                 "The new pods have a different `preStop` hook. Drill a rollout to judge it."
             )
@@ -130,7 +130,7 @@ class Adviser:
                 change["containers"].append({"name": other["name"], "lifecycle": lifecycle})
         if grace < self._sleep + SHORT_GRACE_SECONDS:
             change["terminationGracePeriodSeconds"] = self._sleep + GRACE_SECONDS
-        return Remedy(text, [self._of_pods(change)])
+        return Remedy(text, [self._pod_patch(change)])
 
     def _native_sidecar(self) -> Remedy:
         name = self._finding.container
@@ -159,7 +159,7 @@ class Adviser:
         if not is_inline or not parts or parts[2].split()[0] not in " ".join(server):
             return Remedy(text)
         changed = {"name": name, "command": [*start, f"{parts[1]}exec {parts[2]}"], "args": None}
-        return Remedy(text, [self._of_pods({"containers": [changed]})])
+        return Remedy(text, [self._pod_patch({"containers": [changed]})])
 
     def _exit_in_time(self) -> Remedy:
         name = self._finding.container
@@ -172,7 +172,7 @@ class Adviser:
         grace = self._spec.get("terminationGracePeriodSeconds", 0) + GRACE_SECONDS
         return Remedy(
             "Raise `terminationGracePeriodSeconds`, which includes the time of a `preStop` hook.",
-            [self._of_pods({"terminationGracePeriodSeconds": grace})],
+            [self._pod_patch({"terminationGracePeriodSeconds": grace})],
         )
 
     def _probe(self) -> Remedy:
@@ -192,7 +192,7 @@ class Adviser:
         probe: Object = dict.fromkeys(old.keys() & {"exec", "tcpSocket", "grpc"})
         probe |= {"httpGet": {"path": path, "port": port}, "timeoutSeconds": 5}
         changed = {"name": container["name"], "readinessProbe": probe}
-        return Remedy(text, [self._of_pods({"containers": [changed]})])
+        return Remedy(text, [self._pod_patch({"containers": [changed]})])
 
     def _second_replica(self) -> Remedy:
         patch = _patch(self._finding.workload, {"replicas": 2})
@@ -230,7 +230,7 @@ class Adviser:
             text = f"Remove the node from `nodeSelector`. {text}"
         elif self._spec.keys() & {"nodeName", "nodeSelector", "affinity"}:
             return Remedy(f"Check that their affinity and selectors allow several nodes. {text}")
-        return Remedy(text, [self._of_pods(change)])
+        return Remedy(text, [self._pod_patch(change)])
 
     def _budget(self) -> Remedy:
         names = list(map(meta.name, self._budgets))
@@ -302,7 +302,7 @@ class Adviser:
     def _selector(self) -> Object:
         return dict(self._controller["spec"]["selector"]) if self._controller else {}
 
-    def _of_pods(self, change: Object) -> list[str]:
+    def _pod_patch(self, change: Object) -> list[str]:
         return _patch(self._finding.workload, {"template": {"spec": change}})
 
 
@@ -310,7 +310,7 @@ def _patch(name: str, spec: Object) -> list[str]:
     return ["patch", name, "-p", json.dumps({"spec": spec})]
 
 
-def _named(spec: Object, name: str) -> Object:
+def _find_container(spec: Object, name: str) -> Object:
     return next((each for each in spec.get("containers", ()) if each["name"] == name), {})
 
 

@@ -21,7 +21,7 @@ from podling.tools.drill import (
 from podling.tools.drill.findings import Finding
 from podling.tools.drill.load import CATCH_UP_SECONDS, Load, RunContext
 from podling.tools.drill.observer import OutOfTime
-from podling.tools.drill.record import NEVER, Life, Record
+from podling.tools.drill.record import NEVER, PodHistory, Record
 from podling.tools.drill.scenario import DrillError
 from podling.tools.judging import known_secrets
 
@@ -60,7 +60,7 @@ class RoundRunner:
             drills.COMMAND: self._run_command,
         }[record.drill.kind]
         self._context.faults.lag(record.lag)
-        with self._load.applied():
+        with self._load.running():
             earlier_events = self._observer.warnings()
             record.began = self._context.clock()
             try:
@@ -74,16 +74,16 @@ class RoundRunner:
                 self._wind_down()
                 self._add_facts(earlier_events)
                 raise
-            self._judge()
+            self._collect_findings()
             self._add_facts(earlier_events)
 
-    def _judge(self) -> None:
+    def _collect_findings(self) -> None:
         record = self._record
         explained = list(findings.of_failures(record))
         self.findings += findings.of_restarts(record)
         if self.findings:  # The earlier findings account for failures without a known cause.
             explained = [each for each in explained if each.cause != causes.UNKNOWN]
-        self.doubt = evidence.doubt(record)
+        self.doubt = evidence.why_inconclusive(record)
         if any(each.cause == causes.UNKNOWN for each in explained) and self._fails_by_itself():
             explained = []
             self.doubt = "requests also fail without a fault; try a lower --rate"
@@ -180,7 +180,7 @@ class RoundRunner:
         node = self._record.node
         self._record.fault = f"a drain of {node}"
         self._context.faults.cordon(node)
-        self._evict(drills.drained(self._observer.pods_on(node)))
+        self._evict(drills.pods_to_drain(self._observer.pods_on(node)))
 
     def _evict(self, pods: Sequence[Object]) -> bool:
         """Retry the evictions until the pods are gone, and return whether they are."""
@@ -191,17 +191,19 @@ class RoundRunner:
         def is_over() -> bool:
             nonlocal restless
             for pod in pods:
-                if refusals.pop(meta.uid(pod), None) is not None and (why := self._ask(pod)):
+                if refusals.pop(meta.uid(pod), None) is not None and (
+                    why := self._request_eviction(pod)
+                ):
                     refusals[meta.uid(pod)] = why
-            if self._observer.trouble():
+            if self._observer.why_unhealthy():
                 restless = record.now
             if refusals:  # With all pods healthy, waiting longer would not change the budget.
                 return record.now - restless > CATCH_UP_SECONDS
             return set(map(meta.uid, pods)).isdisjoint(map(meta.uid, self._observer.pods))
 
-        has_ended = self._load.wait_while_moving(is_over)
+        has_ended = self._load.wait_while_progressing(is_over)
         if not has_ended:
-            self._find_stuck("The eviction did not end", list(refusals.values()))
+            self._report_stuck("The eviction did not end", list(refusals.values()))
         for pod in pods if has_ended else ():
             if why := refusals.get(meta.uid(pod)):
                 summary = f"{meta.name(pod)} cannot be evicted although all pods are Ready, so a "
@@ -210,7 +212,7 @@ class RoundRunner:
                 self.findings.append(Finding(causes.BUDGET_BLOCKS, workload, summary, [why]))
         return has_ended and not refusals
 
-    def _ask(self, pod: Object) -> str:
+    def _request_eviction(self, pod: Object) -> str:
         """Request an eviction, and return why it was refused."""
         eviction = {
             "apiVersion": "policy/v1",
@@ -234,7 +236,7 @@ class RoundRunner:
         restarts = life.restarts
         self._record.fault = f"a crash of {life.name}"
         self._context.injector.kill(f"pod/{life.name}", meta.namespace(pod))
-        self._load.wait_while_moving(lambda: life.restarts > restarts or life.deleted != NEVER)
+        self._load.wait_while_progressing(lambda: life.restarts > restarts or life.deleted != NEVER)
 
     def _lose_node(self) -> None:
         """Kill or partition the node, and wait until the application recovers or times out."""
@@ -268,7 +270,7 @@ class RoundRunner:
                 if services := {each for each in served if (each, lost.address) in endpoints}:
                     self._find_dead_connections(lost, services)
 
-    def _find_dead_connections(self, lost: Life, services: set[str]) -> None:
+    def _find_dead_connections(self, lost: PodHistory, services: set[str]) -> None:
         """Report the pods that stay connected to a lost pod despite other ready endpoints."""
         record = self._record
         pods = {meta.name(each): each for each in self._observer.pods}
@@ -328,11 +330,13 @@ class RoundRunner:
 
         def are_back() -> bool:
             own = self._observer.workloads
-            return not any(own[name].trouble() for name in record.hit() & own.keys())
+            return not any(
+                own[name].why_unhealthy() for name in record.affected_workloads() & own.keys()
+            )
 
         patience = timeout if record.drill.kind == drills.RESTART_ALL else record.recovery
-        while self._load.wait_while_moving(are_back):
-            if self._becomes_well(patience):
+        while self._load.wait_while_progressing(are_back):
+            if self._becomes_healthy(patience):
                 return True
             if are_back():
                 if self._restart_clients():
@@ -340,26 +344,26 @@ class RoundRunner:
                 break
             if record.now - record.ended > timeout + patience:  # Its pods keep coming and going.
                 break
-        self._find_stuck("The application did not recover", findings.errors(record.failures()))
+        self._report_stuck("The application did not recover", findings.errors(record.failures()))
         return False
 
-    def _becomes_well(self, seconds: float) -> bool:
+    def _becomes_healthy(self, seconds: float) -> bool:
         """Return whether the pods and requests recover within `seconds` plus the lag."""
         record = self._record
         limit = record.now + record.lag + seconds
 
         def is_decided() -> bool:
-            if self._observer.trouble():
+            if self._observer.why_unhealthy():
                 return record.now > limit
             return self._load.is_calm() or bool(record.failures(limit))
 
         self._load.wait(is_decided, NEVER)
-        return not self._observer.trouble() and not record.failures(limit)
+        return not self._observer.why_unhealthy() and not record.failures(limit)
 
     def _restart_clients(self) -> bool:
         """Restart the stateless workloads in turn, to find one that has failed to reconnect."""
         record = self._record
-        hit = record.hit()
+        hit = record.affected_workloads()
         seconds = record.now - max(t for each in record.lives.values() for t, _ in each.readiness)
         recent = record.failures()[-20:]
         tracer = causes.Tracer(record)
@@ -370,8 +374,8 @@ class RoundRunner:
             old = [p for p in workload.pods if record.lives[meta.uid(p)].created < record.began]
             if old and (servers := sorted(hit - {workload.name})):
                 self._delete(old)
-                self._load.wait_while_moving(lambda: not self._observer.trouble())
-                if self._becomes_well(causes.SLACK):
+                self._load.wait_while_progressing(lambda: not self._observer.why_unhealthy())
+                if self._becomes_healthy(causes.SLACK):
                     summary = (
                         f"Requests still failed {seconds:.0f} s after {' and '.join(servers)} had "
                         f"come back, and succeeded once the pods of {workload.name} were restarted."
@@ -381,14 +385,14 @@ class RoundRunner:
                     return True
         return False
 
-    def _find_stuck(self, what: str, seen: list[str]) -> None:
+    def _report_stuck(self, what: str, seen: list[str]) -> None:
         record = self._record
-        reason = self._observer.trouble() or "requests fail although all pods are Ready"
+        reason = self._observer.why_unhealthy() or "requests fail although all pods are Ready"
         if "exceeded quota" in reason and self._context.scenario.url:
             raise DrillError(f"{reason}. {client.QUOTA}")
         summary = f"{what} in {record.now - record.began:.0f} s: {reason}."
         seen = [*seen, *findings.history(record)]
-        troubled = (each.name for each in self._observer.workloads.values() if each.trouble())
+        troubled = (each.name for each in self._observer.workloads.values() if each.why_unhealthy())
         workload = record.drill.workload or next(troubled, "")
         self.findings.append(Finding(causes.STUCK, workload, summary, seen))
 

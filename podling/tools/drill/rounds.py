@@ -46,7 +46,7 @@ class Rounds:
             yield Round(lag, [pod for each in workloads.values() for pod in each.pods])
             return
         workload = workloads.get(drill.workload, Workload(drill.workload, 0))
-        self.left_out = self._obstacle(workload)
+        self.left_out = self._why_skipped(workload)
         if self.left_out:
             return
         if drill.kind in (drills.CRASH, *drills.OF_A_NODE):
@@ -72,7 +72,7 @@ class Rounds:
             long = loaded.recovery + max(loaded.lag, findings.outage(loaded))
             yield Round(loaded.lag, self._observer.workloads[name].pods, quiet=long)
 
-    def _obstacle(self, workload: Workload) -> str:
+    def _why_skipped(self, workload: Workload) -> str:
         kind = self._drill.kind
         if not workload.pods:
             return "it has no pods any more"
@@ -87,14 +87,16 @@ class Rounds:
     def _for_single_pods(self, workload: Workload) -> Iterator[Round]:
         """Hit one pod, or if they may have roles, each in turn, so that the primary is hit too."""
         kind = self._drill.kind
-        for name in list(map(meta.name, sorted(workload.pods, key=self._callers, reverse=True))):
+        for name in list(
+            map(meta.name, sorted(workload.pods, key=self._count_callers, reverse=True))
+        ):
             pods = [pod for pod in self._observer.pods if meta.name(pod) == name]
             if not pods:
                 continue
             node = pod_state.node_name(pods[0]) if kind in drills.OF_A_NODE else ""
             if node and not self._scenario.allow_disruption:
                 neighbors = self._observer.pods_on(node)
-                if harm := drills.bystander(kind, neighbors, self._scenario.namespace):
+                if harm := drills.collateral_damage(kind, neighbors, self._scenario.namespace):
                     self.left_out = f"{node} was not hit, since {harm}; see --allow-disruption"
                     continue
             yield Round(self._scenario.lag, pods, node)
@@ -102,7 +104,7 @@ class Rounds:
                 self.left_out = ""
                 return
 
-    def _callers(self, pod: Object) -> int:
+    def _count_callers(self, pod: Object) -> int:
         """Count the pods on other nodes that have a connection open to this pod."""
         clients = inspector.inspect(self._layout, pod).clients
         node = pod_state.node_name(pod)

@@ -82,7 +82,7 @@ class Runner:
             planned = drills.plan(observer.workloads.values(), self._scenario)
             self.report.drills = [Outcome(each.id) for each in planned]
             self._await_health(observer)
-            with self._recorded(observer.api), self._context(observer) as context:
+            with self._recording_timeline(observer.api), self._context(observer) as context:
                 self._run_all(context, planned)
         except OutOfTime:
             self._tally.give_up("the time budget ran out")
@@ -120,21 +120,23 @@ class Runner:
         observer = Observer(
             api, self._scenario.namespace, cluster.cluster_domain, Deadline(self._scenario.budget)
         )
-        observer.look()
+        observer.refresh()
         return observer
 
     def _await_health(self, observer: Observer) -> None:
         hollow = set(self._launcher.load().hollow_node_names)
 
         def is_healthy() -> bool:
-            observer.look()
+            observer.refresh()
             for pod in observer.pods:
                 if (node := pod_state.node_name(pod)) in hollow:
                     raise DrillError(f"{meta.name(pod)} runs no program: {node} is a hollow node")
-            return not observer.trouble()
+            return not observer.why_unhealthy()
 
         if not observer.wait(is_healthy, min(HEALTHY_SECONDS, self._scenario.timeout)):
-            raise DrillError(f"the application is unhealthy without a fault: {observer.trouble()}")
+            raise DrillError(
+                f"the application is unhealthy without a fault: {observer.why_unhealthy()}"
+            )
 
     @contextlib.contextmanager
     def _context(self, observer: Observer) -> Iterator[RunContext]:
@@ -177,7 +179,7 @@ class Runner:
         return commands.environment_for(layout.kubeconfig, layout.root / "run", hosts) | environment
 
     @contextlib.contextmanager
-    def _recorded(self, api: AdminClient) -> Iterator[None]:
+    def _recording_timeline(self, api: AdminClient) -> Iterator[None]:
         """Afterwards, write the timeline if it is wanted or there are findings."""
         recording = None
         with self._noting_timeline_errors():

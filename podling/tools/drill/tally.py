@@ -56,10 +56,12 @@ class Tally:
         self.charts.append(report.chart(record, found))
         if record.drill.kind not in (*drills.ABRUPT, drills.RESTART_ALL):
             stops = self.report.stops
-            for workload, is_tested in evidence.stops(record, self._limited):
+            for workload, is_tested in evidence.shutdown_coverage(record, self._limited):
                 stops[workload] = stops.get(workload) or is_tested or bool(found or ignored)
         if outcome.result != "failed":
-            weakness = findings.weakness(record) if record.drill.kind in drills.ABRUPT else ""
+            weakness = (
+                findings.missing_redundancy(record) if record.drill.kind in drills.ABRUPT else ""
+            )
             remarks = filter(None, [weakness, *evidence.remarks(record)])
             outcome.reason = "; ".join(remarks) or outcome.reason
         outcome.requests += len(record.requests)
@@ -99,7 +101,7 @@ class Tally:
         if self.report and not any(each.result == "passed" for each in self.report.drills):
             self.report.error = f"no drill was judged: {self.report.drills[0].reason}"
         elif self.report and self._scenario.require_all:
-            self.report.error = verdict.shortfall(self.report.cases())
+            self.report.error = verdict.require_all_error(self.report.cases())
 
     def _add(self, finding: Finding, record: Record) -> None:
         """Add a finding, or merge it into one with the same cause, workload and container.

@@ -54,7 +54,7 @@ class Workload:
             else ""
         )
 
-    def trouble(self) -> str:
+    def why_unhealthy(self) -> str:
         """Return why it is not yet healthy and at rest, or else nothing."""
         if troubles := list(filter(None, map(pod_trouble, self.pods))):
             return "; ".join(troubles[:3])

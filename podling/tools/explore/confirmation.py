@@ -57,7 +57,7 @@ class Confirmation:
             for group, result in zip(groups, results, strict=False):
                 verdicts.note_repeat(group, result)
         if not self._runs.is_out_of_time():
-            verdicts.forget_hasty()
+            verdicts.forget_premature()
 
     def _repeat(self, schedule: Schedule, first: Problem) -> Finding | Problem | None:
         """Return a finding if the problem occurs again, or else what has happened instead."""

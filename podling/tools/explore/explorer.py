@@ -73,7 +73,7 @@ class Explorer:
         """Explore in forks of an in-memory cluster. After Ctrl-C, `report` has what is known."""
         report = self.report
         try:
-            with preparation.prepared(cluster, self._scenario) as parent:
+            with preparation.prepared_fork(cluster, self._scenario) as parent:
                 self._explore_in(parent)
         except Interrupted:
             report.error = "the budget ended during the runs without faults, so no fault was tried"
@@ -90,7 +90,7 @@ class Explorer:
                 self._add_repeat(finding)
             hiding.hide_secrets(report)
         if self._scenario.require_all and not report.status:
-            report.error = verdict.shortfall(report.cases())
+            report.error = verdict.require_all_error(report.cases())
         return report
 
     @property
@@ -102,7 +102,7 @@ class Explorer:
         if self._scenario.sample:
             self._sample = Sample.read(parent, self._scenario)
             report.notes += self._sample.notes
-            steps = self._sample.life()
+            steps = self._sample.life_cycle_steps()
             report.scenario = replace(self._scenario, sample=None, steps=steps, trials=True)
         scenario = report.scenario
         self._runs = runs = Runs(parent, scenario, self._timelines)
@@ -118,10 +118,10 @@ class Explorer:
         # The trials need only the sample's creation.
         creation = replace(scenario, steps=scenario.steps[:CREATED]) if self._sample else scenario
         try:
-            baseline = self._learn(runs, creation if faults is None else scenario)
+            baseline = self._learn_baseline(runs, creation if faults is None else scenario)
         except (ExploreError, Looping):
             if self._sample and trials is not None and self._last_step > CREATED:
-                self._try(runs, self._learn(runs, creation), trials, None)
+                self._try(runs, self._learn_baseline(runs, creation), trials, None)
             raise
         search = self._try(runs, baseline, trials, faults)
         if faults is None:  # To count them would take further runs without faults.
@@ -129,16 +129,16 @@ class Explorer:
         report.notes += [f"Warning: {each}." for each in report.idle_options(self._scenario)]
         search.verdicts.check(is_out_of_time=runs.is_out_of_time())
 
-    def _subject(self, parent: ClusterFork, baseline: Baseline) -> Sample:
+    def _sample_from_steps(self, parent: ClusterFork, baseline: Baseline) -> Sample:
         """Choose the custom object for the trials, if the scenario has steps instead of a sample.
 
         It is the last one from the step in which the operator creates the most objects.
         """
-        steps = [step for step, given in enumerate(baseline.given) if step and given]
+        steps = [step for step, given in enumerate(baseline.custom_objects) if step and given]
         if not steps:
             raise ExploreError("trials need a step that creates a custom object")
         step = max(steps, key=lambda each: len(baseline.made[each]))
-        return Sample(parent, self._scenario, baseline.given[step][-1], step)
+        return Sample(parent, self._scenario, baseline.custom_objects[step][-1], step)
 
     def _try(
         self, runs: Runs, baseline: Baseline, trials: list[str] | None, faults: list[str] | None
@@ -148,18 +148,20 @@ class Explorer:
         chosen = []
         if trials is not None:
             first = baseline.until(CREATED) if self._sample else baseline
-            planned = Trials(runs, first, self._sample or self._subject(runs.parent, first))
+            planned = Trials(
+                runs, first, self._sample or self._sample_from_steps(runs.parent, first)
+            )
             search.faultless[Fault.TRIAL] = planned
             chosen += search.choose(list(planned.plan), trials)
         if faults is not None:
-            existing = [baseline.existing(step) for step in range(len(baseline.writes))]
+            existing = [baseline.existing_keys(step) for step in range(len(baseline.writes))]
             plan = schedules.plan(baseline.writes, existing)
             if self._sample:  # Changes and faults take turns, so that a short budget has both.
                 search.faultless[Fault.CHANGE] = Transitions(runs, baseline, self._sample)
                 pairs = zip_longest(self._sample.schedules(), plan)
                 plan = [each for pair in pairs for each in pair if each is not None]
             chosen += search.choose(plan, faults)
-        search.run(schedules.in_turn(chosen, self.report.earlier.tried))
+        search.run(schedules.prioritize(chosen, self.report.earlier.tried))
         return search
 
     def _add_repeat(self, finding: Finding) -> None:
@@ -171,7 +173,7 @@ class Explorer:
             text = dump(replace(self._scenario, only=only, patience=patience))
             finding.scenario = self._scenario.secrecy.command(text)
 
-    def _learn(self, runs: Runs, scenario: Scenario) -> Baseline:
+    def _learn_baseline(self, runs: Runs, scenario: Scenario) -> Baseline:
         """Build the baseline from runs without faults. Raises Looping if they never settle."""
         self._activity = "running the steps without faults"
         runs.is_out_of_time = lambda: self._elapsed >= scenario.budget
@@ -185,7 +187,7 @@ class Explorer:
             if runs.parallel == 1 or not isinstance(error.__cause__, Exited):
                 raise
         runs.parallel = 1
-        baseline = self._learn(runs, scenario)
+        baseline = self._learn_baseline(runs, scenario)
         self.report.notes.append(
             "The operator exits if another copy of it is running, so the runs took turns. If it "
             "listens on a port, write {port} in the place of that port's number."
@@ -210,7 +212,7 @@ class Explorer:
                 raise ExploreError(preparation.explain(run, stuck)) from stuck
             finally:
                 self._last_step = max(self._last_step, run.step)
-            errors = set(complaints.obstacles(run, seen))
+            errors = set(complaints.describe_obstacles(run, seen))
             with self._lock:
                 self.report.notes += [
                     f"Warning: without any fault, {text}. If that is not intended, the steps do "

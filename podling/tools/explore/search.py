@@ -44,7 +44,7 @@ class Search:
         report = self._report
         report.writes = sum(map(len, self._baseline.writes))
         self._plan = plan
-        chosen = schedules.chosen(plan, only)
+        chosen = schedules.select(plan, only)
         if count := len(plan) - len(chosen):
             report.left_out.append(counted(count, "trial" if plan[0].trial else "schedule"))
         for each in chosen:
@@ -81,7 +81,7 @@ class Search:
             work.insert(0, self._time_takeover)
         runs.each(lambda each: each(), work)
         self.activity = "trying again with more patience"
-        runs.each(self._try, self.verdicts.hasty())
+        runs.each(self._try, self.verdicts.premature_suspects())
         if not (tried := self.verdicts.tried):
             raise ExploreError(
                 f"the budget ended too soon; the runs without faults took {self._learning:.0f} s"
@@ -90,7 +90,7 @@ class Search:
             runs.patience.assume_the_longest()  # Its longest back-off may not have been seen.
 
     def _has_only_reserve_left(self) -> bool:
-        return self._elapsed() + self.verdicts.reserve(self._learning) >= self._budget
+        return self._elapsed() + self.verdicts.reserved_seconds(self._learning) >= self._budget
 
     def _time_takeover(self) -> None:
         seconds: float | None = 0.0

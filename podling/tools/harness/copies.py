@@ -78,7 +78,7 @@ def running(source: Source) -> Iterator[Copy]:
         ours, theirs = socket.socketpair()
         stack.enter_context(ours)
         with theirs, listen(ADDRESS, 0, BACKLOG) as listener:
-            cluster = _design(source, listener.getsockname()[1])
+            cluster = _cluster_config(source, listener.getsockname()[1])
             copy = Copy(root, cluster.api_url)
             _write_files(copy, cluster, source.namespace)
             if not (pid := os.fork()):
@@ -96,7 +96,7 @@ def running(source: Source) -> Iterator[Copy]:
             raise LauncherError(f"the copy has failed: {error}\n{log}") from None
 
 
-def _design(source: Source, port: int) -> Cluster:
+def _cluster_config(source: Source, port: int) -> Cluster:
     replica = ReplicaEntry("replica-1", 1, ADDRESS, port, port, port)
     return Cluster(
         version=VERSION,

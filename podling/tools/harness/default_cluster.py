@@ -27,8 +27,8 @@ def using(environment: Mapping[str, str]) -> Iterator[None]:
         _point_official_clients()
         for package in OFFICIAL_CLIENTS:
             for owner in ("configuration.Configuration", "api_client.ApiClient"):
-                stack.enter_context(_emptied(f"{package}.client.{owner}", "_default", None))
-        stack.enter_context(_emptied("kr8s._api.Api", "_instances", {}))
+                stack.enter_context(_empty_cache(f"{package}.client.{owner}", "_default", None))
+        stack.enter_context(_empty_cache("kr8s._api.Api", "_instances", {}))
         if os.path.isdir(sitecustomize.ACCOUNT):
             stack.enter_context(_hiding())
         # The code under test may have loaded its configuration when it was imported.
@@ -65,7 +65,9 @@ def _point_official_clients() -> None:
                 vars(module)["KUBE_CONFIG_DEFAULT_LOCATION"] = path
 
 
-def _emptied(owner: str, cache: str, empty: object) -> contextlib.AbstractContextManager[object]:
+def _empty_cache(
+    owner: str, cache: str, empty: object
+) -> contextlib.AbstractContextManager[object]:
     """Return a context that empties a class's cache attribute, if its module is imported."""
     module, _, name = owner.rpartition(".")
     found = getattr(sys.modules.get(module), name, None)

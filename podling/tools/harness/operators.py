@@ -123,7 +123,7 @@ class Operator:
         environment |= {"KUBECONFIG": kubeconfig, "PYTHONUNBUFFERED": "1"}
         environment |= {name: self._fill(value, kubeconfig) for name, value in self._env.items()}
         # The operator's own variables may have replaced ours.
-        environment = commands.without_detours(environment, self._cluster._unproxied)
+        environment = commands.with_direct_access(environment, self._cluster._unproxied)
         if self._webhooks:
             environment["TMPDIR"] = str(self._directory)
             self._serve_webhooks(self._webhooks, signer)
@@ -143,7 +143,7 @@ class Operator:
 
     def has_started(self) -> bool:
         """Return whether it has listed or watched since `spawn`, and serves its webhooks."""
-        return self._process is not None and not self._lacks()
+        return self._process is not None and not self._pending_startup_step()
 
     def start(self) -> None:
         """Start the process and wait until it `has_started`. Raises OperatorError."""
@@ -159,7 +159,8 @@ class Operator:
             self.kill()
             if not isinstance(error, WaitTimeout):
                 raise
-            what = f"the operator did not {self._lacks() or 'start'} within {self._timeout:g} s"
+            step = self._pending_startup_step() or "start"
+            what = f"the operator did not {step} within {self._timeout:g} s"
             raise OperatorError(f"{what}\n\n{self._log_section()}") from None
 
     def kill(self) -> None:
@@ -226,7 +227,7 @@ class Operator:
         if self._webhooks:
             self._webhooks.undo()
 
-    def _lacks(self) -> str:
+    def _pending_startup_step(self) -> str:
         """Return what it has yet to do in order to count as started."""
         if self._activity()["lists"] <= self._lists_before:
             return f"list or watch anything as {self.username} (does it read $KUBECONFIG?)"

@@ -45,11 +45,11 @@ def forwarding(api: AdminClient, path: str) -> Iterator[int]:
                 thread.join()
         except Exception as error:
             for failure in failures[:1]:
-                error.add_note(f"The port-forward failed: {_explained(failure, api, path)}")
+                error.add_note(f"The port-forward failed: {_failure_details(failure, api, path)}")
             raise
 
 
-def _explained(failure: BaseException, api: AdminClient, path: str) -> object:
+def _failure_details(failure: BaseException, api: AdminClient, path: str) -> object:
     """Return a failure's details. A refused handshake is repeated, as aiohttp drops its body."""
     if isinstance(failure, aiohttp.WSServerHandshakeError):
         with contextlib.suppress(OSError), contextlib.closing(api.connect()) as connection:

@@ -31,10 +31,10 @@ def of_namespace(api: AdminClient, namespace: str) -> Iterator[tuple[str, str]]:
     """Yield the titles and texts of a report on a namespace, or on all but `kube-system`."""
     try:
         events = _list(api, kinds.EVENT, namespace)
-        pods = sorted(_list(api, kinds.POD, namespace), key=_is_well)
+        pods = sorted(_list(api, kinds.POD, namespace), key=_is_healthy)
         sections = [
             ("Events", _events(each for each in events if _is_about_a_test(each))),
-            ("unready pods", "\n".join(_problem(pod) for pod in pods if not _is_well(pod))),
+            ("unready pods", "\n".join(_problem(pod) for pod in pods if not _is_healthy(pod))),
         ]
         yield from (section for section in sections if section[1])
         for pod in pods[:PODS_MAX]:
@@ -64,7 +64,7 @@ def _events(events: Iterable[Object]) -> str:
     return "\n".join(lines)
 
 
-def _is_well(pod: Object) -> bool:
+def _is_healthy(pod: Object) -> bool:
     succeeded = pod["status"].get("phase") == "Succeeded"
     return succeeded or conditions.status_of(pod, "Ready") == conditions.TRUE
 

@@ -29,7 +29,7 @@ class CommandError(LauncherError):
 
 def refuse_other_clusters(command: str | Sequence[str]) -> None:
     """Raise CommandError if the command names a kubeconfig, a context or a server."""
-    if found := other_clusters.named_in(command):
+    if found := other_clusters.find_cluster_argument(command):
         raise CommandError(
             f"{found} could lead to another cluster, so this command was not run: "
             f"{as_text(command)}\nLeave it out: $KUBECONFIG already names the cluster to use."
@@ -42,7 +42,7 @@ def environment_for(kubeconfig: Path, directory: Path, hosts: Sequence[str]) -> 
     kept = {name: value for name, value in os.environ.items() if not leads_away(name)}
     # kubectl and podling may be installed in a virtual environment that is not active.
     path = [*os.get_exec_path(), os.path.dirname(sys.executable)]
-    return without_detours(kept, hosts) | {
+    return with_direct_access(kept, hosts) | {
         "KUBECONFIG": str(kubeconfig),
         # kubectl keeps discovery on disk for hours; each cluster gets a cache of its own.
         "KUBECACHEDIR": str(directory / "kubectl-cache"),
@@ -52,7 +52,7 @@ def environment_for(kubeconfig: Path, directory: Path, hosts: Sequence[str]) -> 
     }
 
 
-def without_detours(environment: Mapping[str, str], hosts: Sequence[str]) -> dict[str, str]:
+def with_direct_access(environment: Mapping[str, str], hosts: Sequence[str]) -> dict[str, str]:
     """Add `hosts` to NO_PROXY, and hide the ServiceAccount of the pod that Podling may run in."""
     changed = http_proxies.exempting(hosts, environment)
     if os.path.isdir(sitecustomize.ACCOUNT):
@@ -81,7 +81,7 @@ def tail(log: Path, lines: int) -> str:
     return "\n".join(_COLORS.sub("", text).splitlines()[-lines:] if lines > 0 else ())
 
 
-def ending(log: Path, size: int = 4 * TAIL_BYTES) -> str:
+def read_log_end(log: Path, size: int = 4 * TAIL_BYTES) -> str:
     """Return the whole lines in the last `size` bytes of a log, without colors.
 
     A partial first line is dropped, because redaction would not recognize a truncated Secret.

@@ -14,7 +14,7 @@ PROGRAM = Path(__file__).with_name("keeper.py")
 
 _lock = threading.Lock()
 _pools: list[list["Keeper"]] = []
-"""A pool of idle keepers for each active `reused` block."""
+"""A pool of idle keepers for each active `pooling` block."""
 
 
 class Keeper:
@@ -77,7 +77,7 @@ def take() -> Keeper:
 
 
 @contextlib.contextmanager
-def reused() -> Iterator[None]:
+def pooling() -> Iterator[None]:
     """Pool keepers within the block, so that most commands need not start an interpreter.
 
     This is not the default, since a keeper retains the umask and limits that it was started with.

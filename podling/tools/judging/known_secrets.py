@@ -7,7 +7,7 @@ from podling.kube import kinds
 from podling.kube.objects import errors, meta, secret_values
 
 
-def sent(api: AdminClient) -> list[bytes]:
+def sent_values(api: AdminClient) -> list[bytes]:
     """Return the Secret values that clients sent since the first call, even in failed requests.
 
     Only in-memory clusters record them, and forks inherit the recording.
@@ -19,8 +19,8 @@ def sent(api: AdminClient) -> list[bytes]:
 
 
 def read(api: AdminClient) -> list[bytes]:
-    """Return the values that were `sent`, and those that are stored in any namespace."""
-    values = sent(api)
+    """Return the values that were `sent_values`, and those that are stored in any namespace."""
+    values = sent_values(api)
     for secret in api.request("GET", kinds.SECRET.path())["items"]:
         values += secret_values.of(secret, meta.namespace(secret))
     return values

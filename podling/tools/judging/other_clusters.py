@@ -30,10 +30,12 @@ _SEPARATORS = ";&|()`\n"
 _HERE_DOCUMENT = re.compile(r"<<-?\s*['\"\\]?(\w+)['\"]?([^\n]*)\n.*?^\s*\1$", re.DOTALL | re.M)
 
 
-def named_in(command: str | Sequence[str]) -> str:
+def find_cluster_argument(command: str | Sequence[str]) -> str:
     """Return the first argument that chooses a cluster, or "". A string is read as by a shell."""
     commands = _split(command) if isinstance(command, str) else [list(map(str, command))]
-    return next((found for words in commands for found in _choices(_relevant(words))), "")
+    return next(
+        (found for words in commands for found in _cluster_arguments(_client_words(words))), ""
+    )
 
 
 def _split(script: str) -> Iterator[list[str]]:
@@ -58,7 +60,7 @@ def _split(script: str) -> Iterator[list[str]]:
     yield words
 
 
-def _relevant(words: list[str]) -> list[str]:
+def _client_words(words: list[str]) -> list[str]:
     """Return the words of a simple command that could be meant for a Kubernetes client."""
     if words and words[0].rpartition("/")[2] in _UNRELATED:
         return []
@@ -69,7 +71,7 @@ def _relevant(words: list[str]) -> list[str]:
     return words
 
 
-def _choices(words: list[str]) -> Iterator[str]:
+def _cluster_arguments(words: list[str]) -> Iterator[str]:
     programs: set[str] = set()
     for before, word, after in zip(["", *words], words, [*words[1:], ""], strict=False):
         is_kubectl = not programs.isdisjoint(_KUBECTL)
@@ -77,7 +79,7 @@ def _choices(words: list[str]) -> Iterator[str]:
         if is_kubectl and word == "--":  # The rest is a container's command.
             return
         if not programs.isdisjoint(_SHELLS) and re.fullmatch(r"-[a-z]*c[a-z]*", before):
-            yield from filter(None, [named_in(word)])
+            yield from filter(None, [find_cluster_argument(word)])
         elif (value if equals else after) in _OWN_KUBECONFIG and "config" in name.lower():
             continue
         elif _FLAG.fullmatch(word) or (is_kubectl and re.match(r"-s($|=|http|[\d$])", word)):

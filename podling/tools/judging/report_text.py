@@ -19,7 +19,7 @@ def counted(count: int, noun: str) -> str:
     return f"1 {noun}" if count == 1 else f"{count} {noun}s"
 
 
-def listed(lines: Sequence[str], indent: str = "  ") -> str:
+def format_list(lines: Sequence[str], indent: str = "  ") -> str:
     rest = [f"... and {len(lines) - LISTED_MAX} more"] if len(lines) > LISTED_MAX else []
     return "\n".join(indent + line for line in (*lines[:LISTED_MAX], *rest))
 

@@ -44,7 +44,7 @@ def as_json(cases: Iterable[Case]) -> list[Object]:
     return [{"id": each.name, "reason": each.reason} for each in not_judged(cases)]
 
 
-def shortfall(cases: Sequence[Case]) -> str:
+def require_all_error(cases: Sequence[Case]) -> str:
     """Return the error message for `--require-all`, or "" if every case was judged."""
     left = len(not_judged(cases))
     return f"--require-all was given, and {left} of {len(cases)} were not judged" if left else ""

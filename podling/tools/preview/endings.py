@@ -17,7 +17,7 @@ from podling.tools.preview.state import State, controller_of, key_of
 _DEADLINE = "activeDeadlineSeconds"
 
 
-def eviction(old: Object, new: Object, before: State, after: State) -> str:
+def eviction_reason(old: Object, new: Object, before: State, after: State) -> str:
     """Return why a pod will end, after which its controller may replace it, or ""."""
     node = key_of(kinds.NODE, "", pod_state.node_name(new))
     if _deadline(new) < _deadline(old):
@@ -27,12 +27,14 @@ def eviction(old: Object, new: Object, before: State, after: State) -> str:
         return f"the pod's phase becomes {phase}"
     if node in before and node not in after:
         return f"{node} is deleted"
-    if (stay := _stay(new, after.get(node, {}))) < _stay(old, before.get(node, {})):
+    if (stay := _toleration_seconds(new, after.get(node, {}))) < _toleration_seconds(
+        old, before.get(node, {})
+    ):
         return f"it tolerates a NoExecute taint of {node} for only {stay} s"
     return ""
 
 
-def removal(pod: Object, before: State, after: State) -> str:
+def removal_reason(pod: Object, before: State, after: State) -> str:
     """Return why a pod ends without a successor, or the empty string."""
     owner = controller_of(pod)
     if owner is None or owner not in before or owner not in after:
@@ -42,7 +44,11 @@ def removal(pod: Object, before: State, after: State) -> str:
     if owner.is_a(kinds.JOB) and _deadline(new) < _deadline(old):
         return f"the Job's {_DEADLINE} ends it {_deadline(new)} s after the Job's start"
     # A StatefulSet does not scale down while another of its pods is not Ready.
-    if owner.is_a(kinds.STATEFUL_SET) and _has_place(old, pod) and not _has_place(new, pod):
+    if (
+        owner.is_a(kinds.STATEFUL_SET)
+        and _includes_ordinal(old, pod)
+        and not _includes_ordinal(new, pod)
+    ):
         return "the StatefulSet no longer includes its ordinal"
     return ""
 
@@ -76,7 +82,7 @@ def _deadline(obj: Object) -> float:
     return seconds
 
 
-def _stay(pod: Object, node: Object) -> float:
+def _toleration_seconds(pod: Object, node: Object) -> float:
     """Return the seconds for which a pod tolerates the NoExecute taints of a node."""
     limits: list[float] = []
     for taint in taints_of(node, NO_EXECUTE):
@@ -85,7 +91,7 @@ def _stay(pod: Object, node: Object) -> float:
     return min(limits, default=math.inf)
 
 
-def _has_place(stateful_set: Object, pod: Object) -> bool:
+def _includes_ordinal(stateful_set: Object, pod: Object) -> bool:
     spec = stateful_set["spec"]
     first = (spec.get("ordinals") or {}).get("start", 0)
     ordinal = meta.name(pod).rpartition("-")[2]

@@ -23,9 +23,11 @@ class Field:
 
     def __str__(self) -> str:
         if not all(isinstance(each, str) and "\n" in each for each in (self.old, self.new)):
-            return f"{self.path}: {_shown(self.old)} -> {_shown(self.new)}"
+            return f"{self.path}: {_format_value(self.old)} -> {_format_value(self.new)}"
         patch = list(difflib.unified_diff(self.old.split("\n"), self.new.split("\n"), n=0))[2:]
-        lines = [f"{line[0]} {_shown(line[1:])}" for line in patch if not line.startswith("@@")]
+        lines = [
+            f"{line[0]} {_format_value(line[1:])}" for line in patch if not line.startswith("@@")
+        ]
         lines = lines or ["(only in hidden values)"]
         more = ["..."] if len(lines) > LINES_MAX else []
         return "\n  ".join([f"{self.path}:", *lines[:LINES_MAX], *more])
@@ -39,6 +41,6 @@ def compare(old: Any, new: Any, path: str = "") -> Iterator[Field]:
         yield Field(comparison.dotted(at), before, after)
 
 
-def _shown(value: Any) -> str:
+def _format_value(value: Any) -> str:
     text = "(none)" if value is None else json.dumps(value, ensure_ascii=False)
     return text if len(text) <= VALUE_MAX else f"{text[:VALUE_MAX]}..."

@@ -29,7 +29,7 @@ def not_imitated(report: Report, source: State, before: State, after: State) -> 
     custom = (*custom_kinds(before), *custom_kinds(after))
     changed = {change.object for change in report.objects}
     for key in sorted(changed):
-        yield from _about(key, after.get(key) or before[key], key in after, custom)
+        yield from _object_limits(key, after.get(key) or before[key], key in after, custom)
     yield from _without_kubelets(report, before, after)
     yield from _without_nodes(before, after)
     for key, autoscaler in of_kind(after, kinds.HORIZONTAL_POD_AUTOSCALER).items():
@@ -42,7 +42,7 @@ def not_imitated(report: Report, source: State, before: State, after: State) -> 
             yield f"The aggregated API {key.name} was not copied."
 
 
-def _about(key: Key, obj: Object, remains: bool, custom: tuple[Kind, ...]) -> Iterator[str]:
+def _object_limits(key: Key, obj: Object, remains: bool, custom: tuple[Kind, ...]) -> Iterator[str]:
     if key.is_a(*custom):
         yield f"No operator ran for {key}, so what it would do is missing."
     elif (owner := controller_of(obj)) and owner.is_a(*custom):
@@ -76,11 +76,11 @@ def _without_kubelets(report: Report, before: State, after: State) -> Iterator[s
         elif key in interrupted:
             if interrupted[key].action == "replaced" and not interrupted[key].fields:
                 yield f"The successor of {key} was not scheduled, and may preempt other pods."
-        elif _intent(old) != _intent(pod):
+        elif _spec_and_generation(old) != _spec_and_generation(pod):
             yield f"No kubelet applied the changes of {key}, which may end a container."
 
 
-def _intent(pod: Object) -> object:
+def _spec_and_generation(pod: Object) -> object:
     """Return a pod's spec and its generation, which reveals even a change that was reverted."""
     return pod["spec"] | {"nodeName": ""}, pod["metadata"].get("generation")
 

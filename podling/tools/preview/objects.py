@@ -31,7 +31,7 @@ class ObjectChange:
 def changes(before: State, after: State, secrecy: Secrecy) -> Iterator[ObjectChange]:
     """Yield the changes. Pods that come and go are left to `podling.tools.preview.pods`."""
     for key in sorted(before.keys() | after.keys()):
-        old, new = _alive(before.get(key)), _alive(after.get(key))
+        old, new = _unless_deleting(before.get(key)), _unless_deleting(after.get(key))
         if old == new or _is_derived(key, before) or _is_derived(key, after):
             continue
         is_same = meta.uid(old or {}) == meta.uid(new or {})
@@ -40,13 +40,13 @@ def changes(before: State, after: State, secrecy: Secrecy) -> Iterator[ObjectCha
         if old is None or new is None:
             yield ObjectChange("created" if new else "deleted", key)
             continue
-        found = compare(_written(old), _written(new))
+        found = compare(_user_fields(old), _user_fields(new))
         fields = secrecy.fields((each for each in found if each.path not in _BOOKKEEPING), key, old)
         if fields or not is_same:
             yield ObjectChange("changed" if is_same else "recreated", key, fields)
 
 
-def _alive(obj: Object | None) -> Object | None:
+def _unless_deleting(obj: Object | None) -> Object | None:
     return None if obj is None or meta.is_deleting(obj) else obj
 
 
@@ -59,7 +59,7 @@ def _is_derived(key: Key, state: State) -> bool:
     return key.is_a(kinds.EVENT, kinds.LEASE, kinds.IP_ADDRESS)
 
 
-def _written(obj: Object) -> Object:
+def _user_fields(obj: Object) -> Object:
     """Return the part of an object that users write."""
     metadata = {name: obj["metadata"].get(name) for name in _METADATA}
     return obj | {"metadata": metadata, "status": None}

@@ -64,9 +64,9 @@ class PodChanges:
         """What will happen to the pods that still exist, but have ended or are bound to, by UID."""
         stay = [pod for pod in stay if pod_state.is_active(pod) and not ends[meta.uid(pod)]]
         outdated = [pod for pod in stay if self._is_outdated(pod)]
-        self.held = [pod for pod in outdated if self.hold_on(pod)]
+        self.held = [pod for pod in outdated if self.rollout_blocker(pod)]
         """The pods that keep their earlier template, because their workload says so."""
-        self.awaited = [pod for pod in outdated if not self.hold_on(pod)]
+        self.awaited = [pod for pod in outdated if not self.rollout_blocker(pod)]
         """The pods that an unfinished rollout has yet to reach. They count as replaced."""
         leaving = set(map(meta.uid, self.awaited))
         self.kept = [pod for pod in stay if meta.uid(pod) not in leaving]
@@ -79,13 +79,13 @@ class PodChanges:
             added[workload_of(pod, self._after)].append(pod)
         awaited = set(map(meta.uid, self.awaited))
         for workload in sorted(gone.keys() | added.keys()):
-            for old, new in _paired(gone[workload], added[workload]):
+            for old, new in _pair_successors(gone[workload], added[workload]):
                 if old and (end := self._ending.get(meta.uid(old))):
                     yield replace(end, action="replaced") if new else end
                 elif old and (new or meta.uid(old) in awaited):
-                    yield self._replaced(workload, old, new)
+                    yield self._replacement(workload, old, new)
                 else:
-                    yield self._resized(workload, old, new)
+                    yield self._scaling_change(workload, old, new)
         for pod in self.kept:
             key = key_of(kinds.POD, meta.namespace(pod), meta.name(pod))
             if fields := list(endings.restarting_fields(self._before[key], pod)):
@@ -94,7 +94,7 @@ class PodChanges:
                 reason = "a container has ended"
                 yield PodChange("restarted", key.namespace, key.name, key, reason=reason)
 
-    def hold_on(self, pod: Object) -> str:
+    def rollout_blocker(self, pod: Object) -> str:
         """Return the setting that keeps a rollout from replacing the pod, or the empty string."""
         spec = self._after[workload_of(pod, self._after)]["spec"]
         strategy = spec.get("updateStrategy") or {}
@@ -111,9 +111,9 @@ class PodChanges:
     def _end_of(self, pod: Object) -> PodChange | None:
         states = self._before, self._after
         workload = workload_of(pod, self._after)
-        if reason := endings.removal(pod, *states):
+        if reason := endings.removal_reason(pod, *states):
             action = "deleted"
-        elif reason := endings.eviction(self._old[meta.uid(pod)], pod, *states):
+        elif reason := endings.eviction_reason(self._old[meta.uid(pod)], pod, *states):
             action = "replaced" if workload.is_a(*_REPLACING) else "deleted"
         else:
             return None
@@ -125,17 +125,17 @@ class PodChanges:
         old, new = (state.get(workload) for state in (self._before, self._after))
         if not (workload.is_a(*_ROLLING) and old and new) or old["spec"] == new["spec"]:
             return False
-        wanted = _essence(new["spec"]["template"])
+        wanted = _normalize(new["spec"]["template"])
         return not pod_templates.are_equivalent(_template(pod, self._before), wanted)
 
-    def _replaced(self, workload: Key, old: Object, new: Object | None) -> PodChange:
+    def _replacement(self, workload: Key, old: Object, new: Object | None) -> PodChange:
         after = self._after
-        wanted = _template(new, after) if new else _essence(after[workload]["spec"]["template"])
+        wanted = _template(new, after) if new else _normalize(after[workload]["spec"]["template"])
         prefix = "spec.template" if workload.is_a(*_TEMPLATED) else ""
         found = compare(_template(old, self._before), wanted, prefix)
         return self._change("replaced", old, workload, list(found))
 
-    def _resized(self, workload: Key, old: Object | None, new: Object | None) -> PodChange:
+    def _scaling_change(self, workload: Key, old: Object | None, new: Object | None) -> PodChange:
         fields = []
         if workload in self._before and workload in self._after:
             before, after = self._before[workload], self._after[workload]
@@ -162,7 +162,9 @@ class PodChanges:
         return PodChange(action, meta.namespace(pod), meta.name(pod), workload, shown, reason)
 
 
-def _paired(gone: list[Object], added: list[Object]) -> list[tuple[Object | None, Object | None]]:
+def _pair_successors(
+    gone: list[Object], added: list[Object]
+) -> list[tuple[Object | None, Object | None]]:
     """Pair each pod that is gone with its successor, if it has one."""
     pairs: list[tuple[Object | None, Object | None]] = []
     owner = (meta.controller_of([*gone, *added][0]) or {}).get("kind")
@@ -188,17 +190,17 @@ def _template(pod: Object, state: State) -> Object:
     """Return the template from which a pod was made, which its workload may no longer have."""
     owner = controller_of(pod)
     if owner is None or not owner.is_a(*_TEMPLATED):
-        return _essence(pod)
+        return _normalize(pod)
     revision = meta.labels(pod).get("controller-revision-hash", "")
     sources = [
         state.get(key_of(kinds.CONTROLLER_REVISION, owner.namespace, name), {}).get("data")
         for name in (revision, f"{owner.name}-{revision}")
     ]
     source = next(filter(None, sources), state.get(owner))
-    return _essence(source["spec"]["template"] if source else pod)
+    return _normalize(source["spec"]["template"] if source else pod)
 
 
-def _essence(template: Object) -> Object:
+def _normalize(template: Object) -> Object:
     labels = {key: value for key, value in meta.labels(template).items() if key != _HASH}
     metadata = {"labels": labels, "annotations": meta.annotations(template)}
     return {"metadata": {k: v for k, v in metadata.items() if v}, "spec": template["spec"]}

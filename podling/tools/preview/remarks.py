@@ -48,7 +48,10 @@ def _about_pods(before: State, after: State, pods: PodChanges) -> Iterator[tuple
     for pod in pods.awaited:
         yield pod, "counted as replaced, although the rollout has not come that far"
     for pod in pods.held:
-        yield pod, f"not replaced, although the template differs, because {pods.hold_on(pod)}"
+        yield (
+            pod,
+            f"not replaced, although the template differs, because {pods.rollout_blocker(pod)}",
+        )
     for pod in pods.kept:
         for use in _uses(pod):
             if _content(use, before) != _content(use, after):

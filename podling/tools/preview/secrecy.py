@@ -61,7 +61,7 @@ class Secrecy:
         if isinstance(value, list):
             return [self.hide(each) for each in value]
         spans = self._find(str(value))
-        return _without(str(value), spans) if spans else value
+        return _redact_spans(str(value), spans) if spans else value
 
     def fields(self, fields: Iterable[Field], key: Key, obj: Object) -> tuple[Field, ...]:
         """Return an object's changed fields with the values of Secrets redacted."""
@@ -87,7 +87,7 @@ class Secrecy:
     def output(self, text: str) -> str:
         """Return a program's output with known Secret values and Secret-like data redacted."""
         known = self._spellings.find(text) + self._spellings.find_short(text)
-        return _without(text, [*known, *_quoted_secrets(text)])
+        return _redact_spans(text, [*known, *_quoted_secrets(text)])
 
     def command(self, text: str) -> str:
         """Redact a command. To keep it usable, heuristics apply only if it mentions a secret."""
@@ -108,7 +108,7 @@ def _quoted_secrets(text: str) -> Iterator[Span]:
     return (each.span("data") for each in found)
 
 
-def _without(text: str, spans: Iterable[Span]) -> str:
+def _redact_spans(text: str, spans: Iterable[Span]) -> str:
     parts: list[str] = []
     done = 0
     for start, end in sorted(spans):

@@ -69,7 +69,7 @@ class Spellings:
 
     def _in_layer(self, text: str) -> Iterator[Span]:
         yield from self._verbatim(text)
-        yield from _rewritten(text, _FILLER, lambda _: "", self._verbatim)
+        yield from _search_rewritten(text, _FILLER, lambda _: "", self._verbatim)
         runs = list(_BASE_64.finditer(text))
         telling = {it for it in {run[0] for run in runs} if any(map(self.find, _decodings(it)))}
         yield from (run.span() for run in runs if run[0] in telling)
@@ -98,10 +98,10 @@ def _in_layers(search: Search, depth: int, text: str) -> Iterator[Span]:
     yield from search(text)
     if depth and escapes.may_be_in(text):
         deeper = partial(_in_layers, search, depth - 1)
-        yield from _rewritten(text, escapes.ESCAPE, escapes.undo, deeper)
+        yield from _search_rewritten(text, escapes.ESCAPE, escapes.undo, deeper)
 
 
-def _rewritten(
+def _search_rewritten(
     text: str, pattern: re.Pattern[str], replace: Callable[[re.Match[str]], str], search: Search
 ) -> Iterator[Span]:
     """Search the text after a substitution, and yield the matches' spans in the original text."""

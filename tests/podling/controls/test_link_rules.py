@@ -44,7 +44,7 @@ def test_the_kernel_and_processes_agree_on_what_is_affected(link, sources, desti
     for one, other in itertools.product(
         (A, BESIDE, B, C, PROBER, NODE, REPLICA, OUTSIDE), repeat=2
     ):
-        is_queued = any(parse(one) in s and parse(other) in d for s, d in found.ways(cut=False))
+        is_queued = any(parse(one) in s and parse(other) in d for s, d in found.paths(cut=False))
         assert is_queued == bool(found.direct(one, other)) == ((one, other) in expected)
 
 

@@ -40,7 +40,7 @@ class Observation(NamedTuple):
     passing_signals: Set[Signal] = frozenset()
     """`signals` are those at the end of the step; these include transient ones up to that point."""
     refusals: Set[str] = frozenset()
-    given: Sequence[Object] = ()
+    custom_objects: Sequence[Object] = ()
     """The custom objects that the step itself has created."""
 
 
@@ -63,7 +63,7 @@ class Baseline:
         self.made: list[set[Key]] = []
         """The objects that the operator has created in each step."""
         self.refusals: list[set[str]] = []
-        self.given = [each.given for each in runs[0]]
+        self.custom_objects = [each.custom_objects for each in runs[0]]
         self.declared: dict[str, Set[str]] = {}
         """The fields of the status that the CRD of each kind declares."""
         self.excused: set[Place] = set()
@@ -82,11 +82,11 @@ class Baseline:
             self.refusals.append({one for each in seen for one in each.refusals})
             self.seconds.append(max(each.seconds for each in seen))
             self._learn(step, [self.names.state(each.snapshot) for each in seen])
-            replaced = [self.replaced(step, each.snapshot, each.history) for each in seen]
+            replaced = [self.replaced_places(step, each.snapshot, each.history) for each in seen]
             self.always_replaced.append(set.intersection(*replaced))
             self.ever_replaced.append(set.union(*replaced))
 
-    def expecting(self, run: Sequence[Observation]) -> "Baseline":
+    def with_expected_states(self, run: Sequence[Observation]) -> "Baseline":
         """Return a baseline with the states of a single run, and this one's random values."""
         other = copy.copy(self)
         other.expected = [self.names.state(each.snapshot) for each in run]
@@ -100,7 +100,7 @@ class Baseline:
         other.excused = self.excused
         return other
 
-    def usual(self, step: int) -> set[str]:
+    def usual_complaints(self, step: int) -> set[str]:
         """Return the refusals and status signals that are normal at a step, as texts.
 
         These are all that the reference runs had up to that step, and the transient signals of any
@@ -126,35 +126,35 @@ class Baseline:
         self.excused.add(place)
         return True
 
-    def existing(self, step: int) -> set[Key]:
+    def existing_keys(self, step: int) -> set[Key]:
         return {key for key, values in self.expected[step].now.items() if values is not None}
 
-    def renewed(self, step: int) -> set[Key]:
+    def recreated_keys(self, step: int) -> set[Key]:
         """Return the objects that a step deletes, and that the next one creates again."""
-        before = self.existing(step - 1) if step else set()
-        return (before - self.existing(step)) & self.existing(step + 1)
+        before = self.existing_keys(step - 1) if step else set()
+        return (before - self.existing_keys(step)) & self.existing_keys(step + 1)
 
-    def replaced(self, step: int, snapshot: Snapshot, history: History) -> set[Place]:
+    def replaced_places(self, step: int, snapshot: Snapshot, history: History) -> set[Place]:
         """Return the objects, pods and generated values replaced since `History.mark`."""
         # Objects from the operator's startup, such as locks and certificates, may be recreated.
         own = self.touched[0]
         return {
             place
-            for place in history.replaced(self.names.masking(snapshot))
+            for place in history.replaced_places(self.names.masking(snapshot))
             if place.key not in own or place.key.kind == states.CLAIM
-            if self._has_identity(step, place)
+            if self._replacement_matters(step, place)
         }
 
     def differences(self, step: int, state: State) -> list[Difference]:
         """Return how a state differs from the one that was expected after a step."""
         earlier = self.expected[step].before | (self.expected[step - 1].now if step else {})
         found = []
-        for each in self.unexplained(step, states.compare(self.expected[step], state)):
+        for each in self.filter_unexplained(step, states.compare(self.expected[step], state)):
             old = (earlier.get(each.place.key) or {}).get(each.place.path)
             found.append(each._replace(is_old=old is not None and old == each.actual))
         return found
 
-    def unexplained(self, step: int, differences: Iterable[Difference]) -> list[Difference]:
+    def filter_unexplained(self, step: int, differences: Iterable[Difference]) -> list[Difference]:
         found = [
             each
             for each in differences
@@ -168,7 +168,7 @@ class Baseline:
 
     def add_races(self, step: int, differences: Iterable[Difference]) -> None:
         """Record differences that occurred without a fault, and exclude them from comparisons."""
-        for each in self.unexplained(step, differences):
+        for each in self.filter_unexplained(step, differences):
             self.races[step, each.place] = each
             self._varying.add((step, each.place))
 
@@ -192,7 +192,7 @@ class Baseline:
             if is_state(e.place.path) and (step, e.place) in self._random
         }
 
-    def _has_identity(self, step: int, place: Place) -> bool:
+    def _replacement_matters(self, step: int, place: Place) -> bool:
         """Return whether replacing this place matters, but is invisible in the masked state."""
         key, path = place
         values = self.expected[step].now.get(key)

@@ -28,7 +28,7 @@ def is_restorable(key: Key, values: Fields) -> bool:
     return not (is_finished or is_unique or excuses.is_revision(key, values))
 
 
-def edited(key: Key, values: Fields, owner: Fields) -> Iterator[Path]:
+def editable_paths(key: Key, values: Fields, owner: Fields) -> Iterator[Path]:
     """Yield a few fields that the operator has set, and that the API lets others change."""
     counts = [value for path, value in owner.items() if path[0] == "spec" and type(value) is int]
     for pattern in _EDITED if is_built_in(key.group) else (r"spec\.[^.\[]*",):
@@ -44,7 +44,7 @@ def is_made_for(owner: Key, key: Key, values: Fields) -> bool:
     return any(name.search(str(each)) for each in (key.name, *values.values()))
 
 
-def census(children: Mapping[Key, Fields]) -> Counter[str]:
+def count_by_kind(children: Mapping[Key, Fields]) -> Counter[str]:
     """Count the children and their Ready pods by kind, regardless of their names."""
     counts: Counter[str] = Counter()
     for key, values in children.items():
@@ -53,7 +53,9 @@ def census(children: Mapping[Key, Fields]) -> Counter[str]:
     return counts
 
 
-def taken(before: Mapping[Key, Fields], now: Objects, first: Key, second: Key) -> list[Difference]:
+def takeover_differences(
+    before: Mapping[Key, Fields], now: Objects, first: Key, second: Key
+) -> list[Difference]:
     """Return how the children of `first` were deleted, or changed to refer to `second`."""
     found = []
     for key, values in before.items():

@@ -27,16 +27,18 @@ class Expectations:
     def unmet(self, step: int, snapshot: Snapshot, history: History) -> list[Difference]:
         baseline = self._baseline
         state = baseline.names.state(snapshot)
-        found = [e for e in baseline.differences(step, state) if not self._is_remnant(e, state)]
-        replaced = baseline.replaced(step, snapshot, history)
+        found = [e for e in baseline.differences(step, state) if not self._is_side_effect(e, state)]
+        replaced = baseline.replaced_places(step, snapshot, history)
         explained = {each.place.key for each in found if not each.place.path}
-        events = [e for e in self._of_history(step, replaced) if e.place.key not in explained]
+        events = [
+            e for e in self._replacement_differences(step, replaced) if e.place.key not in explained
+        ]
         # If a whole object was recreated, do not report its new values and pods separately.
         whole = {each.place.key for each in events if each.place.path == IDENTITY}
         events = [e for e in events if e.place.path == IDENTITY or e.place.key not in whole]
-        return found + baseline.unexplained(step, events)
+        return found + baseline.filter_unexplained(step, events)
 
-    def _of_history(self, step: int, replaced: set[Place]) -> Iterator[Difference]:
+    def _replacement_differences(self, step: int, replaced: set[Place]) -> Iterator[Difference]:
         baseline = self._baseline
         schedule = self._schedule
         required = baseline.always_replaced[step]
@@ -53,7 +55,7 @@ class Expectations:
             if schedule.is_at_rest:
                 required = set()
             elif schedule.step < step:
-                renewed = baseline.renewed(schedule.step)
+                renewed = baseline.recreated_keys(schedule.step)
                 allowed |= {each for each in replaced if each.key in renewed}
                 # No operator can act on a change that was undone before it looked. That does no
                 # harm, unless a new pod gets the data of an old one.
@@ -64,7 +66,7 @@ class Expectations:
         yield from (Difference(place, "replaced") for place in sorted(replaced - allowed))
         yield from (Difference(place, "kept") for place in sorted(required - replaced))
 
-    def _is_remnant(self, difference: Difference, state: State) -> bool:
+    def _is_side_effect(self, difference: Difference, state: State) -> bool:
         """Return whether a difference is a harmless side effect of a restart or a missed step."""
         schedule = self._schedule
         # A restart runs further handlers, and a missed step runs other ones.

@@ -90,7 +90,7 @@ def never_updates(key: Key) -> object:
     return "never updates", key
 
 
-def parting(
+def find_divergence(
     schedule: Schedule, usual: Sequence[Write], actual: Sequence[Write]
 ) -> tuple[object, set[object]]:
     """Return a problem's reaction and origins, from the writes of the step that had the fault."""

@@ -20,7 +20,9 @@ _HISTORY = re.compile(
     r"\b(history|events|transitions|duration|elapsed|uptime)\b|^previous\b"
     r"|\blast (\w+ )?(error|failure|action|operation|event|applied|handled)\b"
 )
-_PASSING = re.compile(r"degraded|stalled|error|fail|progress|reconciling|updating|upgrading|scal")
+_TRANSIENT_CONDITION = re.compile(
+    r"degraded|stalled|error|fail|progress|reconciling|updating|upgrading|scal"
+)
 """Matches the condition types for which False means the same as an absent condition."""
 _WORDING = re.compile(r"\b(message|msg|reason|description)$")
 _ALLOCATED = ("nodePort", "healthCheckNodePort", "nodeName", "volume.kubernetes.io/selected-node")
@@ -48,7 +50,7 @@ def by_structure(path: Path, expected: Fields, actual: Fields) -> bool:
     status = (*path[:-1], "status")
     if path[-1] in ("reason", "message") and status in expected:  # A condition's status decides.
         return bool(expected[status] == actual.get(status))
-    return _is_moved(path, expected, actual)
+    return _is_reordered(path, expected, actual)
 
 
 def by_name(path: Path, expected: Fields, actual: Fields) -> bool:
@@ -63,7 +65,7 @@ def by_name(path: Path, expected: Fields, actual: Fields) -> bool:
         return path[-2] == "annotations" and bool(_HISTORY.search(name))
     statuses = {each.get((*path[:-1], "status")) for each in (expected, actual)}
     if statuses == {None, "False"}:
-        return bool(_PASSING.search("".join(path[-2:-1]).lower()))
+        return bool(_TRANSIENT_CONDITION.search("".join(path[-2:-1]).lower()))
     if _WORDING.search(name) and statuses == {None}:
         return any(each[0] == "status" for each in actual)
     if expected.get(path) == "<time>" and name.startswith("last "):
@@ -71,7 +73,7 @@ def by_name(path: Path, expected: Fields, actual: Fields) -> bool:
     return any(_HISTORY.search(words(part)) for part in path if not part.startswith("["))
 
 
-def _is_moved(path: Path, expected: Fields, actual: Fields) -> bool:
+def _is_reordered(path: Path, expected: Fields, actual: Fields) -> bool:
     """Return whether the field is in a list that has the same items in another order."""
     lists = (path[:depth] for depth, part in enumerate(path) if re.fullmatch(r"\[\d+\]", part))
     return any(_items(expected, each) == _items(actual, each) for each in lists)

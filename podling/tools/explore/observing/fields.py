@@ -120,7 +120,7 @@ def of(obj: Object) -> Fields:
     return fields
 
 
-def changed(old: Fields, new: Fields) -> list[Path]:
+def changed_paths(old: Fields, new: Fields) -> list[Path]:
     return [cast(Path, each.path[0]) for each in comparison.changes(old, new)]
 
 

@@ -52,7 +52,7 @@ class History:
         elif key.kind == "Pod" and pod_state.phase(new) == "Running":
             self._mark_used(key.namespace, set(_texts(new["spec"])))
 
-    def replaced(self, masking: Masking) -> set[Place]:
+    def replaced_places(self, masking: Masking) -> set[Place]:
         """Return the places whose object, pod or value has been replaced since the checkpoint."""
 
         def masked(places: dict[str, Place], others: dict[str, Place]) -> set[Place]:
@@ -62,7 +62,7 @@ class History:
         found = masked(self._marked_uids, self._uids) & masked(self._uids, self._marked_uids)
         for key, before in self._marked_values.items():
             after = self._values.get(key, before)
-            changed = before.keys() & after.keys() & set(fields.changed(before, after))
+            changed = before.keys() & after.keys() & set(fields.changed_paths(before, after))
             found |= {Place(masking.key(key), path) for path in changed}
         return found
 

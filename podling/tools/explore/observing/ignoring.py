@@ -30,9 +30,9 @@ class Ignored:
         return None in self._fields_of(key)
 
     def has_place(self, key: Key, path: Path) -> bool:
-        return self.has_object(key) or not self.kept(key, {path: None})
+        return self.has_object(key) or not self.filter_fields(key, {path: None})
 
-    def kept(self, key: Key, fields: Fields) -> Fields:
+    def filter_fields(self, key: Key, fields: Fields) -> Fields:
         """Return the fields of an object that no rule names."""
         for pattern in filter(None, self._fields_of(key)):
             fields = {

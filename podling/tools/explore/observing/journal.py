@@ -94,7 +94,7 @@ class Journal:
         known = len(self._changed)
         for record in self._trace("writes", self._revision):
             if record["type"] == "write":
-                count += self._take(record)
+                count += self._record_write(record)
             if record["type"] in ("write", "progress"):
                 self._revision = max(self._revision, record["revision"])
         return count, len(self._changed) > known
@@ -112,7 +112,7 @@ class Journal:
                 found.setdefault((record["time"], resource), request)
         return list(found.values())
 
-    def busiest(self) -> list[str]:
+    def describe_busiest(self) -> list[str]:
         """Describe the objects that changed most often in this step."""
         totals: dict[Key, Counter[str]] = {}
         for key, counts in self._changed.items():
@@ -131,7 +131,7 @@ class Journal:
         text = self._api.control("GET", f"{name}?after={after}")
         return [orjson.loads(line) for line in text.split("\n") if line]
 
-    def _take(self, record: Object) -> bool:
+    def _record_write(self, record: Object) -> bool:
         """Record one write, and return whether it counts as activity in the cluster."""
         old = record["old"]
         new = record["new"]
@@ -161,7 +161,7 @@ class Journal:
         self.history.note(old, new, after)
         paths = []
         if before is not None and after is not None:
-            paths = fields.changed(before, after)
+            paths = fields.changed_paths(before, after)
             if key in self._own and paths and _is_heartbeat(key, before, after):
                 return False
         self._keys[record["revision"]] = key
@@ -177,7 +177,7 @@ class Journal:
                 obj = _with_digests(source.request("GET", kinds.SECRET.path(*key[2:])))
         elif secrecy.is_release(key.kind, obj):
             obj = _with_digests(obj)
-        return self._ignored.kept(key, fields.of(obj))
+        return self._ignored.filter_fields(key, fields.of(obj))
 
     def _note_aliases(self, obj: Object, *, is_new: bool) -> None:
         metadata = obj["metadata"]

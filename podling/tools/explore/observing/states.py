@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
 from podling.tools.explore.observing import excuses
-from podling.tools.explore.observing.fields import Fields, Key, Path, changed
+from podling.tools.explore.observing.fields import Fields, Key, Path, changed_paths
 
 #: Objects by their keys. None stands for one that does not exist.
 Objects = dict[Key, Fields | None]
@@ -180,7 +180,7 @@ def compare(expected: State, actual: State) -> Iterator[Difference]:
         if wanted is None:
             yield Difference(Place(key, ()), "left over", owners=_owners(found))
             continue
-        for path in changed(wanted, found):
+        for path in changed_paths(wanted, found):
             if not excuses.by_structure(path, wanted, found):
                 each = Difference(Place(key, path), "different", wanted.get(path), found.get(path))
                 yield each._replace(is_excused=excuses.by_name(path, wanted, found))

@@ -13,10 +13,10 @@ def create(obj: Object) -> str:
 
 def patch(key: Key, change: Object | list[Object]) -> str:
     kind = "json" if isinstance(change, list) else "merge"
-    return about("patch", key, f"--type={kind}", "-p", json.dumps(change))
+    return command("patch", key, f"--type={kind}", "-p", json.dumps(change))
 
 
-def about(verb: str, key: Key, *options: str) -> str:
+def command(verb: str, key: Key, *options: str) -> str:
     """Return a kubectl command for an object. A random name is omitted, so `get` lists them all."""
     kind = f"{key.kind.lower()}.{key.group}".rstrip(".")
     name = () if set(key.name) & set("*<") else (key.name,)

@@ -11,7 +11,7 @@ class Patience:
     """Timings that all runs share. Their threads make only atomic updates, so it has no lock."""
 
     def __init__(self, scenario: Scenario) -> None:
-        self._given = scenario.patience
+        self._configured = scenario.patience
         self.least = scenario.patience or max(PATIENCE_MIN, 2 * scenario.settle)
         """The lower bound of `seconds`, which suffices if the operator is not backing off."""
         self.back_offs: list[float] = []
@@ -26,12 +26,12 @@ class Patience:
     def seconds(self) -> float:
         """The time without a change after which a wrong state is final."""
         longest = max([0.0, *self.back_offs, *list(self.awaited.values())])
-        return self._given or max(self.least, min(PATIENCE_MAX, MARGIN * longest))
+        return self._configured or max(self.least, min(PATIENCE_MAX, MARGIN * longest))
 
     def in_step(self, longest_pause: float, *, awaits_repeat: bool) -> float:
         """Return `seconds`, or more if the operator paused in this step or a retry is pending."""
         own = PATIENCE_MAX if awaits_repeat else MARGIN * longest_pause
-        return self._given or max(self.seconds, own)
+        return self._configured or max(self.seconds, own)
 
     def assume_the_longest(self) -> None:
         self.back_offs.append(PATIENCE_MAX)

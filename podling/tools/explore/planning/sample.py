@@ -68,13 +68,13 @@ class Sample:
         with cluster.fork() as fork:
             if error_text := sample._why_invalid(fork):
                 raise ExploreError(f"{file} is not valid: {error_text}")
-        sample._postpone(sample.obj.get("spec"), "spec")
+        sample._postpone_cron_schedules(sample.obj.get("spec"), "spec")
         return sample
 
     @functools.cached_property
     def changes(self) -> list[Change]:
         found = spec_changes.of_object(self._schema, self.obj)
-        return [each for each in found if each.value != spec_changes.other({}, _RARELY)]
+        return [each for each in found if each.value != spec_changes.other_value({}, _RARELY)]
 
     def has(self, place: Place) -> bool:
         """Return whether a field is in the sample's own spec, which an operator may normalize."""
@@ -82,12 +82,12 @@ class Sample:
         is_own = (key.kind, key.name) == (self.obj["kind"], meta.name(self.obj))
         return is_own and bool(path) and path[0] not in spec_changes.NOT_SPEC
 
-    def life(self) -> list[Step]:
+    def life_cycle_steps(self) -> list[Step]:
         """Return the steps in which faults are injected: create, change, delete and recreate."""
 
         def change(cluster: ClusterFork) -> None:
             for each in self.changes:
-                if not self._write(cluster, self.obj, each.applied(self.obj)):
+                if not self._write(cluster, self.obj, each.apply_to(self.obj)):
                     return
 
         def delete(cluster: ClusterFork) -> None:
@@ -101,7 +101,7 @@ class Sample:
 
         return [create, change, delete, create]
 
-    def writing(self, old: Object, new: Object, refusals: list[str]) -> Step:
+    def write_step(self, old: Object, new: Object, refusals: list[str]) -> Step:
         """Return a step that applies a new spec, and appends any API error to `refusals`."""
 
         def write(cluster: ClusterFork) -> None:
@@ -131,11 +131,11 @@ class Sample:
             return error.message if error.code in (400, 422) and not may_get_defaults else ""
         return ""
 
-    def _postpone(self, value: object, path: str) -> None:
+    def _postpone_cron_schedules(self, value: object, path: str) -> None:
         """Make cron schedules fire only on February 29, so that no run depends on the time."""
         if isinstance(value, dict):
             for name, each in value.items():
-                self._postpone(each, f"{path}.{name}")
+                self._postpone_cron_schedules(each, f"{path}.{name}")
                 if isinstance(each, str) and _CRON.fullmatch(each):
                     value[name] = f"0 {_RARELY}" if len(each.split()) == 6 else _RARELY
                     self.notes.append(

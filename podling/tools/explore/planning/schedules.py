@@ -219,7 +219,7 @@ def _is_kind_of(write: Write, key: Key) -> bool:
     return write.resource.startswith(key.kind.lower()[:-1])
 
 
-def chosen(schedules: list[Schedule], patterns: Sequence[str]) -> list[Schedule]:
+def select(schedules: list[Schedule], patterns: Sequence[str]) -> list[Schedule]:
     """Return the schedules with these IDs, or that they match as patterns. Raises ExploreError."""
     wanted: set[Schedule] = set()
     for pattern in patterns:
@@ -232,7 +232,7 @@ def chosen(schedules: list[Schedule], patterns: Sequence[str]) -> list[Schedule]
     return [each for each in schedules if each in wanted or not patterns]
 
 
-def in_turn(schedules: Sequence[Schedule], tried: Sequence[str] = ()) -> list[Schedule]:
+def prioritize(schedules: Sequence[Schedule], tried: Sequence[str] = ()) -> list[Schedule]:
     """Put one schedule of each kind first, and those that earlier runs have tried last."""
     ages = {name: number for number, name in enumerate(tried)}
     schedules = sorted(schedules, key=lambda each: ages.get(each.id, -1))

@@ -92,7 +92,7 @@ class Change(NamedTuple):
         parts = re.findall(r"\[(\d+)\]|([\w-]+)", field)
         return Change(tuple(name or int(index) for index, name in parts), json.loads(value))
 
-    def applied(self, obj: Object) -> Object:
+    def apply_to(self, obj: Object) -> Object:
         """Return a copy of the object with this change. Raises ExploreError for an invalid path."""
         changed = copy.deepcopy(obj)
         parent: Any = changed
@@ -123,10 +123,10 @@ def of(schema: Object, spec: Object, root: Path = ("spec",)) -> list[Change]:
         is_count = change.path[-1] in ("replicas", "size", "instances", "count")
         return change.path[len(root)] not in spec, not is_count, len(change.path)
 
-    return sorted(_inside(schema, spec, root), key=rank)[:CHANGES_MAX]
+    return sorted(_property_changes(schema, spec, root), key=rank)[:CHANGES_MAX]
 
 
-def _inside(schema: Object, value: Object, path: Path) -> Iterator[Change]:
+def _property_changes(schema: Object, value: Object, path: Path) -> Iterator[Change]:
     properties = schema.get("properties") or {}
     for name in {**value, **properties}:
         if re.fullmatch(r"[\w-]+", name) and (path or name not in NOT_SPEC):
@@ -135,14 +135,14 @@ def _inside(schema: Object, value: Object, path: Path) -> Iterator[Change]:
             if name == "resources" and "accessModes" in properties and not given:
                 yield Change((*path, name), {"requests": {"storage": "21Gi"}})  # It is a claim.
             else:
-                yield from _at(own, given, (*path, name))
+                yield from _field_changes(own, given, (*path, name))
 
 
-def _at(schema: Object, value: Any, path: Path) -> Iterator[Change]:
+def _field_changes(schema: Object, value: Any, path: Path) -> Iterator[Change]:
     kind = _kind(schema, value)
     if _FIXED.search(" ".join(schema.get("description", "").lower().split())):
         return
-    if (known := _known(schema, value, path)) is not None:
+    if (known := _known_value(schema, value, path)) is not None:
         yield Change(path, known)
     elif _LEFT_ALONE.search(words(str(path[-1]))):
         return
@@ -152,12 +152,12 @@ def _at(schema: Object, value: Any, path: Path) -> Iterator[Change]:
         if needed or (schema.get("additionalProperties") and path[-2:-1] != ("resources",)):
             yield Change(path, (value or {}) | (needed or _example(schema, path)))
         if not needed:
-            yield from _inside(schema, value or {}, path)
+            yield from _property_changes(schema, value or {}, path)
     elif kind == "array":
         if value:
-            yield from _at(schema.get("items", {}), value[0], (*path, 0))
+            yield from _field_changes(schema.get("items", {}), value[0], (*path, 0))
         yield Change(path, [*(value or ()), _example(schema.get("items", {}), path)])
-    elif (changed := other(schema, value)) != value:
+    elif (changed := other_value(schema, value)) != value:
         yield Change(path, changed)
 
 
@@ -165,7 +165,7 @@ def _kind(schema: Object, value: Any) -> str:
     return str(schema.get("type") or _TYPES.get(type(value), "string"))
 
 
-def _known(schema: Object, value: Any, path: Path) -> Any:
+def _known_value(schema: Object, value: Any, path: Path) -> Any:
     """Return a value for an embedded type of Kubernetes, or None if this is not one."""
     name = "".join(map(str, path[-2:])).lower()
     fitting = [
@@ -177,7 +177,7 @@ def _known(schema: Object, value: Any, path: Path) -> Any:
         if isinstance(each, str):
             return None if _LAST_NUMBER.search(str(value)) and name.endswith("storage") else each
         if isinstance(each, list):
-            return None if value and name.endswith("containers") else _extended(value, each)
+            return None if value and name.endswith("containers") else _extend_list(value, each)
         # Do not add CPU and memory to `resources` that the sample sets, which may be a claim's.
         is_given = name.endswith("resources") and value
         if not is_given and each.keys() <= (schema.get("properties") or each).keys():
@@ -185,11 +185,11 @@ def _known(schema: Object, value: Any, path: Path) -> Any:
     return None
 
 
-def _extended(items: list[Any] | None, more: list[Any]) -> list[Any]:
+def _extend_list(items: list[Any] | None, more: list[Any]) -> list[Any]:
     return more if isinstance(more[0], str) else [*(items or ()), *more]
 
 
-def other(schema: Object, value: Any) -> Any:
+def other_value(schema: Object, value: Any) -> Any:
     """Return a value that differs from this one, and that probably is as valid."""
     kind = _kind(schema, value)
     if isinstance(value, list):
@@ -224,12 +224,12 @@ def _example(schema: Object, path: Path) -> Any:
     if schema.get("type") == "array":
         return [_example(schema.get("items", {}), path)]
     if schema.get("type") != "object" and not schema.get("additionalProperties"):
-        return other(schema, None)
+        return other_value(schema, None)
     if values := schema.get("additionalProperties"):
         return {WORD: _example(values if isinstance(values, dict) else {}, path)}
     properties = schema.get("properties") or {}
     example = {}
     for name in schema.get("required") or list(properties)[:1]:
         own = properties.get(name, {})
-        example[name] = _known(own, None, (*path, name)) or _example(own, (*path, name))
+        example[name] = _known_value(own, None, (*path, name)) or _example(own, (*path, name))
     return example

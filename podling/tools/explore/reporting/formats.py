@@ -19,7 +19,7 @@ from podling.tools.explore.planning.schedules import Schedule
 from podling.tools.explore.reporting.results import Finding, Report
 from podling.tools.explore.scenario import Scenario
 from podling.tools.judging import junit, report_text, verdict
-from podling.tools.judging.report_text import counted, listed
+from podling.tools.judging.report_text import counted, format_list
 
 VALUE_MAX = 160
 LINE_MAX = 300
@@ -39,18 +39,18 @@ def as_text(report: Report) -> str:
         for number, each in enumerate(report.findings, 1)
     ]
     for title, items in _remarks(report).items():
-        parts.append(f"Remark: {title}:\n{listed(sorted(items))}")
+        parts.append(f"Remark: {title}:\n{format_list(sorted(items))}")
     if report.races:
         first: dict[Place, str] = {}
         for step, each in sorted(report.races, key=lambda race: race[0]):
             first.setdefault(each.place, f"after step {step}: {_difference(each)}")
         title = "Races, which are differences between runs without faults, and were not compared:"
-        parts.append(f"{title}\n{listed(list(first.values()))}")
+        parts.append(f"{title}\n{format_list(list(first.values()))}")
     if report.unconfirmed:
         lines = [f"{each.id} ({_headline(it)})" for each, it in report.unconfirmed.items()]
-        parts.append(f"Differences that no repeat has confirmed:\n{listed(lines)}")
+        parts.append(f"Differences that no repeat has confirmed:\n{format_list(lines)}")
     if report.skipped:
-        parts.append(_skipped(report))
+        parts.append(_describe_skipped(report))
     parts += report.notes
     if report.error:
         parts.append(f"Could not judge: {report.error}")
@@ -117,7 +117,7 @@ def _remarks(report: Report) -> dict[str, set[str]]:
     return report.remarks | ({UNSTEADY: states} if states else {})
 
 
-def _skipped(report: Report) -> str:
+def _describe_skipped(report: Report) -> str:
     """Describe the skipped schedules, grouped by their reasons without the run-specific details."""
     alike: dict[str, list[Schedule]] = {}
     for schedule, reason in report.skipped.items():
@@ -157,7 +157,7 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
         fault = f"None, but {schedules[0]}."
         moment = _MOMENTS[problem.step] if schedules[0].change else "that"
     details = problem.stuck.details.splitlines() if problem.stuck else []
-    outcome = [*details, *_explained(problem)]
+    outcome = [*details, *_difference_lines(problem)]
     writes = [f"extra: {each}" for each in finding.extra_writes]
     writes += [f"omitted: {each}" for each in finding.omitted_writes]
     others = [
@@ -166,10 +166,10 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
     ]
     sections = {
         "Fault": fault or "None is needed.",
-        "Result": f"After {moment}{rest}:\n{listed(outcome or [headline])}",
+        "Result": f"After {moment}{rest}:\n{format_list(outcome or [headline])}",
         "By hand": "\n".join(_commands(problem)),
-        "Writes": listed(writes, indent=""),
-        "Also by": listed(others[1:], indent=""),
+        "Writes": format_list(writes, indent=""),
+        "Also by": format_list(others[1:], indent=""),
         "Log": "\n".join(line[:LINE_MAX] for line in finding.log.splitlines()),
         report_text.REPEAT: finding.repeat,
         "Full log": str(finding.log_file) if finding.log else "",
@@ -181,16 +181,19 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
 def _commands(problem: Problem) -> list[str]:
     """Return the commands that reproduce a problem, and a `kubectl get` that shows it."""
     shown = problem.ranked()[:1] if problem.commands else []
-    return [*problem.commands, *(kubectl.about("get", e.place.key, "-o", "yaml") for e, _ in shown)]
+    return [
+        *problem.commands,
+        *(kubectl.command("get", e.place.key, "-o", "yaml") for e, _ in shown),
+    ]
 
 
 def _headline(problem: Problem) -> str:
     if problem.stuck:
         return problem.stuck.summary
-    return _explained(problem)[0].partition(" instead of ")[0]
+    return _difference_lines(problem)[0].partition(" instead of ")[0]
 
 
-def _explained(problem: Problem) -> list[str]:
+def _difference_lines(problem: Problem) -> list[str]:
     return [
         f"{_difference(each)}, with {owned} of its objects" if owned else _difference(each)
         for each, owned in problem.ranked()

@@ -19,7 +19,7 @@ def hide_secrets(report: Report) -> None:
     report.notes = secrecy.hide(report.notes)
     report.skipped = {each: secrecy.hide(reason) for each, reason in report.skipped.items()}
     report.remarks = {title: set(map(secrecy.hide, e)) for title, e in report.remarks.items()}
-    report.races = [(step, _shown(each, secrecy)) for step, each in report.races]
+    report.races = [(step, _redact(each, secrecy)) for step, each in report.races]
     problems = list(report.unconfirmed.values())
     for finding in report.findings:
         problems += finding.problem, *finding.schedules.values()
@@ -31,10 +31,10 @@ def hide_secrets(report: Report) -> None:
             report.notes.append(INCOMPLETE)
     for problem in problems:
         problem.commands = list(map(secrecy.command, problem.commands))
-        problem.differences = [_shown(each, secrecy) for each in problem.differences]
+        problem.differences = [_redact(each, secrecy) for each in problem.differences]
 
 
-def _shown(difference: Difference, secrecy: Secrecy) -> Difference:
+def _redact(difference: Difference, secrecy: Secrecy) -> Difference:
     place = difference.place
     return difference._replace(
         place=place._replace(path=tuple(map(secrecy.hide, place.path))),

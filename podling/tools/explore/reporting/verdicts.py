@@ -54,12 +54,12 @@ class Verdicts:
             if skipped.is_chance:
                 self._unsteady.append(schedule)
 
-    def hasty(self) -> list[Schedule]:
+    def premature_suspects(self) -> list[Schedule]:
         """Return the suspects whose runs gave up sooner than the current patience allows."""
         seconds = self._patience.seconds
         return [each for each, problem in self.suspects.items() if problem.needs_longer(seconds)]
 
-    def reserve(self, learning: float) -> float:
+    def reserved_seconds(self, learning: float) -> float:
         """Return the part of the budget that is kept for repeating the suspects.
 
         `learning` is how long the runs without faults have taken.
@@ -106,9 +106,9 @@ class Verdicts:
             for each in group:
                 del self.suspects[each]
 
-    def forget_hasty(self) -> None:
+    def forget_premature(self) -> None:
         """Treat the suspects whose runs gave up too soon as untried."""
-        for schedule in self.hasty():
+        for schedule in self.premature_suspects():
             del self.suspects[schedule]
 
     def close(self) -> None:
@@ -140,7 +140,7 @@ class Verdicts:
     def _needs_fault(self, finding: Finding) -> bool:
         """Remove the differences that the control run had too, and return whether any remain."""
         problem = finding.problem
-        problem.differences = self._baseline.unexplained(problem.step, problem.differences)
+        problem.differences = self._baseline.filter_unexplained(problem.step, problem.differences)
         if (control := self.controls.get(problem.step)) and control.stuck:
             problem.stuck = None
         if not (problem.differences or problem.stuck):

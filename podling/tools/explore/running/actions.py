@@ -11,7 +11,7 @@ from typing import Protocol
 from podling.kube.objects.errors import ApiError
 from podling.tools.explore.scenario import Step
 from podling.tools.harness.handle import ClusterFork
-from podling.tools.judging.commands import Command, ending
+from podling.tools.judging.commands import Command, read_log_end
 
 
 class Action(Protocol):
@@ -42,7 +42,7 @@ def begin(step: Step, cluster: ClusterFork, cwd: Path | None) -> Action:
 
 class _Command(Command):
     def output(self) -> str:
-        return ending(self.log)
+        return read_log_end(self.log)
 
 
 class _Function:

@@ -35,7 +35,7 @@ class Pace:
         """Return whether a hot loop has been rewriting the same objects for `seconds`."""
         return not self.idle and self.repeats >= HOT_CHANGES and self.stalled >= seconds
 
-    def begin_again(self) -> None:
+    def reset_idle(self) -> None:
         """Reset the idle and stall timers after an event other than a write, such as a restart."""
         self.idle = self.stalled = self.repeats = 0
 

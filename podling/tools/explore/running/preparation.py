@@ -25,7 +25,7 @@ _HINTS = ADVICE | {
 
 
 @contextlib.contextmanager
-def prepared(cluster: ClusterHandle, scenario: Scenario) -> Iterator[ClusterFork]:
+def prepared_fork(cluster: ClusterHandle, scenario: Scenario) -> Iterator[ClusterFork]:
     """Yield a fork in which the setup has run. Raises ExploreError."""
     if not scenario.operator or not (scenario.steps or scenario.sample):
         raise ExploreError("a scenario needs an operator and at least one step, or a sample")
@@ -58,7 +58,7 @@ def _set_up(parent: ClusterFork, step: Step, scenario: Scenario) -> None:
             Deadline(scenario.timeout).wait_for(lambda: action.status is not None, str)
         if action.status != 0:
             output = action.output()
-            scenario.secrecy.add(known_secrets.sent(parent.api))
+            scenario.secrecy.add(known_secrets.sent_values(parent.api))
             lines = scenario.secrecy.output(output).splitlines()[-SHOWN_LINES:]
             what = "fails" if action.status else f"does not end within {scenario.timeout:g} s"
             raise ExploreError("\n".join([f"the setup ({scenario.name_of(step)}) {what}", *lines]))

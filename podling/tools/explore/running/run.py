@@ -18,7 +18,7 @@ from podling.tools.explore.running import actions
 from podling.tools.explore.running.actions import Action
 from podling.tools.explore.running.companions import Companions
 from podling.tools.explore.running.pace import Pace
-from podling.tools.explore.running.supervised import OperatorState, Supervised
+from podling.tools.explore.running.supervised import OperatorState, SupervisedOperator
 from podling.tools.explore.scenario import Scenario
 from podling.tools.harness.handle import ClusterHandle
 from podling.tools.harness.operators import Operator
@@ -86,7 +86,7 @@ class Run:
                 env={"TMPDIR": files, **scenario.env},
                 cwd=scenario.cwd,
             )
-            self.supervised = Supervised(self.operator, patience, self.cluster.api)
+            self.supervised = SupervisedOperator(self.operator, patience, self.cluster.api)
             self._companions = Companions(self.cluster, scenario, self.operator)
             stack.callback(self._companions.kill)
             stack.callback(self.operator.kill)
@@ -103,7 +103,7 @@ class Run:
 
     def log(self, lines: int = SHOWN_LINES) -> str:
         """Return the last lines of the operator's log, without the values of Secrets."""
-        return self.shown(commands.ending(self.operator.log_file), lines)
+        return self.redacted_tail(commands.read_log_end(self.operator.log_file), lines)
 
     @property
     def is_step_done(self) -> bool:
@@ -142,7 +142,7 @@ class Run:
         if not self.failure or self._attempts > 1 or self.pace.changes == self._changes_at_failure:
             return False
         self.pace.elapsed = 0
-        self.pace.begin_again()
+        self.pace.reset_idle()
         self._begin_action()
         return True
 
@@ -156,7 +156,7 @@ class Run:
             with contextlib.suppress(errors.NotFound):
                 self.cluster.api.request("DELETE", kinds.CONFIG_MAP.path(key.namespace, key.name))
         self.supervised.start()
-        self.pace.begin_again()
+        self.pace.reset_idle()
 
     def is_resting(self, seconds: float) -> bool:
         return self.is_step_done and self.pace.idle >= seconds
@@ -174,24 +174,24 @@ class Run:
             self._poll()
             self._check_limits()
 
-    def hanging(self) -> Stuck:
+    def timeout_error(self) -> Stuck:
         """Return the error for a step or an operator start that has timed out."""
         if self._action:
-            return Stuck("the step does not end", self.shown(self._action.output()))
+            return Stuck("the step does not end", self.redacted_tail(self._action.output()))
         wanted = "lists or watches anything"
         wanted += " after the fault" if self.has_fault else " (does it read $KUBECONFIG?)"
         if self.scenario.webhook_port:
             wanted += ", or never opens its webhook port"
         return Stuck(f"the operator never {wanted}")
 
-    def shown(self, output: str, lines: int = SHOWN_LINES) -> str:
+    def redacted_tail(self, output: str, lines: int = SHOWN_LINES) -> str:
         """Return the last lines of a text, without the values of Secrets."""
         self._learn_secrets()
         return "\n".join(self.scenario.secrecy.output(output).splitlines()[-lines:])
 
     def _learn_secrets(self) -> None:
         secrecy = self.scenario.secrecy
-        secrecy.add(known_secrets.sent(self.cluster.api))
+        secrecy.add(known_secrets.sent_values(self.cluster.api))
         # Differences contain masked values, so the masked form of each Secret is redacted too.
         mask = Masking(self.journal.snapshot.aliases).text
         secrecy.add(mask(each.decode(errors="replace")).encode() for each in secrecy.values)
@@ -212,7 +212,7 @@ class Run:
             raise Interrupted
         for each in self._companions.programs:
             if each.status is not None:
-                log = self.shown(commands.ending(each.log_file), 3)
+                log = self.redacted_tail(commands.read_log_end(each.log_file), 3)
                 raise Skipped(f"a program beside the operator exits with {each.status}: {log}")
         programs: list[Operator | Action | None] = [
             self.operator,
@@ -229,7 +229,7 @@ class Run:
         if self.supervised.state is OperatorState.SCANNING:
             self.pace.elapsed = 0  # That state has a time limit of its own.
         if has_new_state or has_ended:
-            self.pace.begin_again()
+            self.pace.reset_idle()
 
     def _check_action(self) -> bool:
         """Return whether the step's command has just ended."""
@@ -241,7 +241,7 @@ class Run:
             return False
         earlier = self.failure
         self.failure = (
-            Stuck("the step fails", self.shown(self._action.output())) if status else None
+            Stuck("the step fails", self.redacted_tail(self._action.output())) if status else None
         )
         self.step_seconds = self.pace.elapsed
         self.step_state = StepState.ENDED
@@ -263,19 +263,19 @@ class Run:
         pace = self.pace
         is_late = pace.elapsed > self.seconds_max
         if is_late and not self.is_step_done:
-            raise self.hanging()
+            raise self.timeout_error()
         is_hot = (
             pace.is_hot(self.scenario.timeout / 4) or self.journal.recreations > RECREATIONS_MAX
         )
         if is_hot or pace.changes > CHANGES_MAX or (is_late and not pace.idle):
             self._learn_secrets()
-            busiest = self.scenario.secrecy.hide(self.journal.busiest())
-            if self._goes_on_alone():
+            busiest = self.scenario.secrecy.hide(self.journal.describe_busiest())
+            if self._changes_without_operator():
                 raise Skipped(f"the cluster keeps changing even without the operator: {busiest[0]}")
             origins = {("loops", each.split()[0]) for each in busiest[:1]}
             raise Looping("the cluster never comes to rest", "\n".join(busiest), origins)
 
-    def _goes_on_alone(self) -> bool:
+    def _changes_without_operator(self) -> bool:
         """Kill the operator, and return whether the cluster keeps changing without it."""
         self.crash()
         rest = max(self.scenario.settle, 1.5 * self.pace.longest_pause)

@@ -78,7 +78,7 @@ class Runs:
         self.done = 0
         self.total = len(waiting)
         self._stop.clear()
-        with keepers.reused(), futures.ThreadPoolExecutor(self.parallel, "explore") as threads:
+        with keepers.pooling(), futures.ThreadPoolExecutor(self.parallel, "explore") as threads:
             try:
                 while waiting or active:
                     if self.is_out_of_time():
@@ -116,6 +116,6 @@ class Runs:
             with contextlib.suppress(LauncherError):
                 timeline = run.record().export(self._timelines, name, secrecy.object)
             log_file = (timeline or self._timelines / ids.random_word(8)).with_suffix(".log")
-            whole = secrecy.output(commands.ending(run.operator.log_file, LOG_BYTES))
+            whole = secrecy.output(commands.read_log_end(run.operator.log_file, LOG_BYTES))
             log_file.write_bytes(whole.encode())
         return Finding(problem, {}, log, log_file, timeline)

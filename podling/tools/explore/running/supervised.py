@@ -24,7 +24,7 @@ class OperatorState(enum.Enum):
     UP = enum.auto()
 
 
-class Supervised:
+class SupervisedOperator:
     """The operator's state machine. After `start`, `check` advances it, and `crash` resets it."""
 
     def __init__(self, operator: Operator, patience: Patience, api: AdminClient) -> None:

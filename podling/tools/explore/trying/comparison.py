@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from podling.tools.explore.comparing.baseline import Baseline, Observation
 from podling.tools.explore.comparing.expectations import Expectations
-from podling.tools.explore.comparing.problems import Problem, parting
+from podling.tools.explore.comparing.problems import Problem, find_divergence
 from podling.tools.explore.errors import Exited, Skipped, Stuck
 from podling.tools.explore.observing.fields import Key, is_built_in
 from podling.tools.explore.observing.ignoring import Ignored
@@ -50,7 +50,7 @@ def _observation(run: Run) -> Observation:
         journal.touched,
         run.step_seconds,
         journal.history.copy(),
-        complaints.shown(run),
+        complaints.current_signals(run),
         set(journal.signals),
         set(map(str, complaints.refusals(run))),
         [each for each in given if not is_built_in(Key.of(each).group)],
@@ -81,7 +81,7 @@ class Comparison:
         self._compared = None
         if schedule.fault in (Fault.ERROR, Fault.CONFLICT):
             self._failed = schedule.write
-        problem = self._go_on(schedule, revision)
+        problem = self._run_from_fault(schedule, revision)
         if run.scenario.trials:
             try:
                 usual = set[str]().union(*self._baseline.refusals)
@@ -90,14 +90,14 @@ class Comparison:
                 return Problem(run.step, stuck=refused, origins=refused.origins)
         if problem:
             writes = self._baseline.writes[schedule.step]
-            problem.reaction, problem.origins = parting(schedule, writes, self._after_fault)
+            problem.reaction, problem.origins = find_divergence(schedule, writes, self._after_fault)
         return problem
 
-    def _go_on(self, schedule: Schedule, revision: int) -> Problem | None:
+    def _run_from_fault(self, schedule: Schedule, revision: int) -> Problem | None:
         run = self._run
         try:
             injection.inject(run, schedule, revision)
-            problem = self._judge(run.scenario.settle)
+            problem = self._await_expected_state(run.scenario.settle)
         except Stuck as stuck:
             problem = self._problem(stuck)
         finally:
@@ -107,7 +107,7 @@ class Comparison:
         last = run.step if schedule.misses_two_steps else len(run.scenario.steps)
         while not problem and run.step < last:
             run.begin(run.step + 1)
-            problem = self._judge(min(AFTERMATH_SECONDS, run.scenario.settle))
+            problem = self._await_expected_state(min(AFTERMATH_SECONDS, run.scenario.settle))
         return problem
 
     def control(self, step: int) -> Problem | None:
@@ -120,7 +120,7 @@ class Comparison:
             run.wait(lambda: run.is_step_done and run.pace.stalled >= run.patience.seconds)
         except Stuck as stuck:
             return self._problem(stuck)
-        if problem := self._judge(BRIEF_SECONDS):
+        if problem := self._await_expected_state(BRIEF_SECONDS):
             self._baseline.add_races(step, problem.differences)
         return problem
 
@@ -189,7 +189,7 @@ class Comparison:
         """Run steps that have no fault. Raises Skipped if one differs all the same."""
         for step in steps:
             self._run.begin(step)
-            if problem := self._judge(BRIEF_SECONDS):
+            if problem := self._await_expected_state(BRIEF_SECONDS):
                 # An aborted run is incomplete, so its differences are not races.
                 if not problem.stuck:
                     self._baseline.add_races(step, problem.differences)
@@ -198,13 +198,13 @@ class Comparison:
                 log = f" (its log ends with: {self._run.log(1)[:200]})" if is_exit else ""
                 raise Skipped(f"{what} before the fault{log}", is_chance=True)
 
-    def _judge(self, seconds: float) -> Problem | None:
+    def _await_expected_state(self, seconds: float) -> Problem | None:
         """Wait until the expected state has lasted for `seconds`, or else return the problem."""
         run = self._run
 
         def is_over() -> bool:
             self._time_back_off()
-            return (run.is_resting(seconds) and self._is_final()) or self._gives_up()
+            return (run.is_resting(seconds) and self._is_final()) or self._is_out_of_patience()
 
         try:
             run.wait(is_over)
@@ -213,7 +213,7 @@ class Comparison:
         except Stuck as stuck:
             return self._problem(stuck)
         if not run.is_step_done:
-            return self._problem(run.hanging())
+            return self._problem(run.timeout_error())
         if self._differences():
             return self._problem(run.failure)
         run.journal.history.mark()
@@ -235,7 +235,7 @@ class Comparison:
         else:
             run.patience.awaited[self] = run.pace.idle
 
-    def _gives_up(self) -> bool:
+    def _is_out_of_patience(self) -> bool:
         run = self._run
         pace = run.pace
         if not (run.is_step_done or run.step_state is StepState.RUNNING):

@@ -48,7 +48,7 @@ def refusals(run: Run, usual: Set[str] = frozenset()) -> list[Refusal]:
     return [each for each in found if str(each) not in usual]
 
 
-def shown(run: Run) -> set[Signal]:
+def current_signals(run: Run) -> set[Signal]:
     """Return the current status signals and Warning Events of the custom objects."""
     snapshot = run.journal.snapshot
     found = {each for key, values in snapshot.now.items() for each in signals.of(key, values or {})}
@@ -58,14 +58,14 @@ def shown(run: Run) -> set[Signal]:
         message = each.get("message", "")
         group = about.get("apiVersion", "").rpartition("/")[0]
         if not fields.is_built_in(group) and _CONFLICT not in message:
-            text = _quoted(run, message)
+            text = _format_message(run, message)
             found.add(Signal(f"{about.get('kind')} has the Warning: {text}", True))
     return found
 
 
-def told(run: Run, usual: Set[str]) -> Signal | None:
+def unexpected_signal(run: Run, usual: Set[str]) -> Signal | None:
     """Return a signal that is not in `usual`, preferably an alarm, or None if there is none."""
-    new = (each for each in shown(run) if each.text not in usual)
+    new = (each for each in current_signals(run) if each.text not in usual)
     return max(new, key=lambda each: (each.is_alarm, each.text), default=None)
 
 
@@ -83,11 +83,11 @@ def require_rights(run: Run, usual: Set[str], is_dispensable: Callable[[Refusal]
             key=lambda each: each.verb == "list" and each.resource.split(".")[0] in SCANNED
         )
         summary = f"the operator lacks a right to {lacking[0].verb} {lacking[0].resource}"
-        details = dict.fromkeys(_quoted(run, each.message) for each in lacking)
+        details = dict.fromkeys(_format_message(run, each.message) for each in lacking)
         raise Stuck(summary, "\n".join(details), {each.resource for each in lacking})
 
 
-def judge(run: Run, usual: Set[str], *, is_done: bool = False) -> str:
+def check_refusals(run: Run, usual: Set[str], *, is_done: bool = False) -> str:
     """Check the refused requests that are not in `usual`, and describe one, or return "".
 
     Raises Stuck if RBAC denied a request, or if no status or Event reports the refusal. `is_done`
@@ -98,21 +98,23 @@ def judge(run: Run, usual: Set[str], *, is_done: bool = False) -> str:
     if not refused:
         return ""
     first = min(refused, key=lambda each: each.code)
-    message = _quoted(run, first.message)
+    message = _format_message(run, first.message)
     values = (
         value for each in run.journal.snapshot.now.values() for value in (each or {}).values()
     )
     is_quoted = any(first.message in str(each) for each in values)
-    if first.code >= 500 or is_quoted or told(run, usual):
+    if first.code >= 500 or is_quoted or unexpected_signal(run, usual):
         return f"{first} (the operator got: {message})"
     # Refused creations share one cause, an unreported bad value. Each update is a separate bug.
     origin = "a bad value" if first.verb == "create" else str(first)
     raise Stuck(f"{first}, and no status or Event says so", message, {origin})
 
 
-def obstacles(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
+def describe_obstacles(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
     """Describe what may have kept the operator from a part of its work in a run without faults."""
-    yield from (_quoted(run, one.text) for each in seen for one in each.signals if one.is_alarm)
+    yield from (
+        _format_message(run, one.text) for each in seen for one in each.signals if one.is_alarm
+    )
     yield from map(str, refusals(run))
     classes = run.cluster.api.request("GET", kinds.STORAGE_CLASS.path())["items"]
     names = set(map(meta.name, classes))
@@ -130,12 +132,12 @@ def obstacles(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
         )
 
 
-def _quoted(run: Run, message: str) -> str:
+def _format_message(run: Run, message: str) -> str:
     """Return a message on one line, redacted and masked, for quoting in a report.
 
     A long message loses its middle, which is usually a whole object or a traceback.
     """
-    text = " ".join(run.shown(message, 100).split()).rstrip(".")
+    text = " ".join(run.redacted_tail(message, 100).split()).rstrip(".")
     text = Masking(run.journal.snapshot.aliases).text(text)
     half = QUOTE_MAX // 2
     return text if len(text) <= QUOTE_MAX else f"{text[:half]} ... {text[-half:]}"

@@ -48,7 +48,7 @@ def edit(place: Place, subject: Subject) -> Problem | None:
 
     before = value()
     pointer, given = _locate(subject.user.get(key), place.path)
-    other = spec_changes.other({"format": "byte"} if key.kind == "Secret" else {}, given)
+    other = spec_changes.other_value({"format": "byte"} if key.kind == "Secret" else {}, given)
     subject.user.patch(key, [{"op": "replace", "path": pointer, "value": other}])
     what = f"{dotted(place.path)} of {place.key}"
     # If it is gone, the operator has replaced it with one of another name.
@@ -104,7 +104,7 @@ def sidecar(subject: Subject) -> None:
 def _create(subject: Subject, child: Key) -> Key:
     """Create the object, and return the name that this child has in this run."""
     for key in subject.create():
-        if subject.masked(key) == child:
+        if subject.masked_key(key) == child:
             return key
     raise Skipped("the operator did not make the child in this run", is_chance=True)
 

@@ -47,7 +47,7 @@ def _restart(run: Run, revision: int) -> None:
         run.wait(lambda: run.is_step_done)
         # With stale reads it may retry a write forever, so wait only until progress stops.
         run.wait(lambda: run.pace.stalled >= run.scenario.settle)
-    run.pace.begin_again()
+    run.pace.reset_idle()
 
 
 def _at_write(run: Run, schedule: Schedule, write: Write) -> None:
@@ -67,7 +67,7 @@ def _at_write(run: Run, schedule: Schedule, write: Write) -> None:
         elif fault is Fault.BROKEN_WATCH:
             end = run.pace.elapsed + DISCONNECTED_SECONDS
             run.wait(lambda: run.pace.elapsed >= end or run.supervised.exits)
-    run.pace.begin_again()
+    run.pace.reset_idle()
     if fault is Fault.CONFLICT:
         _touch(run, write)
     elif fault is Fault.CRASH:
@@ -113,7 +113,7 @@ def _in_watches(run: Run, schedule: Schedule) -> None:
             faults.expire(user=user, verb="watch").remove()
         if not rule.fired:
             raise Skipped("the operator does not watch the resource")
-    run.pace.begin_again()
+    run.pace.reset_idle()
 
 
 def _wait_for_step(run: Run, rest: float) -> None:

@@ -33,7 +33,7 @@ def create(subject: Subject, *, needs_no_rights: bool = False) -> None:
     run = subject.run
     user = subject.user
     subject.create()
-    alarms = {each.text for each in complaints.shown(run) if each.is_alarm}
+    alarms = {each.text for each in complaints.current_signals(run) if each.is_alarm}
     user.usual -= alarms | subject.baseline.refusals[run.step]
     user.wait()
     for each in complaints.refusals(run):
@@ -41,7 +41,7 @@ def create(subject: Subject, *, needs_no_rights: bool = False) -> None:
         if is_probe or (each.lacks_right and needs_no_rights):
             subject.remark(complaints.DISPENSABLE, each)
             user.usual.add(str(each))
-    if refusal := complaints.judge(run, user.usual):
+    if refusal := complaints.check_refusals(run, user.usual):
         raise Declined(refusal)
 
 
@@ -90,7 +90,7 @@ def bad_change(subject: Subject) -> None:
     user.commands = [*sample.commands, "# Next, use a value that keeps the pods from starting."]
     changed = sample.obj
     for change in changes_of_pods(sample):
-        changed = change.applied(changed)
+        changed = change.apply_to(changed)
         user.patch(sample.key, merge_patch(sample.obj, changed))
         user.wait(lambda: not bad_pods() and run.pace.idle < run.patience.least)
         if bad_pods():
@@ -133,11 +133,11 @@ def upgrade(new: str | Sequence[str], subject: Subject) -> Problem | None:
         return [e for e in found if transitions.matters(e, old) and not subject.sample.has(e.place)]
 
     subject.user.wait(differences)
-    refusal = complaints.judge(run, subject.user.usual, is_done=not differences())
+    refusal = complaints.check_refusals(run, subject.user.usual, is_done=not differences())
     now = baseline.names.state(journal.snapshot).now
     gone = [key for key, values in old.now.items() if values and not now.get(key)]
     lost = [Difference(Place(key, ()), "missing", has_existed=True) for key in gone]
-    for place in baseline.replaced(run.step, journal.snapshot, journal.history):
+    for place in baseline.replaced_places(run.step, journal.snapshot, journal.history):
         lost.append(Difference(place, "replaced"))
         if place.path == PODS or place.key.kind == "Pod":
             subject.remark("The upgrade restarts the pods of", place.key)
@@ -163,7 +163,9 @@ def _delete(subject: Subject, doomed: Key, made: dict[Key, Fields]) -> Problem |
 
     subject.user.delete(doomed)
     subject.user.wait(lambda: objects.get(doomed) or own())
-    complaints.judge(subject.run, subject.user.usual, is_done=not (objects.get(doomed) or own()))
+    complaints.check_refusals(
+        subject.run, subject.user.usual, is_done=not (objects.get(doomed) or own())
+    )
     if objects.get(doomed):
         held = [
             Difference(Place(key, path), "different", None, values[path])
@@ -174,7 +176,7 @@ def _delete(subject: Subject, doomed: Key, made: dict[Key, Fields]) -> Problem |
         stuck = Stuck(f"the deletion of {doomed} never ends")
         return Problem(subject.run.step, held, stuck, origins={"deletion hangs"})
     for key in set(left()) - set(own()):
-        subject.remark("These outlive the object, but may be shared", subject.masked(key))
-    differences = [Difference(Place(subject.masked(key), ()), "left over") for key in own()]
+        subject.remark("These outlive the object, but may be shared", subject.masked_key(key))
+    differences = [Difference(Place(subject.masked_key(key), ()), "left over") for key in own()]
     origins = {("leaks", key.kind) for key in own()}
     return Problem(subject.run.step, differences, origins=origins) if differences else None

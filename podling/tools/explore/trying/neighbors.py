@@ -19,11 +19,11 @@ _COLLISION = frozenset({"objects collide"})
 
 def second(subject: Subject) -> Problem | None:
     key = subject.sample.key
-    return _beside(subject, key._replace(name=f"{key.name}-2"))
+    return _check_coexistence(subject, key._replace(name=f"{key.name}-2"))
 
 
 def namesake(subject: Subject) -> Problem | None:
-    return _beside(subject, subject.sample.key._replace(namespace=NAMESPACE))
+    return _check_coexistence(subject, subject.sample.key._replace(namespace=NAMESPACE))
 
 
 def long_name(subject: Subject) -> None:
@@ -53,7 +53,7 @@ def create_copy(subject: Subject, key: Key, existing: dict[Key, Fields]) -> str:
         # The copy may have become an additional owner of an existing child.
         now = {each: subject.objects[each] or {} for each in existing}
         made |= {each: values for each, values in now.items() if values != existing[each]}
-        return children.census(own) - children.census(made)
+        return children.count_by_kind(own) - children.count_by_kind(made)
 
     # Rename the children that the spec names, since such a collision would be the user's error.
     is_moved = key.namespace != sample.key.namespace
@@ -66,16 +66,16 @@ def create_copy(subject: Subject, key: Key, existing: dict[Key, Fields]) -> str:
     subject.settle(lambda: lacking() or not subject.run.requests())
     if is_moved and not subject.run.requests():
         raise Inconclusive("the operator does not act in another namespace")
-    if lacking() and (signal := complaints.told(subject.run, user.usual)):
+    if lacking() and (signal := complaints.unexpected_signal(subject.run, user.usual)):
         raise Declined(f"the operator reports trouble with the object ({signal.text})")
     return "\n".join(f"it lacks {count} {what}" for what, count in lacking().items())
 
 
-def _beside(subject: Subject, other: Key) -> Problem | None:
+def _check_coexistence(subject: Subject, other: Key) -> Problem | None:
     first = subject.create()
 
     def taken() -> list[Difference]:
-        return children.taken(first, subject.objects, subject.sample.key, other)
+        return children.takeover_differences(first, subject.objects, subject.sample.key, other)
 
     lacking = create_copy(subject, other, first)
     summary = "a second object takes over a child of the first"

@@ -19,7 +19,7 @@ class Subject:
         self.run = run
         self.baseline = baseline
         self.sample = sample
-        self.user = User(run, baseline.usual(sample.step))
+        self.user = User(run, baseline.usual_complaints(sample.step))
         self.user.patience = run.patience.least
         self.objects = run.journal.snapshot.now
         run.record()
@@ -43,13 +43,13 @@ class Subject:
         keys = (each.key for each in self.run.requests() if each.is_creation)
         return {key: values for key in keys if (values := self.objects.get(key)) is not None}
 
-    def masked(self, key: Key) -> Key:
+    def masked_key(self, key: Key) -> Key:
         return self.baseline.names.masking(self.run.journal.snapshot).key(key)
 
     def settle(self, is_wrong: Callable[[], object] = bool) -> None:
         """Wait, and judge the operator's refused requests. Raises Stuck and Declined."""
         self.user.wait(is_wrong)
-        if refusal := complaints.judge(self.run, self.user.usual, is_done=not is_wrong()):
+        if refusal := complaints.check_refusals(self.run, self.user.usual, is_done=not is_wrong()):
             raise Declined(refusal)
 
     def remark(self, title: str, item: object) -> None:

@@ -51,14 +51,14 @@ class Transitions:
         Only a repeat takes the time to learn which of B's values are random.
         """
         change = Change.parse(schedule.change)
-        changed = change.applied(self.sample.obj)
+        changed = change.apply_to(self.sample.obj)
         seen = []
         trouble = ""
         for number in range(REFERENCES if is_repeat else 1):
             with self._run(changed) as (user, refusals):
                 try:
                     seen.append(comparison.observe(user.run, number))
-                    trouble = self._trouble(user, refusals, is_different=False)
+                    trouble = self._rejection_reason(user, refusals, is_different=False)
                 except Stuck as stuck:
                     if user.run.step != CREATED or stuck is user.run.failure:
                         raise Inconclusive(f"its creation does not work ({stuck})") from None
@@ -66,8 +66,8 @@ class Transitions:
                     problem.commands = [kubectl.create(changed)]
                     yield user.run, problem
                     return
-        created = Baseline(seen) if is_repeat else self._baseline.expecting(seen[0])
-        if created.existing(CREATED) < self._baseline.existing(CREATED) and WORD in str(
+        created = Baseline(seen) if is_repeat else self._baseline.with_expected_states(seen[0])
+        if created.existing_keys(CREATED) < self._baseline.existing_keys(CREATED) and WORD in str(
             change.value
         ):
             trouble = "the operator seems to wait for an object whose name the explorer has made up"
@@ -78,7 +78,7 @@ class Transitions:
             if is_repeat:  # An operator may rely on seeing a rollout, which takes time in reality.
                 seconds = run.scenario.settle / 2
                 run.cluster.faults.delay(seconds, user="podling:hollow-nodes", verb="delete")
-            found = self._there_and_back(user, change, None if trouble else created, refusals)
+            found = self._apply_and_revert(user, change, None if trouble else created, refusals)
             if trouble and not found:
                 raise Inconclusive(trouble)
             yield run, found
@@ -87,30 +87,34 @@ class Transitions:
     def _run(self, *objects: Object) -> Iterator[tuple[User, list[str]]]:
         refusals: list[str] = []
         pairs = pairwise((self.sample.obj, *objects))
-        steps = [self.sample.writing(old, new, refusals) for old, new in pairs]
+        steps = [self.sample.write_step(old, new, refusals) for old, new in pairs]
         with self._runs.new(dataclasses.replace(self._runs.scenario, steps=steps)) as run:
-            yield User(run, self._baseline.usual(CREATED)), refusals
+            yield User(run, self._baseline.usual_complaints(CREATED)), refusals
 
-    def _trouble(self, user: User, refusals: list[str], *, is_different: bool) -> str:
+    def _rejection_reason(self, user: User, refusals: list[str], *, is_different: bool) -> str:
         """Return why the operator cannot use a value, if it says so. Raises Skipped and Stuck."""
         if refusals:
-            raise Skipped(f"the API refuses the change ({user.run.shown(refusals[0])})")
+            raise Skipped(f"the API refuses the change ({user.run.redacted_tail(refusals[0])})")
         user.wait()
-        refusal = complaints.judge(user.run, user.usual)
-        signal = complaints.told(user.run, user.usual)
+        refusal = complaints.check_refusals(user.run, user.usual)
+        signal = complaints.unexpected_signal(user.run, user.usual)
         if not refusal and signal and (signal.is_alarm or is_different):
             return f"the operator refuses the change ({signal.text})"
         return refusal
 
-    def _there_and_back(
+    def _apply_and_revert(
         self, user: User, change: Change, created: Baseline | None, refusals: list[str]
     ) -> Problem | None:
         """Apply and revert the change. `created` is the baseline for creating B, if usable."""
         run = user.run
         first = self.sample.obj
         user.commands += self.sample.commands
-        ways = [(first, self._baseline), (change.applied(first), created), (first, self._baseline)]
-        for (old, source), (new, target) in pairwise(ways[:2] if change.is_one_way else ways):
+        stages = [
+            (first, self._baseline),
+            (change.apply_to(first), created),
+            (first, self._baseline),
+        ]
+        for (old, source), (new, target) in pairwise(stages[:2] if change.is_one_way else stages):
             differences = partial(self._differences, run, change, source, target)
             user.commands.append(kubectl.patch(self.sample.key, merge_patch(old, new)))
             try:
@@ -119,7 +123,7 @@ class Transitions:
                 if run.step == CHANGED_BACK and refusals:
                     return None  # The API allows only one direction, which was compared.
                 user.wait(bool if refusals else differences)
-                trouble = self._trouble(user, refusals, is_different=bool(differences()))
+                trouble = self._rejection_reason(user, refusals, is_different=bool(differences()))
             except Stuck as stuck:
                 return Problem(run.step, [], stuck, origins=stuck.origins, commands=user.commands)
             if trouble and target:
@@ -127,7 +131,7 @@ class Transitions:
             if differences():
                 return self._problem(user, change, differences())
             # Errors that were reported for the new value must not excuse a failed revert.
-            user.usual |= {each.text for each in complaints.shown(run)}
+            user.usual |= {each.text for each in complaints.current_signals(run)}
             user.usual |= set(map(str, complaints.refusals(run)))
         effects = self._baseline.differences(CREATED, created.expected[CREATED]) if created else []
         if created and all(self.sample.has(each.place) for each in effects):
@@ -148,7 +152,9 @@ class Transitions:
                 "the changed spec has kept a default from before, so it cannot be compared with a "
                 "new object"
             )
-        found = [e for e in comparable(found) if matters(e, left) and not self.sample.has(e.place)]
+        found = [
+            e for e in filter_comparable(found) if matters(e, left) and not self.sample.has(e.place)
+        ]
         return [each for each in found if not self._baseline.excuse_undeclared(each.place)]
 
     def _problem(self, user: User, change: Change, differences: list[Difference]) -> Problem:
@@ -178,7 +184,7 @@ def is_old_default(difference: Difference, source: State | None, change: Change)
     return path in before and before[path] == difference.actual
 
 
-def comparable(differences: list[Difference]) -> list[Difference]:
+def filter_comparable(differences: list[Difference]) -> list[Difference]:
     """Drop the differences that arise because creating B stalled on a pending claim or pod.
 
     An updated object correctly keeps running with its old claims and pods.

@@ -105,7 +105,7 @@ class Trials:
                 continue
             name = str(key).replace(" ", ":")
             self._add(f"delete-child:{name}", f"{key} is deleted", partial(drift.delete, key))
-            for path in children.edited(key, values, objects.get(self._sample.key) or {}):
+            for path in children.editable_paths(key, values, objects.get(self._sample.key) or {}):
                 if self._baseline.is_steady(step, place := Place(key, path)):
                     text = f"somebody changes {dotted(path)} of {key}"
                     self._add(f"edit-child:{name}:{dotted(path)}", text, partial(drift.edit, place))

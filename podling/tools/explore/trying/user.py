@@ -40,7 +40,7 @@ class User:
         self._request("PATCH", key, change, content_type=f"application/{kind}-patch+json")
 
     def delete(self, key: Key) -> None:
-        self.commands.append(kubectl.about("delete", key, "--wait=false"))
+        self.commands.append(kubectl.command("delete", key, "--wait=false"))
         self._request("DELETE", key, {"propagationPolicy": "Background"})
 
     def copy_namespace(self, source: str, name: str) -> None:
@@ -93,9 +93,9 @@ class User:
         head = {"apiVersion": self.run.journal.versions.get(key, "v1"), "kind": key.kind}
         path = served_kinds.of(api, head).path(key.namespace, "" if method == "POST" else key.name)
         self.run.pace.elapsed = 0
-        self.run.pace.begin_again()
+        self.run.pace.reset_idle()
         try:
             return api.request(method, path, body, **options)
         except errors.ApiError as error:
-            message = self.run.shown(error.message)
+            message = self.run.redacted_tail(error.message)
             raise Declined(f"the API refuses the trial's {key.kind} ({message})") from None

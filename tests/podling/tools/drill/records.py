@@ -6,14 +6,14 @@ from podling.cluster.state import sightings
 from podling.cluster.state.sightings import Sighting
 from podling.tools.drill import findings
 from podling.tools.drill.drills import Drill
-from podling.tools.drill.record import Connection, Interior, Life, Record, Request
+from podling.tools.drill.record import Connection, Inspection, PodHistory, Record, Request
 from tests import manifests
 
 WEB = "deployment/web"
 
 
 def life(name, ready=0.0, workload=WEB, node="node-1", **later):
-    return Life(name, workload, ready, node, f"ip-{name}", readiness=[(ready, True)], **later)
+    return PodHistory(name, workload, ready, node, f"ip-{name}", readiness=[(ready, True)], **later)
 
 
 def leaving(name, deleted=10.1, pre_stop=0.0, **rest):
@@ -21,7 +21,7 @@ def leaving(name, deleted=10.1, pre_stop=0.0, **rest):
 
 
 def called_by(*addresses):
-    return Interior({80}, {Connection(80, each, True) for each in addresses})
+    return Inspection({80}, {Connection(80, each, True) for each in addresses})
 
 
 def round_of(kind, *lives, node="", ended=10.0):

@@ -7,7 +7,7 @@ import pytest
 
 from podling.cluster.config.timings import PROFILES
 from podling.tools.drill.findings import Finding
-from podling.tools.drill.record import Interior
+from podling.tools.drill.record import Inspection
 from podling.tools.drill.report import Outcome
 from podling.tools.drill.scenario import Scenario
 from podling.tools.drill.tally import Tally
@@ -79,7 +79,7 @@ def test_a_doubtful_drill_has_not_passed(doubt, result, require_all):
 
 @pytest.mark.parametrize(("word", "count"), [("$(PASSWORD)", 1), (PASSWORD, 0)])
 def test_a_patch_keeps_the_command_as_it_was_written_and_shows_no_secret(word, count):
-    inside = Interior(shells={"main": (["sh", "-c", f"serve {PASSWORD}"], ["serve", PASSWORD])})
+    inside = Inspection(shells={"main": (["sh", "-c", f"serve {PASSWORD}"], ["serve", PASSWORD])})
     record = round_of("rollout", life("a", interior=inside))
     commands = offered(record, "signal-swallowed", command=["sh", "-c"], args=[f"serve {word}"])
     changed = {"name": "main", "command": ["sh", "-c", f"exec serve {word}"], "args": None}

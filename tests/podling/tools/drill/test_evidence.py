@@ -24,7 +24,11 @@ QUEUE = "statefulset/queue"
 def test_why_a_round_proves_nothing(kind, lives, at, doubt):
     record = round_of(kind, *lives)
     request(record, 11, "", at)
-    assert evidence.doubt(record).startswith(doubt) if doubt else not evidence.doubt(record)
+    assert (
+        evidence.why_inconclusive(record).startswith(doubt)
+        if doubt
+        else not evidence.why_inconclusive(record)
+    )
 
 
 @pytest.mark.parametrize(("status", "reached"), [(308, {WEB}), (200, set())])
@@ -32,7 +36,9 @@ def test_a_redirect_counts_only_if_a_pod_has_sent_one(status, reached):
     record = round_of("rollout", life("a"))
     request(record, 9, "", peer="ingress", status=308)
     record.traffic.append(Sighting(9, sightings.ANSWERED, "ip-a", status=status))
-    assert evidence.involved(record, evidence.entrances(record, "url")) == reached
+    assert (
+        evidence.reached_workloads(record, evidence.responding_addresses(record, "url")) == reached
+    )
 
 
 @pytest.mark.parametrize(("caller", "reached"), [("ip-controller", {WEB}), ("node", set())])
@@ -40,13 +46,13 @@ def test_a_controller_in_another_namespace_must_have_called_a_pod(caller, reache
     record = round_of("rollout", life("a", interior=called_by(caller)))
     record.pod_addresses = {"ip-controller"}
     request(record, 9, "", "controller")
-    assert evidence.involved(record) == reached
+    assert evidence.reached_workloads(record) == reached
 
 
 def test_a_command_reaches_a_pod_by_exec():
     record = round_of("rollout", life("a"))
     record.see_nodes([Sighting(9, sightings.ENTERED, uid="a")])
-    assert evidence.involved(record) == {WEB}
+    assert evidence.reached_workloads(record) == {WEB}
 
 
 @pytest.mark.parametrize(("caller", "cause"), [("ip-a", "drops-jobs"), ("node", "lost-data")])
@@ -72,7 +78,7 @@ def test_callers_that_die_with_their_server_show_no_dead_connection(node, remark
 def test_a_response_from_a_pod_s_own_address_needs_no_open_connection(status, reached):
     record = round_of("rollout", life("a"))
     request(record, 9, "", peer="ip-a", status=status)
-    assert evidence.involved(record) == reached
+    assert evidence.reached_workloads(record) == reached
 
 
 @pytest.mark.parametrize(("caller", "expected"), [("ip-queue", True), ("ip-b", False)])

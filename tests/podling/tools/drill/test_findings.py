@@ -138,7 +138,7 @@ def test_upstream_s_outage_has_the_waits_that_the_application_needed(survivors, 
     record = round_of("kill-node", lost, life("new", 20), *survivors, node="node-2", ended=25)
     request(record, last, "refused")
     assert findings.upstream_outage(record, PROFILES["local"]) == estimate
-    assert bool(findings.weakness(record)) == (not survivors)
+    assert bool(findings.missing_redundancy(record)) == (not survivors)
 
 
 def test_only_requests_that_may_have_met_a_closing_connection_are_doubted():
@@ -154,8 +154,8 @@ def test_calm_lasts_from_the_last_failure_until_the_oldest_request_in_flight():
     record = round_of("crash")
     request(record, 12, "refused")
     record.requests.append(Request("url", start=20, end=20.1, settled=15))
-    assert record.calm(["url"], since=10) == 3
-    assert record.calm(["url", "silent"], since=10) < 0
+    assert record.calm_seconds(["url"], since=10) == 3
+    assert record.calm_seconds(["url", "silent"], since=10) < 0
 
 
 @pytest.mark.parametrize(("start", "cause"), [(10, "unknown"), (11, "no-prestop"), (15, "unknown")])
@@ -346,5 +346,5 @@ def test_an_outage_that_was_short_enough_is_still_put_down_to_one_node():
     record = round_of("kill-node", leaving("a"), leaving("b"), node="node-1")
     assert findings.outage(record) == 0
     request(record, 15, "refused")
-    assert findings.weakness(record) == f"all replicas of {WEB} were on node-1"
+    assert findings.missing_redundancy(record) == f"all replicas of {WEB} were on node-1"
     assert findings.upstream_outage(round_of("crash"), PROFILES["local"]) is None

@@ -143,7 +143,7 @@ def test_drills_are_chosen_by_kind_workload_or_pattern():
 def test_which_pods_keep_a_drill_from_their_node(kind, namespace, owner, harm):
     owners = [{"kind": owner, "controller": True}] if owner else []
     pod = {"metadata": {"namespace": namespace, "name": "p", "ownerReferences": owners}}
-    said = drills.bystander(kind, [pod], "shop")
+    said = drills.collateral_damage(kind, [pod], "shop")
     assert said.endswith(harm) if harm else not said
 
 

@@ -6,7 +6,7 @@ from podling.cluster.state import sightings
 from podling.cluster.state.sightings import Sighting
 from podling.tools.drill import destinations, evidence, findings
 from podling.tools.drill.destinations import Destination
-from podling.tools.drill.record import NEVER, Connection, Interior, Request
+from podling.tools.drill.record import NEVER, Connection, Inspection, Request
 from podling.tools.drill.report import Outcome
 from podling.tools.drill.scenario import DrillError, Scenario
 from podling.tools.drill.tally import Tally
@@ -17,7 +17,7 @@ from tests.podling.tools.drill.records import WEB, leaving, life, request, round
 def test_a_refused_connection_has_reached_no_pod():
     record = round_of("crash", life("a"))
     request(record, 9, "", "a", seen=sightings.REFUSED)
-    assert not evidence.involved(record)
+    assert not evidence.reached_workloads(record)
 
 
 @pytest.mark.parametrize(("calls", "is_worker"), [("ab", True), ("ab ba", False), ("", False)])
@@ -29,7 +29,7 @@ def test_a_worker_calls_others_and_is_never_called(calls, is_worker):
 
 
 def test_pods_that_only_talk_to_each_other_were_not_reached():
-    calling = Interior({80}, {Connection(4000, "ip-c", True)})
+    calling = Inspection({80}, {Connection(4000, "ip-c", True)})
     others = (
         life("b", workload="deployment/b", interior=calling),
         life("c", workload="deployment/c"),
@@ -37,17 +37,17 @@ def test_pods_that_only_talk_to_each_other_were_not_reached():
     record = round_of("crash", life("a"), *others)
     request(record, 9, "", "a")
     assert evidence.calls(record) == {(evidence.LOAD, "ip-a"), ("ip-b", "ip-c")}
-    assert evidence.involved(record) == {WEB}
+    assert evidence.reached_workloads(record) == {WEB}
 
 
 def test_the_pod_behind_one_url_says_nothing_about_another():
     record = round_of("crash")
     record.requests = [Request(name, 9, 9, 9, peer=f"ip-{name}") for name in "ab"]
-    assert evidence.entrances(record, "a") == {"ip-a"}
+    assert evidence.responding_addresses(record, "a") == {"ip-a"}
 
 
 def test_what_a_sibling_serves_shows_no_kept_connection():
-    lingering = leaving("a", kills={"main": 40}, interior=Interior({80}), later=Interior())
+    lingering = leaving("a", kills={"main": 40}, interior=Inspection({80}), later=Inspection())
     record = round_of("rollout", lingering, life("b"))
     request(record, 20, "", "b")
     assert [each.cause for each in findings.of_kills(record)] == ["sigterm-ignored"]

@@ -104,7 +104,7 @@ def test_a_fault_hits_its_workload_those_with_new_pods_and_those_on_its_node():
         life("c", 10, "elsewhere"),
         life("d", 0, "unscheduled", ""),
     ]
-    assert round_of("drain", *pods, node="node-2").hit() == {WEB, "new", "neighbor"}
+    assert round_of("drain", *pods, node="node-2").affected_workloads() == {WEB, "new", "neighbor"}
     record = round_of("command", *pods)
     record.drill = Drill("id", "command")
-    assert record.hit() == {"new"}
+    assert record.affected_workloads() == {"new"}

@@ -6,7 +6,7 @@ import pytest
 
 from podling.tools.drill import findings
 from podling.tools.drill.findings import Finding
-from podling.tools.drill.record import Interior
+from podling.tools.drill.record import Inspection
 from podling.tools.drill.remedies import Adviser
 from podling.tools.drill.workloads import Workload
 from tests.podling.tools.drill.records import WEB, found, leaving, life, request, round_of
@@ -42,7 +42,7 @@ def patched(remedy):
 )
 def test_the_container_that_had_stopped_is_blamed(signals, start, failure, blamed):
     exits = {"main": signals["main"] + 0.5, "side": signals["side"]}
-    pod = life("a", deleted=10.1, signals=signals, exits=exits, interior=Interior({80, 81}))
+    pod = life("a", deleted=10.1, signals=signals, exits=exits, interior=Inspection({80, 81}))
     record = round_of("rollout", pod, life("b"))
     request(record, start, failure, "a")
     assert [(each.cause, each.container) for each in findings.of_failures(record)] == [blamed]
@@ -57,7 +57,7 @@ def test_the_container_that_had_stopped_is_blamed(signals, start, failure, blame
     ],
 )
 def test_kept_connections_show_in_requests_after_the_port_has_closed(ports, served, cause):
-    pod = leaving("a", kills={"main": 40}, interior=Interior({80}), later=Interior(ports))
+    pod = leaving("a", kills={"main": 40}, interior=Inspection({80}), later=Inspection(ports))
     record = round_of("rollout", pod, life("b"))
     request(record, served, "", "a")
     assert [each.cause for each in findings.of_kills(record)] == [cause]
@@ -102,7 +102,7 @@ def test_a_short_hook_is_lengthened_and_replaced_only_if_it_just_sleeps(command,
     ],
 )
 def test_a_shell_is_patched_only_if_the_server_is_its_last_command(script, expected):
-    inside = Interior(shells={"main": (["sh", "-c", script], ["node", "app.js"])})
+    inside = Inspection(shells={"main": (["sh", "-c", script], ["node", "app.js"])})
     remedy = advice("signal-swallowed", leaving("a", interior=inside), command=["npm", "start"])
     assert [each["command"][-1] for each in patched(remedy)] == expected
 
@@ -120,7 +120,7 @@ def test_an_operator_s_workload_gets_no_patch():
 
 @pytest.mark.parametrize(("unclean", "causes"), [({"main"}, ["signal-swallowed"]), (set(), [])])
 def test_a_shell_is_blamed_without_a_failed_request_unless_it_has_ended_well(unclean, causes):
-    pod = leaving("a", unclean=unclean, interior=Interior(shells={"main": (["sh"], ["node"])}))
+    pod = leaving("a", unclean=unclean, interior=Inspection(shells={"main": (["sh"], ["node"])}))
     assert [each.cause for each in findings.of_kills(round_of("rollout", pod))] == causes
 
 

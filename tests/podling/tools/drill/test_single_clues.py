@@ -6,7 +6,7 @@ from podling.cluster.state import sightings
 from podling.cluster.state.sightings import Sighting
 from podling.tools.drill import evidence, findings
 from podling.tools.drill.drills import Drill
-from podling.tools.drill.record import NEVER, Connection, Interior
+from podling.tools.drill.record import NEVER, Connection, Inspection
 from podling.tools.drill.workloads import Workload
 from tests.podling.tools.drill.records import WEB, found, leaving, life, request, round_of
 
@@ -44,7 +44,7 @@ def test_a_casualty_was_spared_by_both_the_fault_and_the_diagnosis(fields, count
     restarted = life("a", **{"restarted": 12, "workload": OTHER} | fields)
     record = round_of("crash", restarted, node="hit")
     record.judged_until = 20
-    assert len(record.casualties()) == count
+    assert len(record.collateral_restarts()) == count
 
 
 def test_a_container_that_is_stopped_in_a_living_pod_has_failed_a_probe():
@@ -77,8 +77,8 @@ def test_a_reset_lowers_the_replicas_of_an_autoscaler(scaled, after, resets):
     ],
 )
 def test_the_loss_of_a_node_tests_only_the_open_connections_to_it(connection, is_tested):
-    lost = life("a", interior=Interior({80}, {connection, Connection(80, "ip-near", True)}))
-    spared = life("b", node="node-2", interior=Interior({80}, {Connection(80, "ip-far", True)}))
+    lost = life("a", interior=Inspection({80}, {connection, Connection(80, "ip-near", True)}))
+    spared = life("b", node="node-2", interior=Inspection({80}, {Connection(80, "ip-far", True)}))
     far = life("far", 0, OTHER, "node-2"), life("late", 11, OTHER, "node-2")
     near = life("near", 0, OTHER)
     record = round_of("kill-node", lost, spared, life("idle"), near, *far, node="node-1")
@@ -90,7 +90,7 @@ def test_a_url_leads_only_to_the_pod_of_its_own_connection():
     record = round_of("crash", life("a"), life("b"))
     request(record, 9, "", "a")
     record.traffic += [Sighting(9, sightings.CONNECTED, to, "ip-a:1") for to in ("ip-b", "outside")]
-    assert evidence.entrances(record, "url") - {""} == {"ip-a"}
+    assert evidence.responding_addresses(record, "url") - {""} == {"ip-a"}
     assert evidence.calls(record) == {(evidence.LOAD, "ip-a"), ("ip-a", "ip-b")}
 
 
@@ -130,7 +130,7 @@ def test_only_a_connection_that_the_server_had_taken_is_cut_off(start, is_kept, 
 )
 def test_a_sidecar_is_missed_if_it_serves_and_ends_first(ports, signal, ending, failure, cause):
     times = {"signals": {"main": 15, "side": signal}, "exits": {"main": 17, "side": ending}}
-    stopping = life("a", deleted=10.1, interior=Interior(ports), **times)
+    stopping = life("a", deleted=10.1, interior=Inspection(ports), **times)
     record = round_of("rollout", stopping, life("b"))
     request(record, 16, failure, "a")
     assert found(record) == [(cause, WEB)]
@@ -154,7 +154,7 @@ def test_the_strategy_is_not_blamed_for_a_pod_that_the_drill_has_deleted(is_undo
 
 
 def test_a_request_that_fails_shows_no_kept_connection():
-    lingering = leaving("a", kills={"main": 40}, interior=Interior({80}), later=Interior())
+    lingering = leaving("a", kills={"main": 40}, interior=Inspection({80}), later=Inspection())
     record = round_of("rollout", lingering, life("b"))
     request(record, 20, "refused", "a")
     request(record, 21, "")

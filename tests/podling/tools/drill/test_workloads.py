@@ -49,7 +49,7 @@ def controller(spec=None, **status):
     ],
 )
 def test_a_workload_is_healthy_with_all_pods_ready_and_no_rollout_under_way(obj, pods, trouble):
-    assert Workload(WEB, 1, obj, pods).trouble() == trouble
+    assert Workload(WEB, 1, obj, pods).why_unhealthy() == trouble
 
 
 def test_a_workload_of_an_operator_needs_as_many_pods_as_it_had_at_first():

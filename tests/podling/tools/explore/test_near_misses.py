@@ -73,12 +73,12 @@ def test_only_a_summary_or_an_error_field_is_a_signal(path, count):
 def test_a_child_that_changes_otherwise_was_not_taken(path):
     child, first, second = (Key.of(site(name)) for name in ("child", "first", "second"))
     before, after = ({child: {tuple(path.split(".")): value}} for value in "ab")
-    assert not children.taken(before, after, first, second)
+    assert not children.takeover_differences(before, after, first, second)
 
 
 def test_the_census_adds_up_the_children_of_a_kind():
     made = {Key("Deployment", "apps", "default", name): {fields.READY[0]: 2} for name in "ab"}
-    assert children.census(made) == {"Deployment": 2, "Ready pod of a Deployment": 4}
+    assert children.count_by_kind(made) == {"Deployment": 2, "Ready pod of a Deployment": 4}
 
 
 def test_only_services_with_the_same_selector_in_one_namespace_collide():
@@ -94,7 +94,7 @@ def test_only_services_with_the_same_selector_in_one_namespace_collide():
 
 def test_the_data_of_a_child_is_edited_and_its_metadata_is_not():
     values = {("metadata", "labels", "a"): "1", ("data", "a"): "1"}
-    assert list(children.edited(Key("ConfigMap", "", "default", "a"), values, {})) == [
+    assert list(children.editable_paths(Key("ConfigMap", "", "default", "a"), values, {})) == [
         ("data", "a")
     ]
 

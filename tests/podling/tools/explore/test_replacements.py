@@ -83,7 +83,7 @@ def test_a_deleted_object_is_missing_and_nothing_more():
 def test_an_operator_may_renew_what_it_makes_at_its_start_except_a_claim(kind, is_reported):
     baseline = Baseline([played([made(kind)], [made(kind)])] * 3)
     last = played([made(kind)], [made(kind, "2")])[-1]
-    assert bool(baseline.replaced(1, last.snapshot, last.history)) == is_reported
+    assert bool(baseline.replaced_places(1, last.snapshot, last.history)) == is_reported
 
 
 @pytest.mark.parametrize(
@@ -190,7 +190,7 @@ def test_after_two_missed_steps_only_the_spec_must_be_the_same(schedule, paths):
 def test_a_new_pod_in_place_of_an_old_one_restarts_a_built_in_workload(kind, options, workload):
     last = played([pod_of(kind, "1", **options)], [pod_of(kind, "2", **options)])[-1]
     expected = {Place(Key(workload, "apps", "default", "web"), PODS)} if workload else set()
-    assert last.history.replaced(Masking({})) == expected
+    assert last.history.replaced_places(Masking({})) == expected
 
 
 @pytest.mark.parametrize(
@@ -214,5 +214,5 @@ def test_a_new_secret_may_be_made_again_until_a_pod_runs_with_it(
     history.note(made(kind), None, None)
     history.note(None, made(kind, "2"), {("data",): "new"})
     history.note(user, user, None)
-    paths = {each.path for each in history.replaced(Masking({}))}
+    paths = {each.path for each in history.replaced_places(Masking({}))}
     assert paths == ({IDENTITY, ("data",)} if is_replaced else set())

@@ -132,7 +132,7 @@ def test_a_computing_descendant_is_busy_and_its_time_is_counted(log):
 
 
 def test_a_keeper_that_is_used_again_has_nothing_of_its_earlier_command(log, tmp_path):
-    with keepers.reused():
+    with keepers.pooling():
         with Command("echo $PPID; while :; do :; done", {"WORD": "old"}, log, tmp_path) as first:
             soon(lambda: first.cpu_seconds() >= 0.2)
         with Command("echo $PPID $WORD; pwd -P; sleep 600", os.environ, tmp_path / "new") as second:

@@ -78,7 +78,7 @@ def only(state):
 def test_the_taint_that_is_tolerated_least_decides(tolerations, seconds):
     obj = only(with_pod("a", nodeName="a", tolerations=tolerations))
     tainted = item(kinds.NODE, "a", spec={"taints": [TAINT, TAINT | {"key": "b"}]})
-    reason = endings.eviction(obj, obj, item(kinds.NODE, "a", spec={}), tainted)
+    reason = endings.eviction_reason(obj, obj, item(kinds.NODE, "a", spec={}), tainted)
     assert reason.endswith(f"for only {seconds} s")
 
 
@@ -86,8 +86,8 @@ def test_the_taint_that_is_tolerated_least_decides(tolerations, seconds):
 def test_a_name_with_hyphens_has_its_ordinal_at_the_end(name, is_removed):
     obj = only(with_pod(name, metadata=controlled_by(kinds.STATEFUL_SET, "my-db")))
     before, after = (item(kinds.STATEFUL_SET, "my-db", spec={"replicas": n}) for n in (3, 2))
-    assert bool(endings.removal(obj, before, after)) == is_removed
-    assert endings.removal(obj, {}, after) == endings.removal(obj, before, {}) == ""
+    assert bool(endings.removal_reason(obj, before, after)) == is_removed
+    assert endings.removal_reason(obj, {}, after) == endings.removal_reason(obj, before, {}) == ""
 
 
 def test_a_new_image_restarts_an_init_container_too():

@@ -32,8 +32,8 @@ def test_a_sign_in_which_a_later_step_ends_is_not_usual_before_that():
     first = QUIET._replace(signals={ready}, refusals={"early"})
     last = QUIET._replace(signals={failed}, passing_signals={busy, failed}, refusals={"late"})
     baseline = Baseline([[first, QUIET, last]])
-    assert baseline.usual(0) == {"ready", "busy", "early"}
-    assert baseline.usual(2) == {"busy", "failed", "late"}
+    assert baseline.usual_complaints(0) == {"ready", "busy", "early"}
+    assert baseline.usual_complaints(2) == {"busy", "failed", "late"}
 
 
 def test_the_operator_has_made_only_what_it_has_created():
@@ -59,7 +59,7 @@ def test_a_random_value_must_be_present_and_a_race_need_not(values, is_steady, i
 def test_expecting_another_run_leaves_the_baseline_as_it_was():
     small, large = (created(site(spec={"size": size})) for size in (1, 2))
     baseline = learned(small)
-    other = baseline.expecting([QUIET._replace(snapshot=large)])
+    other = baseline.with_expected_states([QUIET._replace(snapshot=large)])
     assert found(other, small) == found(baseline, large) == ["shop spec.size"]
 
 
@@ -90,7 +90,7 @@ def test_an_undeclared_status_may_differ_only_if_other_handlers_ran(fault, usual
 def test_an_operator_may_replace_its_own_objects_except_claims(kind, is_own, counts):
     obj = site(kind=kind, spec={"replicas": 0})
     baseline = Baseline([[Observation(created(obj), [], {Key.of(obj)} if is_own else set(), 0)]])
-    assert len(baseline.replaced(0, created(obj), replacing(obj))) == counts
+    assert len(baseline.replaced_places(0, created(obj), replacing(obj))) == counts
 
 
 @pytest.mark.parametrize(
@@ -114,7 +114,7 @@ def test_what_a_later_step_replaces_may_not_be_replaced_sooner(schedule):
 @pytest.mark.parametrize("fault", [Fault.OUTAGE, Fault.RESTART, Fault.OLD_VIEW])
 def test_writes_that_any_operator_would_omit_do_not_merge_findings(fault):
     schedule = Schedule(1, fault, WRITE if fault is Fault.OLD_VIEW else None)
-    assert problems.parting(schedule, [WRITE], []) == (None, set())
+    assert problems.find_divergence(schedule, [WRITE], []) == (None, set())
 
 
 @pytest.mark.parametrize(
@@ -144,7 +144,9 @@ def test_without_a_fault_a_common_origin_makes_two_symptoms_one_cause(schedule, 
 )
 def test_the_fields_of_a_child_that_must_be_set_back(group, field, count):
     path = tuple(field.split("."))
-    edited = children.edited(SHOP._replace(group=group), {path: 2}, {("status", "replicas"): 2})
+    edited = children.editable_paths(
+        SHOP._replace(group=group), {path: 2}, {("status", "replicas"): 2}
+    )
     assert list(edited) == [path] * count
 
 
@@ -161,7 +163,8 @@ def test_a_child_is_taken_if_it_is_gone_or_loses_its_owner_but_not_if_it_is_shar
     before = {key: {first: "old"} for key in (gone, adopted, shared)}
     now = {adopted: {first: "new"}, shared: {first: "new", second: "old"}}
     taken = [
-        (e.place.key, e.change, e.loses_data) for e in children.taken(before, now, SHOP, OTHER)
+        (e.place.key, e.change, e.loses_data)
+        for e in children.takeover_differences(before, now, SHOP, OTHER)
     ]
     assert taken == [(gone, "missing", True), (adopted, "different", False)]
 

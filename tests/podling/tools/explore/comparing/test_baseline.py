@@ -81,7 +81,7 @@ def test_an_object_that_only_one_run_has_touched_is_compared_with_how_it_began()
 def test_rules_name_objects_and_fields():
     obj = site(status={"tries": 1, "triesLeft": 2, "conditions": [{"type": "Ready", "text": "x"}]})
     ignored = Ignored(["sites:status.tries", "Site/sh*:status.conditions[*].text", "*/cache"])
-    kept = ignored.kept(Key.of(obj), fields.of(obj))
+    kept = ignored.filter_fields(Key.of(obj), fields.of(obj))
     assert list(map(dotted, kept)) == ["status.triesLeft", "status.conditions[Ready].type"]
     assert [ignored.has_object(Key.of(site(name))) for name in ("shop", "cache")] == [False, True]
     history = Ignored(["Site:<pods>"])
@@ -111,11 +111,11 @@ def test_each_kind_of_write_is_tried_before_one_of_thousands_has_its_second_turn
     plan = schedules.plan([[], [*many, schedules.Write("update", "sites", "default", "shop", 1)]])
     assert {each.write.name for each in plan[:13] if each.write} == {"p0", "shop"}
     assert len({each.id for each in plan}) == len(plan) == 4 * 3000 + 5 + 2 + 3
-    assert [each.id for each in schedules.chosen(plan, ["*:conflict:*"])] == [
+    assert [each.id for each in schedules.select(plan, ["*:conflict:*"])] == [
         "1:conflict:update:sites:default/shop:1"
     ]
     with pytest.raises(ExploreError, match="no schedule matches 'x'"):
-        schedules.chosen(plan, ["x"])
+        schedules.select(plan, ["x"])
 
 
 def test_deletions_and_missed_steps_are_tried_before_other_writes():
@@ -159,8 +159,8 @@ def test_a_field_is_old_if_it_has_the_value_of_the_step_before(size, is_old):
 def test_an_object_is_renewed_if_one_step_deletes_it_and_the_next_creates_it():
     names = ["again", "deleted", "kept"], ["kept"], ["again", "kept", "new"]
     baseline = of_steps(*(created(*map(site, each)) for each in names))
-    assert [key.name for key in baseline.renewed(1)] == ["again"]
-    assert baseline.renewed(0) == set()
+    assert [key.name for key in baseline.recreated_keys(1)] == ["again"]
+    assert baseline.recreated_keys(0) == set()
 
 
 def test_a_field_that_one_run_lacks_is_a_race_and_excuses_none_of_its_neighbors():

@@ -32,7 +32,10 @@ def owned(*uids):
 )
 def test_a_second_object_may_share_a_child_but_not_take_it(before, after, is_taken):
     other = SHOP._replace(namespace="other")
-    assert bool(children.taken({CHILD: before}, {CHILD: after}, SHOP, other)) == is_taken
+    assert (
+        bool(children.takeover_differences({CHILD: before}, {CHILD: after}, SHOP, other))
+        == is_taken
+    )
 
 
 def test_a_child_is_made_for_the_object_that_it_names():
@@ -43,8 +46,8 @@ def test_a_child_is_made_for_the_object_that_it_names():
 
 def test_replicas_are_edited_only_if_the_object_asks_for_them():
     values = {("spec", "replicas"): 1}
-    assert list(children.edited(CHILD, values, {("spec", "size"): 1})) == list(values)
-    assert not list(children.edited(CHILD, values, {("spec", "debug"): True}))
+    assert list(children.editable_paths(CHILD, values, {("spec", "size"): 1})) == list(values)
+    assert not list(children.editable_paths(CHILD, values, {("spec", "debug"): True}))
 
 
 def test_a_copy_asks_for_other_children_than_its_original():
@@ -54,8 +57,8 @@ def test_a_copy_asks_for_other_children_than_its_original():
 
 
 def test_the_census_misses_ready_pods_whatever_their_names():
-    usual = children.census({CHILD: {("status", "readyReplicas"): 2}})
-    assert usual - children.census({CHILD._replace(name="b"): {}}) == {
+    usual = children.count_by_kind({CHILD: {("status", "readyReplicas"): 2}})
+    assert usual - children.count_by_kind({CHILD._replace(name="b"): {}}) == {
         "Ready pod of a Deployment": 2
     }
 
@@ -78,4 +81,7 @@ def test_a_binding_may_gain_subjects_but_not_lose_one(subject, namespaces, count
         {key: fields.of(site(subjects=[account("default", "monitor"), *map(subject, each)]))}
         for each in (["default"], namespaces.split())
     )
-    assert len(children.taken(before, after, SHOP, SHOP._replace(namespace="other"))) == count
+    assert (
+        len(children.takeover_differences(before, after, SHOP, SHOP._replace(namespace="other")))
+        == count
+    )

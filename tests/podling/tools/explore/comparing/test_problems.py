@@ -5,7 +5,7 @@ from podling.tools.explore.errors import Stuck
 from podling.tools.explore.observing.fields import Key
 from podling.tools.explore.observing.states import CLAIM, IDENTITY, PODS, Difference, Place
 from podling.tools.explore.planning.schedules import Fault, Schedule
-from podling.tools.explore.trying.transitions import comparable
+from podling.tools.explore.trying.transitions import filter_comparable
 
 
 def problem(kind, path, change="different"):
@@ -30,16 +30,16 @@ def test_running_on_old_claims_is_right_although_new_ones_would_not_bind():
     (phase,) = problem(CLAIM, ("status", "phase")).differences
     (ready,) = problem("StatefulSet", ("status", "readyReplicas")).differences
     (template,) = problem("StatefulSet", ("spec", "volumeClaimTemplates", "[0]")).differences
-    assert comparable([phase._replace(expected="Pending"), ready, template]) == [template]
+    assert filter_comparable([phase._replace(expected="Pending"), ready, template]) == [template]
     ready = ready._replace(expected=3)
-    assert comparable([ready, template]) == [ready, template]
+    assert filter_comparable([ready, template]) == [ready, template]
 
 
 def test_old_pods_may_stay_ready_although_new_ones_would_not_start():
     (ready,) = problem("Deployment", ("status", "readyReplicas")).differences
     (phase,) = problem("Site", ("status", "phase")).differences
     (template,) = problem("Deployment", ("spec", "template")).differences
-    assert comparable([ready, phase, template]) == [template]
+    assert filter_comparable([ready, phase, template]) == [template]
 
 
 def test_a_missing_secret_is_one_finding_whether_or_not_it_had_a_predecessor():

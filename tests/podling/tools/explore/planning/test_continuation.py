@@ -23,10 +23,10 @@ def report():
 
 
 def test_new_schedules_come_first_and_then_those_that_were_tried_longest_ago(report):
-    assert schedules.in_turn(report.schedules, report.earlier.tried) == [NEW, FAILED, PASSED]
+    assert schedules.prioritize(report.schedules, report.earlier.tried) == [NEW, FAILED, PASSED]
     report.passed.append(FAILED)
     tried = report.continuation().tried
-    assert schedules.in_turn(report.schedules, tried) == [PASSED, NEW, FAILED]
+    assert schedules.prioritize(report.schedules, tried) == [PASSED, NEW, FAILED]
 
 
 def test_an_earlier_pass_is_not_a_pass(report):

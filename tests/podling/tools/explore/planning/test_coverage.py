@@ -32,7 +32,7 @@ def test_each_write_gets_the_faults_that_it_can_meet(verb, more):
 
 def test_a_pattern_that_matches_nothing_is_refused():
     with pytest.raises(ExploreError, match="no schedule matches '2:"):
-        schedules.chosen(schedules.plan([[], []]), ["1:*", "2:*"])
+        schedules.select(schedules.plan([[], []]), ["1:*", "2:*"])
 
 
 @pytest.mark.parametrize("is_out_of_time", [False, True])
@@ -72,7 +72,7 @@ def test_each_schedule_is_reported_with_its_own_result(is_out_of_time):
 )
 def test_a_field_gets_other_values_that_its_schema_allows(name, schema, value, others):
     changes = spec_changes.of({"properties": {name: schema}}, {name: value})
-    made = [each.applied({"spec": {name: value}})["spec"][name] for each in changes]
+    made = [each.apply_to({"spec": {name: value}})["spec"][name] for each in changes]
     assert sorted(made, key=str) == sorted(others, key=str)
 
 

@@ -92,10 +92,10 @@ def test_a_change_keeps_the_defaults_of_others_and_removes_what_it_no_longer_has
     path = kinds.CUSTOM_RESOURCE_DEFINITION.path("", "sites.example.podling.dev")
     podling_api.api.request("PATCH", path, patch, content_type="application/json-patch+json")
     sample = Sample.read(podling_api, Scenario(["operator"], [], sample=EXAMPLE / "site.yaml"))
-    larger = Change.parse("spec.size=2").applied(sample.obj)
-    sample.writing(sample.obj, larger, [])(podling_api)
+    larger = Change.parse("spec.size=2").apply_to(sample.obj)
+    sample.write_step(sample.obj, larger, [])(podling_api)
     podling_api.patch("site/shop", {"spec": {"port": 80}})
-    sample.writing(larger, sample.obj, [])(podling_api)
+    sample.write_step(larger, sample.obj, [])(podling_api)
     assert podling_api.get("site/shop")["spec"] == {"host": "shop.example.com", "port": 80}
 
 

@@ -17,13 +17,13 @@ def sample(podling_api):
 
 def test_a_sample_is_created_changed_deleted_and_created_again(podling_api, sample):
     hosts = []
-    for step in sample.life():
+    for step in sample.life_cycle_steps():
         step(podling_api)
         sites = podling_api.api.request("GET", "/apis/example.podling.dev/v1/sites")["items"]
         hosts.append([each["spec"]["host"] for each in sites])
     assert hosts == [["shop.example.com"], ["shop.example.com-changed"], [], ["shop.example.com"]]
     refusals = []
-    sample.writing(sample.obj, sample.obj | {"spec": {"host": 7}}, refusals)(podling_api)
+    sample.write_step(sample.obj, sample.obj | {"spec": {"host": 7}}, refusals)(podling_api)
     assert "spec.host" in refusals[0]
 
 

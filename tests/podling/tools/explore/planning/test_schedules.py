@@ -100,14 +100,14 @@ def test_each_schedule_has_an_id_and_a_sentence(schedule, name, words, misses_st
 
 def test_an_id_is_chosen_as_it_is_before_it_is_read_as_a_pattern():
     plan = [Schedule(1, Fault.CRASH, DELETION._replace(name=name)) for name in ("k*", "key")]
-    assert schedules.chosen(plan, [plan[0].id]) == plan[:1]
-    assert schedules.chosen(plan, []) == plan
+    assert schedules.select(plan, [plan[0].id]) == plan[:1]
+    assert schedules.select(plan, []) == plan
 
 
 def test_each_kind_of_fault_and_trial_has_a_turn_before_any_has_a_second():
     trials = [Schedule(1, Fault.TRIAL, trial=each) for each in ("edit:a", "edit:b", "delete")]
     plan = schedules.plan([[], [DELETION], [DELETION._replace(verb="update")]])
-    ordered = schedules.in_turn(trials + plan)
+    ordered = schedules.prioritize(trials + plan)
     assert ordered[:2] == trials[::2]
     faults = ordered[2 : ordered.index(trials[1])]
     assert sorted(each.fault for each in faults) == sorted({each.fault for each in plan})

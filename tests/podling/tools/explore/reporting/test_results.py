@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from podling.tools.explore.comparing.problems import Problem, parting
+from podling.tools.explore.comparing.problems import Problem, find_divergence
 from podling.tools.explore.observing.fields import Key
 from podling.tools.explore.observing.states import CLAIM, IDENTITY, Difference, Place
 from podling.tools.explore.planning.schedules import Fault, Schedule, Write
@@ -84,7 +84,7 @@ STEP = [Write("create", each, "default", "a", 1) for each in ("secrets", "servic
 def parted(fault, at, actual, kind):
     schedule = Schedule(1, fault, STEP[at])
     found = finding(schedule, Difference(Place(DATA._replace(kind=kind), ()), "missing"))
-    found.problem.reaction, found.problem.origins = parting(schedule, STEP, actual)
+    found.problem.reaction, found.problem.origins = find_divergence(schedule, STEP, actual)
     return found
 
 

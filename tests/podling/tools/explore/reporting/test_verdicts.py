@@ -199,10 +199,10 @@ def test_lost_data_is_reported_first_even_if_it_is_confirmed_last(verdicts, repo
 def test_a_suspect_that_never_had_enough_patience_ends_as_untried(verdicts, report, patience):
     verdicts.note_attempt(A, problem("Service", patience=10))
     verdicts.note_attempt(B, problem("Service", patience=30))
-    assert verdicts.hasty() == []
+    assert verdicts.premature_suspects() == []
     patience.back_offs.append(20)
-    assert verdicts.hasty() == [A]
-    verdicts.forget_hasty()
+    assert verdicts.premature_suspects() == [A]
+    verdicts.forget_premature()
     verdicts.close()
     assert (list(report.unconfirmed), report.untried) == ([B], [A, C, CHANGE])
     assert not verdicts.suspects
@@ -216,9 +216,9 @@ def test_time_is_kept_for_repeats_once_there_is_a_suspect(
 ):
     report.scenario = Scenario(**options)
     patience.takeover = 10
-    assert verdicts.reserve(20) == 0
+    assert verdicts.reserved_seconds(20) == 0
     verdicts.note_attempt(A, problem("Service"))
-    assert verdicts.reserve(20) == seconds
+    assert verdicts.reserved_seconds(20) == seconds
 
 
 def objection(verdicts, is_out_of_time=False):

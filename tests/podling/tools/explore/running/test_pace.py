@@ -33,7 +33,7 @@ def test_a_change_ends_a_pause_and_only_a_new_object_ends_a_stall():
 
 def test_beginning_again_keeps_the_longest_pause():
     pace = Pace(idle=1, longest_pause=2, stalled=3, repeats=4)
-    pace.begin_again()
+    pace.reset_idle()
     assert pace == Pace(longest_pause=2)
 
 

@@ -29,7 +29,9 @@ INVALID = "`create configmaps` was refused with status 422"
 def run(podling_api):
     scenario = Scenario(["true"], [create], service_account="default/a")
     with Run(podling_api, scenario, Patience(scenario), threading.Event()) as run:
-        assert complaints.judge(run, set()) == ""  # The first question starts the recording.
+        assert (
+            complaints.check_refusals(run, set()) == ""
+        )  # The first question starts the recording.
         yield run
 
 
@@ -52,10 +54,10 @@ def show(run, **status):
 def test_a_missing_right_is_a_finding_even_if_the_status_tells_of_it(run):
     show(run, error=create_invalid_object(run))
     with pytest.raises(Stuck, match="lacks a right to create configmaps") as caught:
-        complaints.judge(run, set())
+        complaints.check_refusals(run, set())
     assert caught.value.origins == {"configmaps"}
     with pytest.raises(Stuck, match="lacks a right"):
-        complaints.judge(run, set(), is_done=True)
+        complaints.check_refusals(run, set(), is_done=True)
     complaints.require_rights(run, set(), lambda _: True)
     assert run.remarks == [(complaints.DISPENSABLE, INVALID.replace("422", "403"))]
 
@@ -65,13 +67,13 @@ def test_another_refusal_is_a_finding_only_if_it_is_new_and_the_user_is_not_told
     run.cluster.api.request("POST", kinds.CLUSTER_ROLE_BINDING.path(), rights)
     message = create_invalid_object(run)
     run.journal.snapshot.now[SITE._replace(name="deleted")] = None
-    assert complaints.judge(run, {INVALID}) == ""
-    assert list(complaints.obstacles(run, [])) == [INVALID]
+    assert complaints.check_refusals(run, {INVALID}) == ""
+    assert list(complaints.describe_obstacles(run, [])) == [INVALID]
     for status in {"note": f"failed: {message}", "size": 1}, {"phase": "Waiting"}:
         show(run, **status)
-        assert complaints.judge(run, set()).startswith(INVALID)
+        assert complaints.check_refusals(run, set()).startswith(INVALID)
     with pytest.raises(Stuck, match="no status or Event says so") as caught:
-        complaints.judge(run, {"Site has status.phase: Waiting"})
+        complaints.check_refusals(run, {"Site has status.phase: Waiting"})
     assert caught.value.origins == {"a bad value"}
 
 
@@ -88,8 +90,8 @@ def test_a_warning_about_a_custom_object_is_an_alarm_unless_it_is_a_conflict(run
         event = {"involvedObject": about, "type": severity, "message": message}
         event["metadata"] = {"generateName": "a"}
         run.cluster.api.request("POST", kinds.EVENT.path("default"), event)
-        assert complaints.told(run, set()).is_alarm == is_alarm, event
-    assert complaints.told(run, set()).text == "App has the Warning: bad"
+        assert complaints.unexpected_signal(run, set()).is_alarm == is_alarm, event
+    assert complaints.unexpected_signal(run, set()).text == "App has the Warning: bad"
 
 
 def test_alarms_and_claims_without_a_class_are_obstacles(run):
@@ -105,5 +107,5 @@ def test_alarms_and_claims_without_a_class_are_obstacles(run):
         snapshot = Snapshot({Key(kind, "", "", "a"): values, Key(kind, "", "", "deleted"): None})
         signals = {Signal("bad", True), Signal("busy", False)}
         seen = Observation(snapshot, [], set(), 0, signals=signals)
-        alarm, *claims = complaints.obstacles(run, [seen])
+        alarm, *claims = complaints.describe_obstacles(run, [seen])
         assert (alarm, len(claims)) == ("bad", count)

@@ -4,7 +4,7 @@ import pytest
 
 from podling.tools.explore.observing.fields import Key
 from podling.tools.explore.observing.states import CLAIM, Difference, Place
-from podling.tools.explore.trying.transitions import comparable, matters
+from podling.tools.explore.trying.transitions import filter_comparable, matters
 
 PATHS = [("spec", "volumeClaimTemplates", "[0]"), ("spec", "replicas"), ("status", "a"), ()]
 
@@ -27,7 +27,7 @@ def difference(kind, path, expected=None):
 def test_a_pending_claim_or_pod_excuses_only_what_follows_from_it(kind, field, expected, count):
     found = [difference("StatefulSet", path) for path in PATHS]
     found.append(difference(kind, ("status", field), expected))
-    assert comparable(found) == found[:count]
+    assert filter_comparable(found) == found[:count]
 
 
 def test_a_status_is_not_judged_if_that_of_the_old_spec_is_unknown():
