@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 ROUTE, SOCK_DIAG, NETFILTER = 0, 4, 12
-ACK, DUMP = 0x4, 0x300
+DUMP = 0x300
 REPLACE, EXCLUSIVE, CREATE, APPEND = 0x100, 0x200, 0x400, 0x800
 
 _REQUEST = 0x1

@@ -30,7 +30,6 @@ from podling.kube.client.http_transport import HttpTransport
 from podling.kube.objects import errors
 from podling.tools.harness import previews
 from podling.tools.harness.access import KubeconfigPath, Watched
-from podling.tools.harness.clock import Clock
 from podling.tools.harness.objects import POLL_SECONDS, ObjectHelpers
 from podling.tools.harness.pods import Pods
 from podling.tools.judging import commands
@@ -175,11 +174,6 @@ class ClusterHandle(ObjectHelpers):
             with _as_probe_error():
                 self.api.request("DELETE", kinds.NAMESPACE.path("", name))
 
-    @property
-    def clock(self) -> Clock:
-        """The cluster's own time, which can be advanced."""
-        return Clock(self.api)
-
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
         """Run the real kubectl and return its standard output. Raises KubectlError."""
         done = subprocess.run(
@@ -280,11 +274,6 @@ class ClusterNamespace(ObjectHelpers, Generic[Handle]):
 
     def client(self) -> contextlib.AbstractAsyncContextManager[Client]:
         return self.cluster.client()
-
-    @property
-    def clock(self) -> Clock:
-        """The cluster's own time, which can be advanced."""
-        return Clock(self.api)
 
     def preview(
         self, quiet: float = 1.0, *, timeout: float = 60.0

@@ -16,6 +16,7 @@ from podling.kube.objects import conditions, errors, label_selectors, meta
 from podling.kube.objects.meta import Object
 from podling.tools.harness import manifests, port_forward, reports, served_kinds
 from podling.tools.harness.access import ClusterAccess
+from podling.tools.harness.clock import Clock
 from podling.tools.harness.operators import Operator
 
 WAIT_SECONDS = 30.0
@@ -45,6 +46,11 @@ class ObjectHelpers(ClusterAccess):
     """
 
     __slots__ = ()
+
+    @property
+    def clock(self) -> Clock:
+        """The cluster's own time, which can be advanced."""
+        return Clock(self.api)
 
     def apply(self, *sources: manifests.Source, namespace: str = "") -> list[Object]:
         """Apply files, directories, YAML text, dicts or models, and return the stored objects.
