@@ -14,8 +14,8 @@ VXLAN_PORT = 8472
 """The VXLAN port that Linux and flannel use, so that existing firewall guides apply."""
 VXLAN_PROBE_REPLY = b"pong"
 """A joining machine's probe reply. It is shorter than a VXLAN header, so the tunnel drops it."""
-FAULTLESS = 2
-"""The mark of sockets whose owner has applied the faults of links, so the kernel must not."""
+FAULT_EXEMPT_MARK = 2
+"""The SO_MARK that exempts a socket from link faults, because its owner has applied them."""
 DNS_PORT = 53
 NODE_DNS_PORT = 10253
 """The port at which a node's DNS server listens, if the machine translates port 53 to it."""
@@ -30,8 +30,8 @@ def guard(
 ) -> Chain:
     """Return the chain that keeps other machines out of `ranges`, even if they route them here.
 
-    `routed` has the pod CIDRs of the peers that are allowed, each with the link on which it
-    arrives. `tunnelled` has the machines that may send VXLAN, or is None if there is no tunnel.
+    `routed` lists the pod CIDRs of the allowed peers, each with the index of its incoming
+    interface. `tunnelled` lists the machines that may send VXLAN, or is None if there is no tunnel.
     """
     rules = [nft.iif(LOOPBACK) + nft.accept()]
     if tunnelled is not None:
@@ -45,7 +45,7 @@ def guard(
     return Chain("guard", nft.PREROUTING, nft.RAW, rules)
 
 
-def untracked(ranges: Sequence[IPv4Network]) -> list[Chain]:
+def notrack_chains(ranges: Sequence[IPv4Network]) -> list[Chain]:
     """Return the chains that keep cluster-internal traffic out of the machine's conntrack table."""
     rules = [
         nft.saddr(one) + nft.daddr(other) + nft.notrack() for one in ranges for other in ranges
@@ -55,13 +55,13 @@ def untracked(ranges: Sequence[IPv4Network]) -> list[Chain]:
 
 
 def node_dns(nodes: IPv4Network) -> list[Chain]:
-    """Return the chains that lead port 53 of the `nodes` to NODE_DNS_PORT.
+    """Return the chains that redirect port 53 of the `nodes` to NODE_DNS_PORT with DNAT.
 
     A listener on port 53 would conflict with a name server of the machine.
     """
     queries = [nft.daddr(nodes) + each + nft.dport(DNS_PORT, DNS_PORT) for each in _TCP_AND_UDP]
     replies = [nft.saddr(nodes) + each + nft.sport(NODE_DNS_PORT) for each in _TCP_AND_UDP]
-    # Giving a packet a zone exempts it from `untracked`.
+    # Setting a conntrack zone exempts a packet from the `notrack` rules of `notrack_chains`.
     tracked = [each + nft.ct_zone_set(0) for each in (*queries, *replies)]
     translated = [each + nft.dnat_port(NODE_DNS_PORT) for each in queries]
     chains = []
@@ -73,14 +73,14 @@ def node_dns(nodes: IPv4Network) -> list[Chain]:
 
 
 def hide_machine(pods: IPv4Network, ranges: Sequence[IPv4Network], client_ports: range) -> Chain:
-    """Return the chain that refuses a call to `ranges` if a server on 0.0.0.0 would take it.
+    """Return the chain that rejects traffic to `ranges` that a server on 0.0.0.0 would receive.
 
-    The first address of the node's `pods` is the machine's. A UDP socket on one of the
-    `client_ports` may be a pod's own, which waits for replies.
+    The first address of `pods` is exempt, because it belongs to the machine. So are the ephemeral
+    `client_ports` for UDP, where a pod's own wildcard socket may be waiting for replies.
     """
     tcp, udp = _TCP_AND_UDP
     rules = [
-        nft.tcp_not_opening() + nft.accept(),
+        nft.tcp_not_syn() + nft.accept(),
         nft.daddr(IPv4Network(pods[1])) + nft.accept(),
         udp + nft.dport(client_ports[0], client_ports[-1]) + nft.accept(),
     ]
@@ -123,14 +123,14 @@ def divert(mark: int) -> Chain:
     return Chain("divert", nft.PREROUTING, nft.RAW, rules)
 
 
-def untracked_output() -> Chain:
+def notrack_output_chain() -> Chain:
     """Return the router's chain that keeps its sockets' connections out of the conntrack table."""
     return Chain("untracked", nft.OUTPUT, nft.RAW, [nft.notrack()])
 
 
-def track(pods: IPv4Network) -> list[Chain]:
-    """Return the router's chains that have the connections of these pods tracked."""
-    # Giving a packet a zone exempts it from the `notrack` of `divert`.
+def conntrack_chains(pods: IPv4Network) -> list[Chain]:
+    """Return the router's chains that enable conntrack for the connections of these pods."""
+    # Setting a conntrack zone exempts a packet from the `notrack` rule of `divert`.
     rules = [
         nft.socket_transparent() + nft.accept(),
         nft.saddr(pods) + nft.ct_zone_set(0),
@@ -143,6 +143,6 @@ def track(pods: IPv4Network) -> list[Chain]:
     ]
 
 
-def refusal() -> list[bytes]:
-    """Return the rules that answer as a closed port does."""
+def reject_rules() -> list[bytes]:
+    """Return the rules that reject a packet with a TCP reset or ICMP port unreachable."""
     return [nft.l4proto(socket.IPPROTO_TCP) + nft.reject_with_reset(), nft.reject()]

@@ -18,18 +18,20 @@ _EFFECTS = {
     FORWARD: "from pods to other hosts",
 }
 _UFW = {INPUT: "prepend allow in", OUTPUT: "prepend allow out", FORWARD: "route prepend allow in"}
-_SAVING = ("ufw", "firewalld")
+_PERSISTENT = ("ufw", "firewalld")
 """The firewalls that load the advised rules again after a reboot."""
 _ALLOWS_PODS = re.compile(r'-[io] podling\+ -j ACCEPT|[io]ifname "podling\*" accept')
 _DROPS = re.compile(r"-j (DROP|REJECT)\b|(^| )(drop|reject)\b")
 _JUMPS = re.compile(r"(?:-j|-g|jump|goto) ([\w.-]+)")
-_FOR_OTHERS = re.compile(r'dport|state (INVALID|invalid) |(?<!! )(-[io] |[io]ifname ")(?!podling)')
-"""Matches a rule for certain ports, for broken packets, or for another interface."""
+_UNRELATED_RULE = re.compile(
+    r'dport|state (INVALID|invalid) |(?<!! )(-[io] |[io]ifname ")(?!podling)'
+)
+"""Matches a rule that applies only to certain ports, invalid packets or another interface."""
 
 
 @dataclass(frozen=True, slots=True)
 class Rulesets:
-    """What the machine's programs print about its firewalls."""
+    """The machine's firewall rules, as iptables and nft list them."""
 
     iptables: Mapping[str, str] = field(default_factory=dict)
     """The output of `PROGRAM-save`, for each variant of iptables."""
@@ -54,17 +56,17 @@ class _Step(NamedTuple):
 
 
 def explain(hooks: Sequence[str], rules: Rulesets) -> Blockage:
-    """Name the firewalls that drop packets at these hooks, and one command line for them all."""
+    """Return the firewalls that drop packets at these hooks, with a command that opens them."""
     steps: list[_Step] = []
     for hook in hooks:
         found = [*_firewalld(hook, rules), *_nftables(hook, rules.nftables)]
         for program, saved in rules.iptables.items():
             found += _iptables(hook, program, saved)
-        steps += found or [_Step("perhaps iptables", _insertion("iptables", hook))]
+        steps += found or [_Step("perhaps iptables", _insert_command("iptables", hook))]
     names = dict.fromkeys(step.firewall for step in steps)
     line = " && ".join(dict.fromkeys(step.command for step in steps))
     lasting = "these rules survive a reboot"
-    if lost := {step.command.split()[0] for step in steps if step.firewall not in _SAVING}:
+    if lost := {step.command.split()[0] for step in steps if step.firewall not in _PERSISTENT}:
         programs = " and ".join(sorted(lost))
         lasting = f"a reboot loses the {programs} rules, so also have them added at each boot"
     effects = ", and ".join(_EFFECTS[hook] for hook in hooks)
@@ -82,10 +84,10 @@ def _firewalld(hook: str, rules: Rulesets) -> Iterator[_Step]:
 
 def _nftables(hook: str, listed: str) -> Iterator[_Step]:
     for table, body in re.findall(r"(?ms)^table ((?:ip|inet) \S+) \{(.*?)^\}", listed):
-        if re.match(r"ip podling\d+-\d+", table):  # It is a cluster's own.
+        if re.match(r"ip podling\d+-\d+", table):  # This table belongs to a Podling cluster.
             continue
         texts = dict(re.findall(r"(?ms)^\tchain (\S+) \{(.*?)^\t\}", body))
-        # The line of the policy comes first, but applies last.
+        # Skip the line with the chain's policy, which is listed first but applies last.
         chains = {name: re.findall(r"(?m)^\t\t(?!type )(.*)", text) for name, text in texts.items()}
         for name, text in texts.items():
             is_of_iptables = table in ("ip filter", "ip mangle") and name == hook
@@ -104,18 +106,20 @@ def _iptables(hook: str, program: str, saved: str) -> Iterator[_Step]:
             chains[name].append(rule)
         drops_the_rest = f":{hook} DROP" in body
         of_ufw = f"ufw-user-{hook.lower()}"
-        if f":{of_ufw} " in body:  # Its other chains stay when ufw is disabled.
+        if f":{of_ufw} " in body:  # ufw's other chains remain even when it is disabled.
             if next(_verdicts(chains, of_ufw), drops_the_rest):
                 yield _Step("ufw", f"ufw {_UFW[hook]} on podling+")
             drops_the_rest = False
         others = {name: rules for name, rules in chains.items() if not name.startswith("ufw-")}
         if next(_verdicts(others, hook), drops_the_rest):
             is_of_docker = hook == FORWARD and drops_the_rest and ":DOCKER" in body
-            command = _insertion(program if table == "filter" else f"{program} -t {table}", hook)
+            command = _insert_command(
+                program if table == "filter" else f"{program} -t {table}", hook
+            )
             yield _Step("Docker's FORWARD policy" if is_of_docker else program, command)
 
 
-def _insertion(program: str, hook: str) -> str:
+def _insert_command(program: str, hook: str) -> str:
     return f"{program} -I {hook} {'-o' if hook == OUTPUT else '-i'} podling+ -j ACCEPT"
 
 
@@ -125,7 +129,7 @@ def _verdicts(chains: Mapping[str, Sequence[str]], name: str) -> Iterator[bool]:
     for rule in chains.get(name, ()):
         if _ALLOWS_PODS.fullmatch(rule):
             yield False
-        elif not _FOR_OTHERS.search(rule):
+        elif not _UNRELATED_RULE.search(rule):
             if _DROPS.search(rule):
                 yield True
             for target in _JUMPS.findall(rule):

@@ -15,10 +15,10 @@ class Target(NamedTuple):
     endpoints: tuple[Endpoint, ...]
     affinity_seconds: int = 0
     is_dropped: bool = False
-    """Whether they get no answer instead, as when a traffic policy excludes all endpoints."""
+    """Whether to drop them instead of refusing, as when a traffic policy excludes all endpoints."""
     serving: tuple[Endpoint, ...] = ()
     """Endpoints that keep their UDP flows even if they get no new ones, such as draining ones."""
 
-    def clients_of(self, endpoint: Endpoint) -> str:
+    def affinity_set_name(self, endpoint: Endpoint) -> str:
         """Return the name of the set of clients that session affinity keeps with an endpoint."""
         return "{}/{}/{}-{}".format(self.service, self.port, *endpoint)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 ROUTE, SOCK_DIAG, NETFILTER = 0, 4, 12
-ACK, DUMP = 0x4, 0x300
+DUMP = 0x300
 REPLACE, EXCLUSIVE, CREATE, APPEND = 0x100, 0x200, 0x400, 0x800
 
 _REQUEST = 0x1
@@ -27,14 +27,14 @@ class Message(NamedTuple):
 
 
 def connect(protocol: int) -> socket.socket:
-    """A socket for the calling thread's network namespace, which it keeps alive."""
+    """Open a netlink socket in this thread's network namespace, which the socket keeps alive."""
     return socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, protocol)
 
 
 def request(connection: socket.socket, what: str, *messages: Message) -> list[bytes]:
-    """Send messages and return the reply payloads. Raises OSError with a text starting with `what`.
+    """Send messages and return the reply payloads. Raises OSError with the text "cannot `what`".
 
-    The kernel queues its replies within our own system calls, so there is never one to wait for.
+    The kernel queues its replies synchronously, during our system calls, so this never has to wait.
     """
     data = b"".join(map(encode, messages))
     if len(data) > _REPLY_MAX:  # A transaction must fit in the socket's buffer.
@@ -43,7 +43,7 @@ def request(connection: socket.socket, what: str, *messages: Message) -> list[by
         except PermissionError:  # Only the machine's root may exceed net.core.wmem_max.
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, len(data))
     connection.send(data)
-    replies = list(received(connection))
+    replies = list(pending_messages(connection))
     for kind, payload in replies:
         if kind in (_ERROR, _DONE) and (number := -struct.unpack_from("=i", payload)[0]) > 0:
             raise OSError(number, f"cannot {what}: {os.strerror(number)}")
@@ -69,7 +69,7 @@ def nested(kind: int, *children: bytes) -> bytes:
 
 
 def attributes(data: bytes) -> dict[int, bytes]:
-    """The values of a sequence of attributes, by type."""
+    """Decode a sequence of netlink attributes, and return their values by type."""
     found, at = {}, 0
     while at < len(data):
         length, kind = struct.unpack_from("=HH", data, at)
@@ -78,7 +78,7 @@ def attributes(data: bytes) -> dict[int, bytes]:
     return found
 
 
-def received(connection: socket.socket) -> Iterator[tuple[int, bytes]]:
+def pending_messages(connection: socket.socket) -> Iterator[tuple[int, bytes]]:
     """Yield the type and payload of each message that is waiting."""
     while True:
         try:

@@ -12,7 +12,7 @@ _PACKET, _CONFIG = 4 << 8, 4 << 8 | 1
 _COMMAND, _MODE, _PAYLOAD, _PREFIX = 1, 2, 9, 10
 _BIND, _COPY_PACKET = 1, 2
 HEADERS = 64
-"""Bytes that are copied of each packet: the longest IPv4 header, and two ports."""
+"""The bytes to copy from each packet: enough for the longest IPv4 header and two ports."""
 
 
 def subscribe(group: int) -> socket.socket:
@@ -29,7 +29,7 @@ def subscribe(group: int) -> socket.socket:
 def entries(connection: socket.socket) -> Iterator[tuple[str, bytes]]:
     """Yield the rule's prefix and the start of each packet that has been logged."""
     with contextlib.suppress(OSError):  # The socket's buffer has overflowed.
-        for kind, payload in netlink.received(connection):
+        for kind, payload in netlink.pending_messages(connection):
             if kind == _PACKET:
                 fields = netlink.attributes(payload[4:])
                 yield fields.get(_PREFIX, b"").rstrip(b"\0").decode(), fields.get(_PAYLOAD, b"")

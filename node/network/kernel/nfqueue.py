@@ -39,15 +39,15 @@ class PacketQueue:
     def __init__(self, number: int, transit: Transit, resend: socket.socket | None = None) -> None:
         """With `resend`, a raw socket, each packet is dropped at once and a copy is sent later.
 
-        That is for TCP packets of this namespace's own sockets, which send no more while two of
-        theirs are held (TCP Small Queues). Raises OSError.
+        TCP sockets of this namespace need that, because they stop sending while two of their
+        packets are queued (TCP Small Queues). Raises OSError.
         """
         self._number = number
         self._transit = transit
         self._resend = resend
         self._loop = asyncio.get_running_loop()
         self._held: dict[bytes, Callable[[], object]] = {}
-        """What sends each waiting packet on, by its ID and in the order of arrival."""
+        """The callback that releases each delayed packet, by packet ID in order of arrival."""
         configuration = self._message(
             _CONFIG,
             attribute(_COMMAND, struct.pack("!B3x", _BIND)),
@@ -66,7 +66,7 @@ class PacketQueue:
         self._loop.add_reader(self._socket, self._receive)
 
     def close(self) -> None:
-        """Send the waiting packets on at once, and stop."""
+        """Release all delayed packets at once, and close the queue."""
         for packet_id in list(self._held):
             self._release(packet_id)
         self._loop.remove_reader(self._socket)
@@ -74,7 +74,7 @@ class PacketQueue:
 
     def _receive(self) -> None:
         with contextlib.suppress(OSError):  # The kernel has dropped what did not fit in the buffer.
-            for kind, payload in itertools.islice(netlink.received(self._socket), BATCH):
+            for kind, payload in itertools.islice(netlink.pending_messages(self._socket), BATCH):
                 if kind == _PACKET:
                     fields = netlink.attributes(payload[4:])
                     self._hold(fields[_PACKET_HEADER][:4], fields[_PAYLOAD])
@@ -83,12 +83,12 @@ class PacketQueue:
         destination = socket.inet_ntoa(packet[16:20])
         seconds = self._transit(socket.inet_ntoa(packet[12:16]), destination)
         if math.isinf(seconds) or len(self._held) >= HELD_MAX:
-            self._judge(packet_id, _DROP)
+            self._send_verdict(packet_id, _DROP)
             return
         if self._resend is None:
-            self._held[packet_id] = partial(self._judge, packet_id, _ACCEPT)
+            self._held[packet_id] = partial(self._send_verdict, packet_id, _ACCEPT)
         else:
-            self._judge(packet_id, _DROP)
+            self._send_verdict(packet_id, _DROP)
             self._held[packet_id] = partial(self._resend.sendto, packet, (destination, 0))
         self._loop.call_later(seconds, self._release, packet_id)
 
@@ -97,7 +97,7 @@ class PacketQueue:
             with contextlib.suppress(OSError):  # Its destination may be gone by now.
                 send()
 
-    def _judge(self, packet_id: bytes, verdict: int) -> None:
+    def _send_verdict(self, packet_id: bytes, verdict: int) -> None:
         header = attribute(_VERDICT_HEADER, verdict.to_bytes(4) + packet_id)
         self._socket.send(netlink.encode(self._message(_VERDICT, header)))
 

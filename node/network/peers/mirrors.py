@@ -1,10 +1,10 @@
 """Mirrors: local sockets that stand in for those of a peer's pods, at the same addresses.
 
-In loopback mode the peer's pod range is local here too, and otherwise unused. So whatever connects
-to a pod of the peer (a pod, a proxy, the API server, curl) arrives at a mirror, and is refused
-where that pod does not listen.
+In loopback mode, the peer's pod CIDR is local on this machine too, and otherwise unused. Any client
+of a peer's pod (a pod, a proxy, the API server, curl) therefore connects to a mirror, or is refused
+if the pod does not listen on that port.
 
-A mirror whose port is not available moves to another one, which only the service proxy knows.
+If a mirror's port is unavailable, it binds another one, which only the service proxy knows.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ class Mirrors:
         *,
         move_all: bool,
     ) -> None:
-        """Both callbacks get what has arrived, with its source and its destination.
+        """The callbacks receive a connection or a datagram, its source and its destination.
 
         `move_all` moves every mirror to another port, because this node's pods bind all addresses
         and a mirror would block them.
@@ -53,43 +53,44 @@ class Mirrors:
         """The UDP sockets for the peer's unannounced source addresses, in order of use."""
 
     def replace(self, announced: set[Listener]) -> dict[Listener, OSError]:
-        """Mirror exactly these listeners, and return the new ones that could not get their own
-        port.
-        """
+        """Mirror exactly these listeners, and return the bind errors of newly announced ones."""
         failed = {}
         for listener in self._servers.keys() - announced:
             self._close(self._servers.pop(listener))
             self._moved_ports.pop(listener, None)
         for listener in () if self._move_all else self._servers.keys() & self._moved_ports:
             with contextlib.suppress(OSError):  # Its port is still taken.
-                moved, self._servers[listener] = self._servers[listener], self._take(listener)
+                moved, self._servers[listener] = self._servers[listener], self._open(listener)
                 self._close(moved)
                 del self._moved_ports[listener]
-        # A port has the first claim to its own number, before a lower one that is moved there.
+        # Bind high ports first, so that a remapped low port cannot take one of their numbers.
         for listener in sorted(announced - self._servers.keys(), reverse=True):
             try:
-                self._servers[listener] = self._take(listener, move=self._move_all)
+                self._servers[listener] = self._open(listener, move=self._move_all)
             except OSError as error:
                 with contextlib.suppress(OSError):
-                    self._servers[listener] = self._take(listener, move=True)
+                    self._servers[listener] = self._open(listener, move=True)
                 if listener not in self._announced and announced.isdisjoint(_aliases(listener)):
                     failed[listener] = error
         self._announced = announced
         return failed
 
     def send(self, data: bytearray, source: Address, destination: Address) -> None:
-        """Send a datagram of the peer from its own address, where replies then arrive."""
+        """Deliver a peer's datagram from its original source address, to receive replies there."""
         key = (*source, "UDP")
         with contextlib.suppress(OSError):  # Datagrams may be lost.
             sender = self._servers.get(key)
             if sender is None:
-                sender = self._clients[key] = self._take(key)
+                sender = self._clients[key] = self._open(key)
                 if len(self._clients) > FLOWS_MAX:
                     self._close(self._clients.popitem(last=False)[1])
             sender.sendto(data, destination)
 
     def keep_for_next_link(self) -> None:
-        """Stop serving, but let new clients wait. A moved mirror would not be found again."""
+        """Stop serving but keep the sockets open, so that new clients wait for the next link.
+
+        Mirrors on substitute ports are left out, because the next link could not find them.
+        """
         for listener in self._servers.keys() - self._moved_ports.keys():
             mirror = self._servers.pop(listener)
             kept_listeners.keep(mirror.dup())
@@ -100,7 +101,7 @@ class Mirrors:
         while self._clients:
             self._close(self._clients.popitem()[1])
 
-    def _take(self, listener: Listener, *, move: bool = False) -> socket.socket:
+    def _open(self, listener: Listener, *, move: bool = False) -> socket.socket:
         if listener in self._clients:
             return self._clients.pop(listener)
         address, _, protocol = listener

@@ -28,7 +28,7 @@ PROBE_SECONDS = 1.5
 RECHECK_SECONDS = 10.0
 CHECK_SECONDS = 3.0
 CHECK_BYTES = 8192
-"""Enough for several packets of the full size, which a wrong MTU drops."""
+"""Enough for several full-size packets, so that the check detects a wrong MTU."""
 _ESTABLISHED = b"\1"
 
 
@@ -41,9 +41,7 @@ class Routes:
     def __init__(self, router: Router) -> None:
         self._router = router
         self._neighbours: dict[Peer, int] = {}
-        """The peers that are directly reachable on one of the machine's interfaces, with that
-        interface's index.
-        """
+        """The interface index for each peer that is reachable without a gateway."""
         self._peers: list[Peer] = []
         self._probes: asyncio.Server | None = None
         self._checks = TaskSet("checks", contain)
@@ -57,10 +55,12 @@ class Routes:
             vni = int(router.network.network_address) >> 16
             router.host.add_vxlan(link, router.namespace, vni, own.address, firewall.VXLAN_PORT)
         with router.namespace.entered():
-            set_sysctls({f"ipv4/conf/{TUNNEL}/rp_filter": 0})  # A peer may switch after us.
+            # A peer may still send through the tunnel after we have switched to a direct route.
+            set_sysctls({f"ipv4/conf/{TUNNEL}/rp_filter": 0})
         self._tunnel = router.inside.set_up(TUNNEL)
-        probed = [str(own.pods[0]), str(own.pods[1]), str(own.address)]  # The last: by joining.
-        self._probes = await asyncio.start_server(self._probed, probed, PEER_NETWORK_PORT)
+        # A joining machine probes the last of these addresses.
+        probed = [str(own.pods[0]), str(own.pods[1]), str(own.address)]
+        self._probes = await asyncio.start_server(self._handle_probe, probed, PEER_NETWORK_PORT)
 
     async def stop(self) -> None:
         if self._probes is not None:
@@ -98,10 +98,10 @@ class Routes:
         await asyncio.sleep(RECHECK_SECONDS)
 
     async def check(self, peer: Peer) -> str:
-        """Call the peer from the router, so that the packets are forwarded as a pod's are."""
+        """Connect to the peer from the router, so that the packets are forwarded like a pod's."""
         router = self._router
         router.repair(self._own.pods)
-        # Through the tunnel, the call would succeed even though the proxy cannot get there.
+        # Check the host's route, which the proxy needs and a test through the tunnel bypasses.
         route = router.host.route_to(peer.pods[1])
         if route.gateway != peer.address and route.link != router.link.index:
             return (
@@ -111,7 +111,7 @@ class Routes:
         with router.socket_like_pod(self._own.pods) as caller:
             try:
                 async with asyncio.timeout(CHECK_SECONDS):
-                    await _echo(caller, peer.pods[1])
+                    await _request_echo(caller, peer.pods[1])
                 return ""
             except OSError:
                 is_connected = caller.getsockopt(socket.SOL_TCP, socket.TCP_INFO, 1) == _ESTABLISHED
@@ -130,21 +130,22 @@ class Routes:
             self._use_tunnel(peer)
         if peer in self._neighbours:
             self._router.host.put_route(self._direct_route(peer, IPv4Network(peer.pods[0])))
-            if await _answers(self._own.pods[0], peer.pods[0]):
+            if await _can_connect(self._own.pods[0], peer.pods[0]):
                 self._use_link(peer)
-        if not await _answers(self._own.pods[1], peer.pods[1]):
-            if await _answers(self._own.address, peer.address):
-                self._use_tunnel(peer)  # The peer runs, so the link may have begun to drop pods.
+        if not await _can_connect(self._own.pods[1], peer.pods[1]):
+            if await _can_connect(self._own.address, peer.address):
+                # The peer is up, so the network may have begun to drop packets with pod addresses.
+                self._use_tunnel(peer)
             raise OSError(
                 f"no answer from {peer.pods[1]}; if that node runs, allow UDP port "
                 f"{firewall.VXLAN_PORT} between {self._own.address} and {peer.address}"
             )
 
-    def _probed(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    def _handle_probe(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Switch to a direct route on an incoming probe, whose handshake proves both directions."""
         caller = writer.get_extra_info("peername") or ("",)
         if caller[0] in (str(peer.pods[-1]) for peer in self._peers):
-            self._checks.spawn(_mirror(reader, writer), name="mirror")
+            self._checks.spawn(_serve_echo(reader, writer), name="mirror")
             return
         writer.close()
         for peer in self._neighbours:
@@ -175,7 +176,7 @@ class Routes:
         return Route(addresses, self._neighbours[peer], peer.address, self._own.pods[1])
 
 
-async def _answers(source: IPv4Address, destination: IPv4Address) -> bool:
+async def _can_connect(source: IPv4Address, destination: IPv4Address) -> bool:
     try:
         async with asyncio.timeout(PROBE_SECONDS):
             _, writer = await asyncio.open_connection(
@@ -187,8 +188,8 @@ async def _answers(source: IPv4Address, destination: IPv4Address) -> bool:
     return True
 
 
-async def _echo(caller: socket.socket, destination: IPv4Address) -> None:
-    """Send data to `_mirror`, and wait for the end of its answer. Raises OSError."""
+async def _request_echo(caller: socket.socket, destination: IPv4Address) -> None:
+    """Send data to `_serve_echo`, and wait for the end of its answer. Raises OSError."""
     loop = asyncio.get_running_loop()
     caller.setblocking(False)
     await loop.sock_connect(caller, (str(destination), PEER_NETWORK_PORT))
@@ -198,7 +199,7 @@ async def _echo(caller: socket.socket, destination: IPv4Address) -> None:
             pass
 
 
-async def _mirror(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def _serve_echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     with contextlib.closing(writer), contextlib.suppress(OSError, EOFError):
         async with asyncio.timeout(2 * CHECK_SECONDS):
             writer.write(await reader.readexactly(CHECK_BYTES))

@@ -1,7 +1,7 @@
-"""One mutual TLS connection between two nodes, which carries frames. The lower name dials.
+"""One mutual TLS connection between two nodes, which carries frames.
 
-The peer's certificate names its Node. `Switchboard` makes the connections, and the subclasses of
-`TlsLink` say what the frames mean.
+The node whose name sorts first dials, and each certificate names its Node. `LinkManager` makes the
+connections, and the subclasses of `TlsLink` interpret the frames.
 """
 
 import asyncio
@@ -38,7 +38,7 @@ class NodeCredentials(NamedTuple):
     key: Path
     authority: Path
     revoked_groups: Container[str] = frozenset()
-    """The groups of machines outside the roster, which may have a member's name and address."""
+    """The certificate groups of non-members, which may share a member's name and address."""
 
     def context(self, *, server: bool) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
@@ -75,7 +75,7 @@ class TlsLink(asyncio.Protocol):
             await self._tasks.close()
 
     @property
-    def is_heard(self) -> bool:
+    def is_responsive(self) -> bool:
         """Whether the peer has sent something in the last few seconds."""
         return self._silence <= PINGS_MISSED // 2
 
@@ -134,7 +134,7 @@ class TlsLink(asyncio.Protocol):
 L = TypeVar("L", bound=TlsLink)
 
 
-class Switchboard(Generic[L]):
+class LinkManager(Generic[L]):
     """Dials and accepts the links of a node, one for each peer."""
 
     _own: Peer
@@ -186,7 +186,7 @@ class Switchboard(Generic[L]):
         await self._run(peer, link)
 
     def check(self, peer: Peer) -> str:
-        if peer in self.links and self.links[peer].is_heard:
+        if peer in self.links and self.links[peer].is_responsive:
             return ""
         return f"their link is down; allow TCP port {PEER_NETWORK_PORT} between the machines"
 

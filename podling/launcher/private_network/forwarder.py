@@ -113,7 +113,7 @@ class _Listeners:
     def other_servers(self) -> set[Server]:
         """Return the other listeners on this side. Call it from this side's network namespace."""
         own = {(each.address, port, each.protocol) for each, (port, _) in self._open.items()}
-        return {found[:3] for found in listening_sockets.listening()} - own
+        return {found[:3] for found in listening_sockets.list_listeners()} - own
 
     async def apply(self, forwards: Iterable[Forward]) -> None:
         wanted = set(forwards)

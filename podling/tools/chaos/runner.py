@@ -37,7 +37,7 @@ from podling.tools.chaos import schedule, verdict, workload
 from podling.tools.chaos.verdict import Traffic, Verdict
 
 SECONDS_MIN, SECONDS_MAX = 1, 900
-"""The memory that the check of the history needs grows with the square of its length."""
+"""The limits of a run. The linearizability check needs memory quadratic in the history's length."""
 READY_SECONDS, RECOVERY_SECONDS, CLEANUP_SECONDS = 60.0, 90.0, 30.0
 ASK_SECONDS, POLL_SECONDS = 5.0, 0.1
 GRACE_SECONDS = 10.0
@@ -61,7 +61,7 @@ def run(launcher: LocalCluster, seconds: float, seed: int, say: Callable[[str], 
     if (lock := try_lock(launcher.layout.busy("chaos-run"))) is None:
         raise ChaosError("another `podling chaos run` is using this cluster")
     with lock:
-        return _Run(launcher, seed, say).judge(seconds)
+        return _Run(launcher, seed, say).run(seconds)
 
 
 @contextlib.contextmanager
@@ -95,9 +95,9 @@ class _Run:
         """The cluster IP of the workload's Service, once there is one."""
         self._hits: list[str] = []
         self._begun: set[float] = set()
-        """When each fault of this run began, by which it is told from those of the user."""
+        """The start times of this run's faults, which distinguish them from the user's."""
 
-    def judge(self, seconds: float) -> Verdict:
+    def run(self, seconds: float) -> Verdict:
         cluster = self._cluster
         if in_force := self._chaos.list():
             raise ChaosError(f"a fault is in force ({in_force[0]}); end it: podling chaos heal")
@@ -119,9 +119,9 @@ class _Run:
                 for episode in episodes:
                     self._play(episode, start)
                 healed = system_stopwatch()
-                problem = self._wait_until_well(RECOVERY_SECONDS)
+                problem = self._wait_until_healthy(RECOVERY_SECONDS)
                 end = system_stopwatch()
-            lost, silent = clients.lost()
+            lost, silent = clients.find_lost_writes()
         if episodes and not self._begun:
             raise ChaosError(f"no fault could be injected: {self._hits[0]}")
         problem = problem or ", ".join(f"{name} did not list the writes" for name in silent)
@@ -217,7 +217,7 @@ class _Run:
                     self._service = f"{address}:{port}"
             except ProbeError as error:
                 raise ChaosError(f"cannot create the workload: {error.message}") from error
-            if problem := self._wait_until_well(READY_SECONDS):
+            if problem := self._wait_until_healthy(READY_SECONDS):
                 raise ChaosError(f"the workload did not start: {problem}")
             yield
 
@@ -237,8 +237,8 @@ class _Run:
         except WaitTimeout:
             self._say(f"the namespace {self._namespace} could not be removed; delete it later")
 
-    def _wait_until_well(self, seconds: float) -> str:
-        """Return "" once nothing is wrong, or else what still is after `seconds`."""
+    def _wait_until_healthy(self, seconds: float) -> str:
+        """Wait up to `seconds` for a healthy cluster. Return the remaining problem, or ""."""
         try:
             Deadline(seconds).wait_for(lambda: not self._problem(), str, POLL_SECONDS)
         except WaitTimeout:
@@ -271,7 +271,7 @@ class _Run:
 
 
 def _uninterrupted(action: Callable[[], Result]) -> Result:
-    """Let Ctrl-C take effect only after `action`, so that no fault is left half made or ended."""
+    """Run `action` to its end despite Ctrl-C, so that no fault is half injected or half healed."""
     with ThreadPoolExecutor(1) as pool:
         return pool.submit(action).result()
 

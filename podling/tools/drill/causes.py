@@ -8,7 +8,7 @@ from typing import NamedTuple
 from podling.cluster.state import sightings
 from podling.cluster.state.sightings import Sighting
 from podling.tools.drill import drills
-from podling.tools.drill.record import BROKEN, ERROR, NEVER, REFUSED, Life, Record, Request
+from podling.tools.drill.record import BROKEN, ERROR, NEVER, REFUSED, PodHistory, Record, Request
 
 NO_PRE_STOP = "no-prestop"
 CUT_OFF = "cut-off-by-sigterm"
@@ -46,18 +46,18 @@ BROADER = {
     ),
     FAILS_IN_SHUTDOWN: CUT_OFF,
 }
-"""Whoever ignores the cause on the right also ignores its special case on the left."""
+"""The general cause for each special case. Ignoring a general cause ignores its special cases."""
 IGNORABLE = {*BROADER, *BROADER.values(), CUT_OFF, READY_TOO_SOON, ONE_REPLICA, RECREATE, ONE_NODE}
 IGNORABLE |= {NO_BUDGET, BUDGET_BLOCKS, NO_RECONNECT, RESETS_REPLICAS}
 
 UNSEEN = "unseen"
-"""The failure of a suspect that its callers reach without a proxy."""
+"""The failure kind for a pod that is called without a proxy, so that no journal has its traffic."""
 SLACK = 0.75
-"""How far the time at which a change of a pod was seen here may be from that at the proxies."""
+"""The tolerance in seconds between when the drill and the proxies see a pod change."""
 RELOAD = 2.5
-"""How long an ingress controller may take to act on a change that it has heard of."""
+"""How long an ingress controller may take to apply an endpoint change after receiving it."""
 LINGER = 1.0
-"""A server that takes requests for longer after its SIGTERM is not just finishing some."""
+"""A server that accepts requests this many seconds after SIGTERM is not merely draining."""
 QUEUED = 0.15
 """How long a new connection may wait until its server accepts it."""
 TICK = 0.005
@@ -66,9 +66,9 @@ _FAILURES = {sightings.REFUSED: REFUSED, sightings.BROKEN: BROKEN, sightings.ERR
 
 
 class Suspect(NamedTuple):
-    """A pod at which a request, or a call that was made meanwhile, has failed."""
+    """A pod at which a request, or a concurrent call between pods, has failed."""
 
-    pod: Life
+    pod: PodHistory
     failure: str
     time: float
 
@@ -81,7 +81,7 @@ class Blame(NamedTuple):
 
 
 class Tracer:
-    """Answers questions about a finished record."""
+    """Finds the pod and the cause behind each failed request in a finished record."""
 
     def __init__(self, record: Record) -> None:
         self._record = record
@@ -91,17 +91,17 @@ class Tracer:
         self._proxied = {each.address for each in record.traffic if each.kind != sightings.ENTERED}
         self._by_client: dict[str, list[Sighting]] = defaultdict(list)
         self._failed: list[Sighting] = []
-        """The failed calls of all but the client pod, which can be told apart only by time."""
+        """Failed calls from sources other than the client pod, matched to requests by time."""
         for each in sorted(record.traffic):
             self._by_client[each.client].append(each)
             if each.kind in _FAILURES and not each.client.startswith(f"{record.client_address}:"):
                 self._failed.append(each)
 
     def blame(self, request: Request) -> Blame:
-        """Go from the most direct evidence to the least."""
+        """Return the likeliest cause of a failed request, trying direct evidence first."""
         suspects = list(self.suspects(request))
         for each in suspects:
-            if found := self._while_stopping(request, each):
+            if found := self._shutdown_cause(request, each):
                 return Blame(found[0], each.pod.workload, each, found[1])
             if each.pod.signalled <= request.end and self._has_no_successor(each.pod.workload):
                 return Blame(self._why_gap(each.pod.workload), each.pod.workload)
@@ -109,8 +109,8 @@ class Tracer:
         for each in new:
             if each.failure == REFUSED:
                 return Blame(READY_TOO_SOON, each.pod.workload, each)
-        if unseen := self._unseen(request):
-            name = _signalled(unseen.pod, request.end)
+        if unseen := self._unproxied_suspect(request):
+            name = _signalled_container(unseen.pod, request.end)
             cause = STALE_ADDRESS if self._has_waited(unseen.pod, name) else NO_PRE_STOP
             return Blame(cause, unseen.pod.workload, unseen, name)
         for workload in self._gaps:
@@ -120,14 +120,14 @@ class Tracer:
             if self._has_warmed_up(each):
                 return Blame(READY_TOO_SOON, each.pod.workload, each)
         unknown = Blame(UNKNOWN, self._record.drill.workload, next(iter(suspects), None))
-        return self._earlier_gap(request) or self._called_unready(suspects) or unknown
+        return self._earlier_gap(request) or self._blame_unready_pod(suspects) or unknown
 
-    def _called_unready(self, suspects: list[Suspect]) -> Blame | None:
+    def _blame_unready_pod(self, suspects: list[Suspect]) -> Blame | None:
         early = (each for each in suspects if each.time < each.pod.first_ready - SLACK)
         return next((Blame(CALLED_UNREADY, each.pod.workload, each) for each in early), None)
 
     def _earlier_gap(self, request: Request) -> Blame | None:
-        """A workload whose readiness depends on another comes back only after that one."""
+        """Blame another workload's earlier outage, on which this one's readiness may depend."""
         starts = [gaps[0][0] for name, gaps in self._gaps.items() if self._is_in_gap(request, name)]
         for workload, start in itertools.product(self._gaps, starts):
             is_earlier = self._is_in_gap(request._replace(start=start, end=start), workload)
@@ -147,8 +147,8 @@ class Tracer:
         if own is not None:
             yield own
 
-    def why_not_stopped(self, pod: Life, container: str) -> str:
-        """Return what has kept a container from stopping well, if there is evidence of that."""
+    def why_not_stopped(self, pod: PodHistory, container: str) -> str:
+        """Return the cause that kept a container from shutting down gracefully, or ""."""
         if container in pod.interior.shells:
             return SWALLOWED
         since = pod.signals[container] + LINGER
@@ -156,8 +156,11 @@ class Tracer:
         has_served = any(each and each.pod is pod for each in map(self.endpoint, later))
         return KEEPS_CONNECTIONS if pod.has_closed_port and has_served else ""
 
-    def _unseen(self, request: Request) -> Suspect | None:
-        """An ingress controller calls pods at their own addresses, so only the time can tell."""
+    def _unproxied_suspect(self, request: Request) -> Suspect | None:
+        """Find a stopping pod by timing alone, for callers that bypass the service proxy.
+
+        Ingress controllers do that, by connecting to pod IPs directly.
+        """
         record = self._record
         workload = record.drill.workload
         pods = record.ready(workload, record.began) if workload in record.serving else []
@@ -177,7 +180,7 @@ class Tracer:
         return has_gap and self._why_gap(workload) in (ONE_REPLICA, RECREATE)
 
     def endpoint(self, request: Request) -> Suspect | None:
-        """Return the pod to which the request's own connection led, and how it fared there."""
+        """Return the pod that received the request's connection, with the failure there, if any."""
         seen = self._by_client.get(f"{self._record.client_address}:{request.port}", ())
         earlier = [each for each in seen if each.time <= request.end + TICK]
         during = [e for e in earlier if e.time >= request.start - TICK and e.kind in _FAILURES]
@@ -188,8 +191,8 @@ class Tracer:
         pod = self._pod_at(connected[-1].address if connected else request.peer, request.end)
         return Suspect(pod, request.failure, request.end) if pod else None
 
-    def _pod_at(self, address: str, time: float) -> Life | None:
-        """A pod can inherit an address, so choose the last one that the proxies had heard of."""
+    def _pod_at(self, address: str, time: float) -> PodHistory | None:
+        """Return the pod with an IP. If the IP was reused, prefer the newest that proxies knew."""
         heard = time - self._record.lag + SLACK
         found = [
             each for each in self._record.lives.values() if address and each.address == address
@@ -197,7 +200,7 @@ class Tracer:
         known = [each for each in found if each.first_ready <= heard]
         return known[-1] if known else next(iter(found), None)
 
-    def _while_stopping(self, request: Request, suspect: Suspect) -> tuple[str, str] | None:
+    def _shutdown_cause(self, request: Request, suspect: Suspect) -> tuple[str, str] | None:
         """Return the cause and the container, if the pod's stopping explains the failure."""
         pod = suspect.pod
         if request.end < pod.signalled or self._has_no_successor(pod.workload):
@@ -211,7 +214,7 @@ class Tracer:
                 return self.why_not_stopped(pod, name) or IGNORES_SIGTERM, name
         if sidecar := _early_sidecar(pod, suspect.failure, request.end):
             return SIDECAR_FIRST, sidecar
-        name = _signalled(pod, request.end)
+        name = _signalled_container(pod, request.end)
         has_waited = self._has_waited(pod, name)
         if suspect.failure == REFUSED:
             return STALE_ADDRESS if has_waited else NO_PRE_STOP, name
@@ -222,12 +225,12 @@ class Tracer:
             return self.why_not_stopped(pod, name) or usual, name
         return NO_PRE_STOP, name
 
-    def _has_waited(self, pod: Life, container: str) -> bool:
-        """Return whether a container got its SIGTERM only after the proxies had let go of it."""
+    def _has_waited(self, pod: PodHistory, container: str) -> bool:
+        """Return whether a container got SIGTERM only after the proxies removed its endpoint."""
         return pod.signals[container] > pod.leaving + self._record.lag + 2 * SLACK
 
     def _is_new(self, suspect: Suspect) -> bool:
-        if suspect.pod in self._record.casualties():
+        if suspect.pod in self._record.collateral_restarts():
             return False
         return self._record.began < suspect.pod.ready_since(suspect.time + SLACK) < NEVER
 
@@ -252,7 +255,7 @@ class Tracer:
         are_deleted = all(each.deleted != NEVER for each in pods)
         are_on_node = all(each.node == record.node for each in pods)
         if not (are_deleted or are_on_node or workload == record.drill.workload):
-            return ""  # Its pods have only noticed the trouble of others.
+            return ""  # Its pods became unready only because a dependency failed.
         can_overlap = len(pods) > 1 or workload.startswith("deployment/")
         can_overlap = can_overlap and not record.is_restart_undone
         if kind in (drills.ROLLOUT, drills.COMMAND) and can_overlap:
@@ -270,22 +273,23 @@ class Tracer:
         return max(each.deleted for each in old) == self._gaps[workload][0][0]
 
 
-def _signalled(pod: Life, time: float) -> str:
+def _signalled_container(pod: PodHistory, time: float) -> str:
     """Return the first container that had got its SIGTERM by then."""
     names = (*pod.containers, *pod.signals)
     return next(each for each in names if pod.signals.get(each, NEVER) <= time)
 
 
-def _early_sidecar(pod: Life, failure: str, time: float) -> str:
+def _early_sidecar(pod: PodHistory, failure: str, time: float) -> str:
     """Return a container whose stopping has failed a request that another could have served."""
     main, *others = pod.containers
     stopping = [each for each in others if pod.signals.get(each, NEVER) <= time]
     main_signal = pod.signals.get(main, NEVER)
     if time < main_signal:
         return next(iter(stopping), "")
-    if failure == ERROR and others and not stopping:  # Another has answered, and so is the server.
+    # Another container sent the error response, so the first one is really the sidecar.
+    if failure == ERROR and others and not stopping:
         return main
-    # Once both have the signal, only a sidecar that serves something can be missed.
+    # If both got SIGTERM, blame the sidecar only if the pod listens on several ports.
     if failure != REFUSED and len(pod.interior.listening) > 1:
         for each in stopping:
             has_left_first = pod.exits.get(each, NEVER) < pod.exits.get(main, NEVER)

@@ -1,4 +1,4 @@
-"""The pod that requests the URLs, so that they take the way and the policies of any other pod."""
+"""The client pod, whose requests are subject to the same routing and policies as any pod's."""
 
 import contextlib
 import json
@@ -35,13 +35,16 @@ _RESOURCES = {
     "requests": {"cpu": "10m", "memory": "32Mi"},
     "limits": {"cpu": "250m", "memory": "128Mi"},
 }
-_CONCESSIONS: tuple[Object, ...] = (
+_ADMISSION_VARIANTS: tuple[Object, ...] = (
     {},
     {"securityContext": _RESTRICTED},
     {"resources": _RESOURCES},
     {"securityContext": _RESTRICTED, "resources": _RESOURCES},
 )
-"""What admission may demand of the container. Not every node can grant it, so less comes first."""
+"""Container settings to try until admission accepts one.
+
+The fewest come first, because not every node can apply them.
+"""
 
 
 class Client:
@@ -54,7 +57,7 @@ class Client:
         paces: dict[str, tuple[float, int]],
         report: Callable[[Request], None],
     ) -> None:
-        """It adds the `paces` that are missing."""
+        """The client measures the sources that `paces` lacks, and adds them to it."""
         self._api = observer.api
         self._domain = observer.domain
         self._scenario = scenario
@@ -62,7 +65,7 @@ class Client:
         self._report = report
         self._path = ""
         self.problem = ""
-        """Why it no longer reports."""
+        """Why the client has stopped reporting requests, or "" while it works."""
 
     def start(self, node: str) -> None:
         """Raises LauncherError or ApiError."""
@@ -75,8 +78,8 @@ class Client:
         if self._scenario.url:
             threading.Thread(target=self._follow, daemon=True).start()
 
-    def placed(self, command: str) -> str:
-        """Return the shell command that runs another where the user wants it to run."""
+    def wrap_command(self, command: str) -> str:
+        """Wrap a shell command in `kubectl exec` if `--in-pod` was given."""
         if not self._scenario.in_pod:
             return command
         place = ["-n", self._scenario.namespace, self._path.rpartition("/")[2], "-c", "commands"]
@@ -99,11 +102,13 @@ class Client:
     def _targets(self, services: list[Object]) -> Iterator[Object]:
         scenario = self._scenario
         namespace = scenario.namespace
-        doors = list(map(destinations.of_ingress, self._items(kinds.INGRESS.path(namespace))))
+        entry_points = list(
+            map(destinations.of_ingress, self._items(kinds.INGRESS.path(namespace)))
+        )
         for route in self._items(f"{GATEWAY_API}/namespaces/{namespace}/httproutes"):
-            doors += destinations.of_route(route, self._items(f"{GATEWAY_API}/gateways"))
+            entry_points += destinations.of_route(route, self._items(f"{GATEWAY_API}/gateways"))
         for each in scenario.requests():
-            found = destinations.find(each.url, namespace, self._domain, services, doors)
+            found = destinations.find(each.url, namespace, self._domain, services, entry_points)
             yield found._asdict() | {
                 "source": each.source,
                 "url": each.url,
@@ -132,7 +137,7 @@ class Client:
         if scenario.in_pod:
             idle = ["sh", "-c", "while :; do sleep 3600; done"]
             containers.append({"name": "commands", "image": scenario.in_pod, "command": idle})
-        for concession in _CONCESSIONS:
+        for variant in _ADMISSION_VARIANTS:
             pod = {
                 "metadata": {
                     "generateName": NAME_PREFIX,
@@ -143,7 +148,7 @@ class Client:
                     "restartPolicy": "Never",
                     "automountServiceAccountToken": False,
                     "tolerations": [{"operator": "Exists"}],
-                    "containers": [each | concession for each in containers],
+                    "containers": [each | variant for each in containers],
                 },
             }
             try:
@@ -181,7 +186,7 @@ def is_subject_of(event: Object) -> bool:
 
 
 def without_requests(obj: Object) -> Object:
-    """Return an object as a report may show it. A client's command has the values of headers."""
+    """Return an object without the client pod's commands, which contain request headers."""
     if CLIENT_LABEL not in meta.labels(obj) or "containers" not in obj.get("spec", ()):
         return obj
     containers = [each | {"command": []} for each in obj["spec"]["containers"]]

@@ -1,7 +1,7 @@
-"""The faults of `podling chaos drill`, which end with the drill however that ends.
+"""The faults of `podling chaos drill`, which are removed even if the drill crashes.
 
-Each fault is recorded with the drill's mark before it takes effect, so cleaning up needs no memory
-of this process; see `drill_traces`.
+Each fault is recorded as the drill's before it takes effect, so another process can clean it up;
+see `drill_traces`.
 """
 
 import contextlib
@@ -30,7 +30,8 @@ def _uninterrupted() -> Iterator[None]:
     caught: list[int] = []
     try:
         with contextlib.ExitStack() as handlers:
-            if threading.current_thread() is threading.main_thread():  # No other is interrupted.
+            # Only the main thread handles signals.
+            if threading.current_thread() is threading.main_thread():
                 for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
                     before = signal.signal(number, lambda got, _: caught.append(got))
                     handlers.callback(signal.signal, number, before)
@@ -75,7 +76,7 @@ class DrillFaults:
 
     @_uninterrupted()
     def lag(self, seconds: float) -> None:
-        """Make changes of endpoints that late; 0 means not at all."""
+        """Delay endpoint updates at the proxies by `seconds`. 0 removes the delay."""
         if seconds:
             self._injector.begin([dataclasses.replace(lag_fault(seconds), named=BY_DRILL)])
         else:
@@ -88,7 +89,7 @@ class DrillFaults:
     @_uninterrupted()
     def kill(self, node: str) -> None:
         """Kill a node silently. Neither `up` nor the supervisor starts it before `restore`."""
-        hit = self._running(node)
+        hit = self._running_node(node)
         self._cluster.check_startable()
         fault = Fault(faults.KILL, node, faults.EVERYBODY, named=BY_DRILL, processes=hit.processes)
         self._injector.begin([fault], ends=self._targets.addresses())
@@ -97,7 +98,7 @@ class DrillFaults:
     @_uninterrupted()
     def cut(self, node: str) -> None:
         """Cut a node off from everybody."""
-        self._running(node)
+        self._running_node(node)
         fault = Fault(faults.CUT, node, faults.EVERYBODY, loss=1.0, named=BY_DRILL)
         self._injector.begin([fault], ends=self._targets.addresses())
 
@@ -130,7 +131,7 @@ class DrillFaults:
         except LauncherError as error:
             raise ChaosError(f"{error}; end what the drill left with: podling up") from error
 
-    def _running(self, node: str) -> Target:
+    def _running_node(self, node: str) -> Target:
         hit = self._targets.resolve(node)
         if hit.node != node or not all(map(self._cluster.pid, hit.processes)):
             raise ChaosError(f"{node} is not a running node; see: podling status")

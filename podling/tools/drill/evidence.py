@@ -5,14 +5,14 @@ from collections.abc import Iterable, Iterator
 from podling.cluster.state import sightings
 from podling.tools.drill import causes, drills
 from podling.tools.drill.client_script import BUSY_PAGE_SECONDS
-from podling.tools.drill.record import NEVER, Life, Record
+from podling.tools.drill.record import NEVER, PodHistory, Record
 
 LOAD = "load"
-"""Stands for the address of the client pod, and of every caller that is no pod."""
+"""The placeholder address for the client pod, and for any caller that is not a pod."""
 
 
 def calls(record: Record) -> set[tuple[str, str]]:
-    """Return the addresses of each caller and each pod that it was seen to call."""
+    """Return the observed connections to pods, as pairs of caller and callee addresses."""
     pods = {each.address for each in record.lives.values() if each.address} | record.pod_addresses
     found = {(LOAD, each.peer) for each in record.client.connections}
     found |= {(LOAD, each.peer) for each in record.requests if each.status}
@@ -28,8 +28,8 @@ def calls(record: Record) -> set[tuple[str, str]]:
     return {(caller, called) for caller, called in found if called in pods}
 
 
-def involved(record: Record, first: Iterable[str] | None = None) -> set[str]:
-    """Return the workloads that the load has reached, or calls to the addresses `first`.
+def reached_workloads(record: Record, first: Iterable[str] | None = None) -> set[str]:
+    """Return the workloads reachable from the load, or from the addresses `first` if given.
 
     Calls count in both directions, because a worker fetches what was written to its queue.
     """
@@ -43,7 +43,7 @@ def involved(record: Record, first: Iterable[str] | None = None) -> set[str]:
     return {each.workload for each in record.lives.values() if each.address in reached}
 
 
-def entrances(record: Record, source: str) -> set[str]:
+def responding_addresses(record: Record, source: str) -> set[str]:
     """Return the addresses that the responses to a URL have come from."""
     requests = [each for each in record.requests if each.source == source]
     clients = {f"{record.client_address}:{each.port}" for each in requests}
@@ -68,15 +68,16 @@ def is_dependency(record: Record) -> bool:
     return bool(callers - {drilled, None})
 
 
-def stops(record: Record, sources: set[str]) -> Iterator[tuple[str, bool]]:
-    """Yield a workload for each slow request to a pod that stopped, and if it tested the stop.
+def shutdown_coverage(record: Record, sources: set[str]) -> Iterator[tuple[str, bool]]:
+    """Yield (workload, is_tested) for the slow requests to pods that were later stopped.
 
-    It did if it outlasted the SIGTERM, or if the server had closed its kept connection by then.
+    A request has tested graceful shutdown if it was in flight at SIGTERM, or if the server had
+    closed its keep-alive connection before the signal.
     """
     served = [each for each in record.requests if not each.failure]
     slow = sources - {each.source for each in served if each.end - each.start < BUSY_PAGE_SECONDS}
     tracer = causes.Tracer(record)
-    latest: dict[int, Life] = {}
+    latest: dict[int, PodHistory] = {}
     for each in served:
         if each.source not in slow or not (endpoint := tracer.endpoint(each)):
             continue
@@ -89,15 +90,15 @@ def stops(record: Record, sources: set[str]) -> Iterator[tuple[str, bool]]:
         latest[each.sender] = pod
 
 
-def survivors(record: Record) -> list[Life]:
+def survivors(record: Record) -> list[PodHistory]:
     """Return the pods of the drilled workload from before the fault that were not deleted."""
     before = record.ready(record.drill.workload, record.began)
     return [each for each in before if each.deleted == NEVER]
 
 
-def doubt(record: Record) -> str:
-    """Return why a round without findings has not passed, or nothing if it has."""
-    if not record.failures() and not involved(record):
+def why_inconclusive(record: Record) -> str:
+    """Return why a round without findings is inconclusive, or "" if it has passed."""
+    if not record.failures() and not reached_workloads(record):
         return "no request was seen to reach a pod of the application"
     if record.drill.kind == drills.ROLLOUT and (left := survivors(record)):
         return f"{left[0].name} was not replaced"
@@ -110,9 +111,9 @@ def has_changed(record: Record) -> bool:
 
 
 def remarks(record: Record) -> Iterator[str]:
-    """Yield what a round that has passed could not show."""
+    """Yield caveats about a round that has passed."""
     workload = record.drill.workload
-    if workload and not record.failures() and workload not in involved(record):
+    if workload and not record.failures() and workload not in reached_workloads(record):
         yield f"the requests do not seem to depend on {workload}"
     if record.quiet and record.failures():
         yield f"requests failed {record.quiet:.0f} s after a restart without traffic"

@@ -6,11 +6,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from podling.kube.objects.meta import Object
 from podling.tools.drill import causes, drills
 from podling.tools.drill.findings import Finding
-from podling.tools.drill.record import NEVER, Life, Record
+from podling.tools.drill.record import NEVER, PodHistory, Record
 from podling.tools.judging.report_text import counted
 
 LINES_MAX = 3
-"""For the Events, the absent pods, and the log of each container."""
+"""The most lines to show of Events, of absent pods, and of each container's log."""
 LOG_LINES_MAX = 9
 WIDTH = 240
 _ERROR = re.compile(r"(?i)(?!\s).*(error|fail|fatal|panic|exception|refused|denied|\b(err|wrn)\b)")
@@ -31,7 +31,7 @@ def log_lines(finding: Finding, record: Record, logs: Mapping[tuple[str, str], s
     `logs` has the round's output by the pod's UID and the container. Lines that differ only in
     numbers count once, where they first appear, so that an access log does not bury the rest.
     """
-    concerned = {finding.workload, record.drill.workload} - {""} or record.hit()
+    concerned = {finding.workload, record.drill.workload} - {""} or record.affected_workloads()
 
     def distance(key: tuple[str, str]) -> tuple[bool, ...]:
         pod = record.lives[key[0]]
@@ -56,7 +56,7 @@ def log_lines(finding: Finding, record: Record, logs: Mapping[tuple[str, str], s
 
 
 def absences(record: Record) -> list[str]:
-    """Say for the pods whose absence matches best how many of the failures fall into it."""
+    """Describe the pods whose downtime overlaps with the most failed requests."""
     failures = [each for each in record.failures() if each.end < record.judged_until]
     found = []
     for pod in record.lives.values():
@@ -70,8 +70,8 @@ def absences(record: Record) -> list[str]:
 
 
 def storage(record: Record) -> Iterator[str]:
-    """Yield the claims and the other writes of each container, for a pod of each hit workload."""
-    for workload in sorted(record.hit()):
+    """Describe the mounted claims and the files outside them, for one pod per affected workload."""
+    for workload in sorted(record.affected_workloads()):
         pods = record.ready(workload, record.began)
         for pod in sorted(pods, key=lambda each: _absence(each, record))[:1]:
             for name, claims in pod.claim_mounts().items():
@@ -81,7 +81,7 @@ def storage(record: Record) -> Iterator[str]:
                 yield f"{pod.name}/{name} mounts {mounts or 'no claim'}{outside}"
 
 
-def _absence(pod: Life, record: Record) -> tuple[float, float]:
+def _absence(pod: PodHistory, record: Record) -> tuple[float, float]:
     """Return when a pod from before the fault left, and when it or a replacement was Ready."""
     if pod.ready_since(record.began) == NEVER:
         return NEVER, NEVER

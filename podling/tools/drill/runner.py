@@ -82,7 +82,7 @@ class Runner:
             planned = drills.plan(observer.workloads.values(), self._scenario)
             self.report.drills = [Outcome(each.id) for each in planned]
             self._await_health(observer)
-            with self._recorded(observer.api), self._context(observer) as context:
+            with self._recording_timeline(observer.api), self._context(observer) as context:
                 self._run_all(context, planned)
         except OutOfTime:
             self._tally.give_up("the time budget ran out")
@@ -120,21 +120,23 @@ class Runner:
         observer = Observer(
             api, self._scenario.namespace, cluster.cluster_domain, Deadline(self._scenario.budget)
         )
-        observer.look()
+        observer.refresh()
         return observer
 
     def _await_health(self, observer: Observer) -> None:
         hollow = set(self._launcher.load().hollow_node_names)
 
         def is_healthy() -> bool:
-            observer.look()
+            observer.refresh()
             for pod in observer.pods:
                 if (node := pod_state.node_name(pod)) in hollow:
                     raise DrillError(f"{meta.name(pod)} runs no program: {node} is a hollow node")
-            return not observer.trouble()
+            return not observer.why_unhealthy()
 
         if not observer.wait(is_healthy, min(HEALTHY_SECONDS, self._scenario.timeout)):
-            raise DrillError(f"the application is unhealthy without a fault: {observer.trouble()}")
+            raise DrillError(
+                f"the application is unhealthy without a fault: {observer.why_unhealthy()}"
+            )
 
     @contextlib.contextmanager
     def _context(self, observer: Observer) -> Iterator[RunContext]:
@@ -157,7 +159,7 @@ class Runner:
             )
 
     def _environment(self, observer: Observer) -> dict[str, str]:
-        """Commands have no cluster DNS, so they get the variables by which pods find Services."""
+        """Return the commands' environment, with Service variables in place of cluster DNS."""
         layout = self._launcher.layout
         cluster = self._launcher.load()
         hosts = addresses.unproxied(cluster)
@@ -166,16 +168,18 @@ class Runner:
         for service in observer.items(kinds.SERVICE):
             prefix = meta.name(service).upper().replace("-", "_")
             address = service["spec"].get("clusterIP", "None")
-            if address != "None" and prefix != "KUBERNETES":  # Clients would think they are pods.
+            # Clients would switch to their in-cluster configuration.
+            if address != "None" and prefix != "KUBERNETES":
                 first = service["spec"]["ports"][0]
                 address, port = ports.from_shell(address, first["port"], first["protocol"])
-                hosts.append(address)  # wget, urllib and older versions of curl know no ranges.
+                # wget, urllib and older versions of curl do not support CIDRs in NO_PROXY.
+                hosts.append(address)
                 environment[f"{prefix}_SERVICE_HOST"] = address
                 environment[f"{prefix}_SERVICE_PORT"] = str(port)
         return commands.environment_for(layout.kubeconfig, layout.root / "run", hosts) | environment
 
     @contextlib.contextmanager
-    def _recorded(self, api: AdminClient) -> Iterator[None]:
+    def _recording_timeline(self, api: AdminClient) -> Iterator[None]:
         """Afterwards, write the timeline if it is wanted or there are findings."""
         recording = None
         with self._noting_timeline_errors():

@@ -1,4 +1,4 @@
-"""Tries each schedule within the budget, and has those confirmed that differed."""
+"""Tries the schedules within the time budget, and repeats those whose results differed."""
 
 import contextlib
 from collections.abc import Callable, Sequence
@@ -44,7 +44,7 @@ class Search:
         report = self._report
         report.writes = sum(map(len, self._baseline.writes))
         self._plan = plan
-        chosen = schedules.chosen(plan, only)
+        chosen = schedules.select(plan, only)
         if count := len(plan) - len(chosen):
             report.left_out.append(counted(count, "trial" if plan[0].trial else "schedule"))
         for each in chosen:
@@ -54,7 +54,7 @@ class Search:
         return [each for each in chosen if each not in report.skipped]
 
     def run(self, waiting: list[Schedule]) -> None:
-        """Time that the repeats leave goes to further schedules. Raises ExploreError."""
+        """Alternate between trying and confirming while the budget lasts. Raises ExploreError."""
         try:
             while waiting:
                 self._try_all(waiting)
@@ -76,12 +76,12 @@ class Search:
         runs.is_out_of_time = self._has_only_reserve_left
         work: list[Callable[[], None]] = [partial(self._try, each) for each in chosen]
         if not runs.patience.knows_takeover and any(each.fault in _RESTARTS for each in chosen):
-            # Restarted operators wait until this has found out how long they need.
+            # Until the lock takeover has been measured, allow restarted operators the maximum.
             runs.patience.takeover = TAKEOVER_MAX
             work.insert(0, self._time_takeover)
         runs.each(lambda each: each(), work)
         self.activity = "trying again with more patience"
-        runs.each(self._try, self.verdicts.hasty())
+        runs.each(self._try, self.verdicts.premature_suspects())
         if not (tried := self.verdicts.tried):
             raise ExploreError(
                 f"the budget ended too soon; the runs without faults took {self._learning:.0f} s"
@@ -90,7 +90,7 @@ class Search:
             runs.patience.assume_the_longest()  # Its longest back-off may not have been seen.
 
     def _has_only_reserve_left(self) -> bool:
-        return self._elapsed() + self.verdicts.reserve(self._learning) >= self._budget
+        return self._elapsed() + self.verdicts.reserved_seconds(self._learning) >= self._budget
 
     def _time_takeover(self) -> None:
         seconds: float | None = 0.0

@@ -30,7 +30,6 @@ from podling.kube.client.http_transport import HttpTransport
 from podling.kube.objects import errors
 from podling.tools.harness import previews
 from podling.tools.harness.access import KubeconfigPath, Watched
-from podling.tools.harness.clock import Clock
 from podling.tools.harness.objects import POLL_SECONDS, ObjectHelpers
 from podling.tools.harness.pods import Pods
 from podling.tools.judging import commands
@@ -48,7 +47,7 @@ class KubectlError(Exception):
 
 @contextlib.contextmanager
 def _as_probe_error() -> Iterator[None]:
-    """Programs written for earlier releases catch this error from `namespace`."""
+    """Convert API errors to ProbeError, which existing callers of `namespace` catch."""
     try:
         yield
     except errors.ApiError as error:
@@ -160,8 +159,7 @@ class ClusterHandle(ObjectHelpers):
 
     @contextlib.contextmanager
     def namespace(self) -> Iterator["ClusterNamespace[Self]"]:
-        """Yield a new namespace, and delete it afterwards without waiting for the deletion to
-        finish.
+        """Yield a new namespace, and delete it afterwards without waiting.
 
         It has its ServiceAccount and `kube-root-ca.crt`, unless their controller is turned off.
         Raises ProbeError if the cluster does not respond, or refuses.
@@ -175,11 +173,6 @@ class ClusterHandle(ObjectHelpers):
         finally:
             with _as_probe_error():
                 self.api.request("DELETE", kinds.NAMESPACE.path("", name))
-
-    @property
-    def clock(self) -> Clock:
-        """The cluster's own time, which can be advanced."""
-        return Clock(self.api)
 
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
         """Run the real kubectl and return its standard output. Raises KubectlError."""
@@ -281,11 +274,6 @@ class ClusterNamespace(ObjectHelpers, Generic[Handle]):
 
     def client(self) -> contextlib.AbstractAsyncContextManager[Client]:
         return self.cluster.client()
-
-    @property
-    def clock(self) -> Clock:
-        """The cluster's own time, which can be advanced."""
-        return Clock(self.api)
 
     def preview(
         self, quiet: float = 1.0, *, timeout: float = 60.0

@@ -1,4 +1,4 @@
-"""What a reader should know besides the changes: pods that will not start or not follow. Pure."""
+"""Warnings about new pods that cannot start, and old pods that miss a change. Pure."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -19,7 +19,7 @@ _SOURCES = {
 class _Use(NamedTuple):
     source: Key
     keys: list[str]
-    """The keys that the pod reads; none stands for all."""
+    """The keys that the pod reads. An empty list means all keys."""
     is_optional: bool
 
 
@@ -48,7 +48,10 @@ def _about_pods(before: State, after: State, pods: PodChanges) -> Iterator[tuple
     for pod in pods.awaited:
         yield pod, "counted as replaced, although the rollout has not come that far"
     for pod in pods.held:
-        yield pod, f"not replaced, although the template differs, because {pods.hold_on(pod)}"
+        yield (
+            pod,
+            f"not replaced, although the template differs, because {pods.rollout_blocker(pod)}",
+        )
     for pod in pods.kept:
         for use in _uses(pod):
             if _content(use, before) != _content(use, after):

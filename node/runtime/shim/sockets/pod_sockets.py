@@ -1,8 +1,8 @@
-"""Binds the sockets of a pod, and chooses the real ends of what they call.
+"""Binds the sockets of a pod, and chooses the real source and destination of their traffic.
 
-A socket with any port of all addresses may be a server, or a client of another host, which a
-loopback address cannot call. With TCP it stays as it is until `listen` or `connect` tells. With UDP
-it would receive at once, so it has the pod's address until it first sends to another host.
+A socket that binds 0.0.0.0:0 may become a server, or a client of another host, which is unreachable
+from a loopback address. A TCP socket is left unchanged until `listen` or `connect` shows its role.
+A UDP socket can receive at once, so it is bound to the pod IP until it first sends to another host.
 """
 
 import os
@@ -32,11 +32,11 @@ from podling.node.runtime.shim.sockets.pod_addresses import (
 )
 
 REMEMBERED_MAX: Final = 1024
-"""The number of latest sockets of each kind for which `getsockname` is changed."""
+"""The most sockets of each protocol whose `getsockname` result is rewritten. The oldest expire."""
 
 
 class Route(NamedTuple):
-    """How a datagram travels."""
+    """The real addresses of a datagram and of its reply."""
 
     destination: Address
     replier: Address
@@ -67,20 +67,21 @@ class PodSockets:
         self._outward: deque[int] = deque(maxlen=REMEMBERED_MAX)
         """The inodes of the latest UDP sockets that were connected from the machine's address."""
         self._renamed: dict[int, Address] = {}
-        """By inode, what `getsockname` shows for TCP sockets that have another port than wanted."""
+        """The `getsockname` result for each TCP socket on a substitute port, by inode."""
         self._ipv4_ports: set[int] = set()
         self._connected: dict[int, tuple[int, IPv4Address]] = {}
-        """By their ports, the peer's port and own address of UDP sockets connected to localhost."""
+        """The remote port and local IP of UDP sockets connected to localhost, by local port."""
 
     def is_server(self, own: Duplicate) -> bool:
         """Whether the program chose the socket's address or port."""
         return self._bound.scope(own) is not None
 
-    def shown_address(self, thread: int, descriptor: int) -> Address | None:
-        """Return what `getsockname` shows in place of the real address, if anything.
+    def getsockname_override(self, thread: int, descriptor: int) -> Address | None:
+        """Return the address that `getsockname` reports instead of the real one, or None.
 
-        Programs learn their address by connecting a UDP socket to another host. With IPv6 they get
-        ::1, or else getaddrinfo(3) would prefer any route of IPv6 to a pod's loopback address.
+        Programs discover their own IP by connecting a UDP socket to another host, and must get the
+        pod IP. An IPv6 socket reports ::1, because getaddrinfo(3) would otherwise prefer any IPv6
+        route to an IPv4 route with a loopback source.
         """
         inode = inspection.socket_inode(thread, descriptor)
         if inode not in self._outward:
@@ -98,11 +99,11 @@ class PodSockets:
             return False
         can_share = own.getsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT) and not own.only_ipv6
         if found.ipv4 is None and can_share:  # gRPC aborts if ::1 gets another port than 127.0.0.1.
-            found = _shifted(wanted.with_ipv4(self.pod), own.protocol)
+            found = _with_actual_port(wanted.with_ipv4(self.pod), own.protocol)
         if wanted.ip in ANY and not wanted.port:
             if not own.is_udp or own.local.port or (self._host_network and own.only_ipv6):
                 return False
-            own.move(found.ip)
+            own.rebind(found.ip)
             self._ipv6.add(own)
             return bool(own.local.port)
         if found.ipv4 is None or (wanted.ip == LOCALHOST_IPV6 and not can_share):
@@ -114,16 +115,18 @@ class PodSockets:
         if own.is_udp:
             self._connected.pop(own.local.port, None)
         elif wanted.ip in LOCALHOST and wanted.port:
-            # It has the pod's address, so probes could not tell that it asked for localhost.
+            # The socket is bound to the pod IP, so record for probes that it requested localhost.
             self._records.add_on_localhost(str(self.pod), own.local.port, own.inode)
         if not own.is_udp and wanted.port not in (0, own.local.port):
-            self._rename(own.inode, Address(found.ip, wanted.port) if found.ipv4 else wanted)
+            self._hide_substitute_port(
+                own.inode, Address(found.ip, wanted.port) if found.ipv4 else wanted
+            )
         return True
 
     def listen(self, own: Duplicate, backlog: int) -> None:
         is_new = not own.is_listening
         if not own.is_udp and own.local.ip in ANY:
-            own.move(LOCALHOST_IPV6 if own.only_ipv6 else self.pod, to_listen=True)
+            own.rebind(LOCALHOST_IPV6 if own.only_ipv6 else self.pod, to_listen=True)
         own.listen(backlog)
         if is_new:
             self._ipv6.add(own)
@@ -138,48 +141,48 @@ class PodSockets:
         if wanted.ip in ITSELF and found.ipv4 == self.pod:
             return self._prepare_localhost(own, wanted, found)
         if not self._is_in_cluster(found):
-            self._let_out(own, found)
+            self._rebind_for_egress(own, found)
             if own.is_udp and own.local.ip in ANY and not self._host_network:
                 self._outward.append(own.inode)
         elif local.ip in (ANY if self._host_network else ITSELF) or not local.port:
-            own.move(self.pod)
+            own.rebind(self.pod)
         return found
 
     def prepare_datagram(self, own: Duplicate, wanted: Address) -> Route:
-        """Bind a UDP socket as a datagram to `wanted` needs it, and return the route."""
+        """Rebind a UDP socket if sending to `wanted` requires it, and return the route."""
         if wanted.ipv4 == self._machine and not self.pod.is_loopback and self.is_server(own):
-            return Route(wanted, wanted)  # In a private network, proxies call from that address.
+            return Route(wanted, wanted)  # In a private network, proxies send from that address.
         if found := self._prepare_ipv6(own, wanted):
             return Route(found, found)
         found = self._to_send(wanted)
         is_inside = self._is_in_cluster(found)
         needs_address = not own.local.port or (own.only_ipv6 and not self._ipv6.is_server(own))
         if (is_inside or self._is_loopback(found)) and needs_address:
-            own.move(self.pod)
+            own.rebind(self.pod)
         if wanted.ip in ITSELF and (caller := self._connected_caller(own, wanted)):
             return Route(caller, caller)
         if not is_inside:
             if own.peer is None:
-                self._let_out(own, found)
+                self._rebind_for_egress(own, found)
             return Route(found, found)
         is_wide = own.local.ip in ANY
         if wanted.ip not in ITSELF:
             return Route(found, found, self.pod if is_wide else None)
         return Route(found, found if is_wide else found.with_ipv4(LOCALHOST_IPV4), LOCALHOST_IPV4)
 
-    def leads_to_machine(self, destination: Address) -> bool:
-        """Whether a TCP call of the pod to itself would reach the machine's server on 0.0.0.0."""
+    def reaches_machine_server(self, destination: Address) -> bool:
+        """Whether a pod's TCP connection to itself would reach the machine's server on 0.0.0.0."""
         if self._host_network or destination.ipv4 != self.pod:
             return False
         if not is_bound_everywhere(destination.port, socket.SOCK_STREAM):
             return False
-        # A pod's own server is there too, if its `bind` could not be redirected.
+        # The pod's own server is on 0.0.0.0 too, if its `bind` could not be redirected.
         held, is_complete = inspection.sockets_of(process_table.descendants(os.getpid()))
         wanted = (destination.port, "TCP")
-        servers = {each[3] for each in listening_sockets.listening() if each[1:3] == wanted}
+        servers = {each[3] for each in listening_sockets.list_listeners() if each[1:3] == wanted}
         return is_complete and held.isdisjoint(servers)
 
-    def guess(self, call: str, wanted: Address) -> Address:
+    def guess_address(self, call: str, wanted: Address) -> Address:
         """Choose the address of a call whose socket cannot be inspected.
 
         An IPv6 socket is assumed to be IPv6-only if an IPv4 socket was bound to its port before.
@@ -190,34 +193,35 @@ class PodSockets:
             if wanted.ip.version == 4:
                 self._ipv4_ports.add(wanted.port)
             return self._to_bind(wanted, "TCP", only_ipv6=wanted.port in self._ipv4_ports) or wanted
-        if wanted.ipv4 == self._machine:  # The caller's next call would be one to localhost.
+        # If the program reused the overwritten address, it would reach the pod's own localhost.
+        if wanted.ipv4 == self._machine:
             return wanted
         if call != "connect":
             return self._to_send(wanted)
         return self._to_connect(wanted, "UDP" if wanted.ip in ANY else "TCP")
 
-    def _rename(self, inode: int, shown: Address) -> None:
-        """Hide a substitute port, which Node's `cluster` would take for a failure of `bind`."""
+    def _hide_substitute_port(self, inode: int, shown: Address) -> None:
+        """Hide a substitute port, which the `cluster` module of Node.js treats as a failed bind."""
         self._renamed[inode] = shown
         if len(self._renamed) > REMEMBERED_MAX:
             del self._renamed[next(iter(self._renamed))]
-        receiver.pass_on_getsockname(inode)
+        receiver.forward_getsockname(inode)
 
     def _to_bind(self, wanted: Address, protocol: str, *, only_ipv6: bool) -> Address | None:
         if self._host_network and wanted.ip in LOCALHOST:
             return None
         found = pod_addresses.to_bind(wanted, self.pod, only_ipv6=only_ipv6)
-        return found and _shifted(found, protocol)
+        return found and _with_actual_port(found, protocol)
 
     def _to_connect(self, wanted: Address, protocol: str) -> Address:
         found = pod_addresses.to_connect(wanted, self.pod)
         if found is None:
-            return self._elsewhere(wanted, protocol)
-        found = _shifted(found, protocol)
+            return self._remote_destination(wanted, protocol)
+        found = _with_actual_port(found, protocol)
         # getaddrinfo(3) connects to 0.0.0.0, for a server that is about to bind.
         if self._host_network or (wanted.ip in ANY and protocol == "UDP"):
             kinds = socket.SOCK_STREAM, socket.SOCK_DGRAM
-            if not any(self._has(found.port, kind) for kind in kinds):
+            if not any(self._is_bound_on_pod(found.port, kind) for kind in kinds):
                 return wanted
         if self._host_network and is_bound(LOCALHOST_IPV4, wanted.port, socket.SOCK_STREAM):
             return wanted
@@ -226,32 +230,34 @@ class PodSockets:
     def _to_send(self, wanted: Address) -> Address:
         found = pod_addresses.to_connect(wanted, self.pod)
         if found is None:
-            return self._elsewhere(wanted, "UDP")
-        found = _shifted(found, "UDP")
-        # Otherwise it may be the reply to a client on the machine's localhost.
-        return found if self._has(found.port, socket.SOCK_DGRAM) else wanted
+            return self._remote_destination(wanted, "UDP")
+        found = _with_actual_port(found, "UDP")
+        # If the pod has not bound the port, this may be a reply to a client on the machine.
+        return found if self._is_bound_on_pod(found.port, socket.SOCK_DGRAM) else wanted
 
-    def _elsewhere(self, wanted: Address, protocol: str) -> Address:
+    def _remote_destination(self, wanted: Address, protocol: str) -> Address:
         is_machine = wanted.ipv4 == self._machine
-        return wanted.with_ipv4(LOCALHOST_IPV4) if is_machine else _shifted(wanted, protocol)
+        return (
+            wanted.with_ipv4(LOCALHOST_IPV4) if is_machine else _with_actual_port(wanted, protocol)
+        )
 
-    def _has(self, port: int, kind: int) -> bool:
+    def _is_bound_on_pod(self, port: int, kind: int) -> bool:
         """Whether a port is bound on the pod's address, and not merely on all addresses."""
         return is_bound(self.pod, port, kind) and not is_bound_everywhere(port, kind)
 
     def _prepare_ipv6(self, own: Duplicate, wanted: Address) -> Address | None:
-        """Return the real destination of a call that must not be turned into one over IPv4."""
+        """Return the real destination if the traffic must stay on IPv6, and otherwise None."""
         if wanted.ipv4 is not None:  # The pod's address is what `getsockname` shows for "::".
             return wanted if own.only_ipv6 and wanted.ipv4 != self.pod else None
         if wanted.ip not in ITSELF or not (server := self._ipv6.find(own.type, wanted.port)):
             return None
-        # Of a server's two sockets, that for IPv4 has the right port, which redirects may show.
+        # Prefer a server's IPv4 socket: it has the requested port, which HTTP redirects may reveal.
         may_use_ipv4 = (server.wanted.ip in ANY and not own.only_ipv6) or self.is_server(own)
-        over_ipv4 = _shifted(Address(self.pod, wanted.port), own.protocol)
-        if may_use_ipv4 and self._has(over_ipv4.port, own.type):
+        over_ipv4 = _with_actual_port(Address(self.pod, wanted.port), own.protocol)
+        if may_use_ipv4 and self._is_bound_on_pod(over_ipv4.port, own.type):
             return None
         if own.is_udp and not self.is_server(own) and (own.local.ipv4 or not own.local.port):
-            own.move(ANY_IPV4)
+            own.rebind(ANY_IPV4)
         if own.is_udp:
             self._ipv6.add(own)
         return Address(LOCALHOST_IPV6, server.port)
@@ -261,15 +267,15 @@ class PodSockets:
             return caller
         own.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, LOCALHOST_TTL)
         if self._bound.scope(own) != "pod":
-            own.move(LOCALHOST_IPV4)
+            own.rebind(LOCALHOST_IPV4)
         if own.is_udp and (source := own.local.ipv4) in (self.pod, LOCALHOST_IPV4):
             self._connected[own.local.port] = found.port, source
         return found
 
     def _connected_caller(self, own: Duplicate, wanted: Address) -> Address | None:
-        """Return the real address of a localhost port whose socket is connected to `own`.
+        """Return the real address of the localhost port `wanted`, if it is connected to `own`.
 
-        That socket takes datagrams only from the pod's address.
+        A UDP socket that is connected in this way accepts datagrams only from the pod IP.
         """
         if wanted.port not in self._connected:
             return None
@@ -277,14 +283,14 @@ class PodSockets:
         is_caller = port == own.local.port and is_bound(ip, wanted.port, socket.SOCK_DGRAM)
         return wanted.with_ipv4(ip) if is_caller else None
 
-    def _let_out(self, own: Duplicate, destination: Address) -> None:
-        """Undo the shim's choice of a UDP socket's address, if that cannot reach `destination`."""
+    def _rebind_for_egress(self, own: Duplicate, destination: Address) -> None:
+        """Rebind a UDP client to 0.0.0.0 if the shim's chosen source cannot reach `destination`."""
         if not own.is_udp or self._is_loopback(destination) or self.is_server(own):
             return
         if own.local.ip == destination.ip:
             return
         if own.local.ipv4 == self.pod or (own.local.ip in LOCALHOST and not self._host_network):
-            own.move(ANY_IPV4)
+            own.rebind(ANY_IPV4)
 
     def _is_loopback(self, destination: Address) -> bool:
         address = destination.ipv4
@@ -302,5 +308,5 @@ class PodSockets:
         return not address.is_unspecified and not address.is_multicast and is_local(str(address))
 
 
-def _shifted(address: Address, protocol: str) -> Address:
+def _with_actual_port(address: Address, protocol: str) -> Address:
     return Address(address.ip, actual_port(str(address.ipv4), address.port, protocol))

@@ -1,8 +1,8 @@
 """Handles the socket calls that the kernel intercepts in a pod.
 
 The shim makes a call itself on a duplicate of the socket, or lets it proceed if it needs no change.
-The caller's memory stays as it is, because programs use an address again. Only for a socket that
-can be neither copied nor lent is the address overwritten instead.
+It leaves the caller's `struct sockaddr` alone, because programs reuse it. The address is
+overwritten only if the socket can be neither copied nor lent.
 
 Each `listen` is recorded, so that pods on other machines can reach it. A call that NetworkPolicies
 deny fails with ECONNREFUSED.
@@ -47,7 +47,7 @@ log = logging.getLogger(__name__)
 DIRECT_SECONDS = 0.1
 BURST_SECONDS = 0.002
 FLOW_SECONDS = 0.1
-"""How long a decision holds for further datagrams, although rules or other sockets may change."""
+"""How long a UDP flow is cached, even if the packet rules or other sockets change meanwhile."""
 _SOCKADDR_MAX = 128
 _NET_BIND_SERVICE = 1 << 10
 
@@ -84,7 +84,7 @@ class SocketKeeper:
     def serve(self, listener: int) -> None:
         """Handle the calls of a container or command, and close its listener when it has ended."""
         asyncio.get_running_loop().remove_reader(listener)
-        RECEIVER.lend(listener, self._decide, self._serve_directly)
+        RECEIVER.lend(listener, self._handle, self._serve_directly)
 
     def _serve_directly(self, listener: int) -> None:
         loop = asyncio.get_running_loop()
@@ -92,9 +92,10 @@ class SocketKeeper:
         loop.add_reader(listener, self._read, listener, lending)
 
     def _read(self, listener: int, lending: asyncio.TimerHandle) -> None:
-        """Handle a call, and those that follow a datagram while the event loop has no other work.
+        """Handle a notification, or a burst of datagram calls while the event loop is idle.
 
-        A caller hands its CPU over to a process that waits with poll(2), but not with epoll(7).
+        This uses poll(2), because seccomp's synchronous wake-up, which runs the shim on the
+        caller's CPU, does not work through epoll(7).
         """
         loop = asyncio.get_running_loop()
         poll = select.poll()
@@ -104,26 +105,26 @@ class SocketKeeper:
         while (events := dict(poll.poll(1)).get(listener, 0)) & select.POLLIN:
             if (call := seccomp.receive(listener)) is None:
                 return
-            self._decide(call)
-            if not call.has_datagram or self._replies.are_awaited or loop.time() > deadline:
+            self._handle(call)
+            if not call.has_datagram or self._replies.has_blocked_calls or loop.time() > deadline:
                 return
         if events & select.POLLHUP:  # The last process has ended.
             lending.cancel()
             loop.remove_reader(listener)
             os.close(listener)
 
-    def _decide(self, call: Call) -> None:
+    def _handle(self, call: Call) -> None:
         result = None
         try:
             if call.name.startswith("recv"):
-                if self._replies.take(call):
+                if self._replies.handle_receive(call):
                     return
             elif call.name.startswith("send"):
                 result = self._send(call)
             elif call.name == "socket":
                 result = LENT.create(call)
             elif call.name == "getsockname":
-                result = self._show_address(call)
+                result = self._getsockname(call)
             elif call.name == "listen":
                 result = self._listen(call)
             else:
@@ -135,8 +136,8 @@ class SocketKeeper:
                 log.warning(text, call.pid, self._pod, reason)
         seccomp.answer(call, result)
 
-    def _show_address(self, call: Call) -> int | None:
-        if (shown := self._sockets.shown_address(call.pid, call.descriptor)) is None:
+    def _getsockname(self, call: Call) -> int | None:
+        if (shown := self._sockets.getsockname_override(call.pid, call.descriptor)) is None:
             return None
         _, pointer, size_at, *_ = call.arguments
         (size,) = struct.unpack("I", inspection.read_memory(call.pid, size_at, 4))
@@ -149,7 +150,7 @@ class SocketKeeper:
         if (own := _duplicate(call)) is None:
             return None
         with own:
-            # To the kernel, a backlog of -1 is the longest.
+            # The kernel treats a backlog of -1 as the maximum.
             self._sockets.listen(own, min(call.arguments[1] & 0xFFFFFFFF, 0x7FFFFFFF))
             wildcard_port = own.local.port if own.local.ip in pod_addresses.ANY else 0
             self._records.add(str(self._pod), own.inode, wildcard_port)
@@ -174,7 +175,7 @@ class SocketKeeper:
             try:
                 return 0 if self._sockets.bind(own, wanted) else None
             except OSError as error:
-                return _failure(error)
+                return _negative_errno(error)
 
     def _connect(self, call: Call, own: Duplicate, wanted: Address) -> int | None:
         meant = name_servers.redirect(wanted, self._dns)
@@ -183,11 +184,11 @@ class SocketKeeper:
         found = self._sockets.prepare_connection(own, meant)
         if own.is_udp:
             self._replies.expect(own, wanted, found)
-        elif self._sockets.leads_to_machine(found):
+        elif self._sockets.reaches_machine_server(found):
             return -errno.ECONNREFUSED
         else:
-            self._cuts.hold(own, self._pod, found)
-            if not self._cuts.holds(own):
+            self._cuts.block_if_cut(own, self._pod, found)
+            if not self._cuts.needs_restoring(own):
                 LENT.release(own.inode)
         error = None if found == wanted else own.start_connecting(found)
         return None if error is None else -error
@@ -220,7 +221,7 @@ class SocketKeeper:
         for message, wanted in batch:
             if (flow := self._flow(call, own, wanted)) is None:
                 break
-            is_lost = self._cuts.stops(self._pod, flow.destination)
+            is_lost = self._cuts.drops(self._pod, flow.destination)
             planned.append((message, flow, is_lost))
             if flow.is_unchanged and not is_lost:
                 unchanged += 1
@@ -232,11 +233,11 @@ class SocketKeeper:
                 size = len(message.payload()) if is_lost else flow.send(own, message)
                 result += message.complete(size)
             except OSError as error:
-                return result or _failure(error)
+                return result or _negative_errno(error)
         return result
 
     def _flow(self, call: Call, own: Duplicate, wanted: Address) -> datagrams.Flow | None:
-        """Decide how a datagram travels, or return None if it is denied."""
+        """Return the cached or new flow for a datagram, or None if the packet rules deny it."""
         inode = own.inode
         if (flow := self._flows.get(inode)) and flow.wanted == wanted:
             return flow
@@ -256,9 +257,9 @@ class SocketKeeper:
         meant = wanted if call.name == "bind" else name_servers.redirect(wanted, self._dns)
         if call.name == "connect" and self._is_denied(call, None, meant):
             return -errno.ECONNREFUSED
-        if call.name != "bind" and self._cuts.stops(self._pod, meant):
+        if call.name != "bind" and self._cuts.drops(self._pod, meant):
             return -errno.EHOSTUNREACH
-        if (found := self._sockets.guess(call.name, meant)) != wanted:
+        if (found := self._sockets.guess_address(call.name, meant)) != wanted:
             inspection.write_memory(call.pid, pointer, pod_addresses.pack(found, sockaddr))
         return None
 
@@ -268,7 +269,7 @@ class SocketKeeper:
             return False
         ends, denied = (int(self._pod), address_sets.number(wanted.ip)), {}
         for protocol in SOCKET_TYPES:
-            ports = _spellings(wanted, protocol)
+            ports = _port_aliases(wanted, protocol)
             calls = [packet_rules.Call(*ends, protocol, port) for port in ports]
             if not outgoing.is_allowed(rules, calls):
                 denied[protocol] = calls[0]
@@ -280,7 +281,7 @@ class SocketKeeper:
             return False
         served = []
         if own and is_udp and self._sockets.is_server(own):
-            served = _spellings(own.local, "UDP")
+            served = _port_aliases(own.local, "UDP")
         if outgoing.is_reply(rules, refused, served):
             return False
         if not (is_udp and call.name == "connect" and outgoing.may_be_lookup(rules, refused)):
@@ -297,8 +298,8 @@ def _lacks_privilege(thread: int, port: int) -> bool:
     )
 
 
-def _spellings(address: Address, protocol: str) -> list[int]:
-    """Return the port, preceded by those that it stands in for."""
+def _port_aliases(address: Address, protocol: str) -> list[int]:
+    """Return the ports that are remapped to the address's port, followed by that port itself."""
     host = str(address.ipv4)
     ports = [*original_ports(host, address.port, protocol), address.port]
     low = ports[0] - HIGH_PORT_OFFSET
@@ -306,7 +307,7 @@ def _spellings(address: Address, protocol: str) -> list[int]:
 
 
 def _duplicate(call: Call) -> Duplicate | None:
-    """Return the socket that a call is about, or None if that is not permitted."""
+    """Duplicate the socket of an intercepted call, or return None if that is not permitted."""
     try:
         return Duplicate.of(call.pid, call.descriptor)
     except OSError as error:  # Some seccomp profiles refuse a call with ENOSYS.
@@ -315,5 +316,5 @@ def _duplicate(call: Call) -> Duplicate | None:
         return None
 
 
-def _failure(error: OSError) -> int:
+def _negative_errno(error: OSError) -> int:
     return -error.errno if error.errno and error.errno > 0 else -errno.EINVAL

@@ -24,7 +24,7 @@ from podling.tools.explore.planning import schedules
 from podling.tools.explore.planning.schedules import Write
 
 REFERENCES = 3
-"""Runs without faults. Two could not tell a random value from a race."""
+"""The number of reference runs without faults. Two could not tell a random value from a race."""
 
 
 class Observation(NamedTuple):
@@ -38,9 +38,9 @@ class Observation(NamedTuple):
     history: History = History()
     signals: Set[Signal] = frozenset()
     passing_signals: Set[Signal] = frozenset()
-    """Those at the end of the step, and all that the run has shown on its way there."""
+    """`signals` are those at the end of the step; these include transient ones up to that point."""
     refusals: Set[str] = frozenset()
-    given: Sequence[Object] = ()
+    custom_objects: Sequence[Object] = ()
     """The custom objects that the step itself has created."""
 
 
@@ -59,15 +59,15 @@ class Baseline:
         self.touched: list[set[Key]] = []
         self.always_replaced: list[set[Place]] = []
         self.ever_replaced: list[set[Place]] = []
-        """What each step has replaced in all runs, and in any."""
+        """The places that each step replaced in every reference run, and in at least one."""
         self.made: list[set[Key]] = []
         """The objects that the operator has created in each step."""
         self.refusals: list[set[str]] = []
-        self.given = [each.given for each in runs[0]]
+        self.custom_objects = [each.custom_objects for each in runs[0]]
         self.declared: dict[str, Set[str]] = {}
         """The fields of the status that the CRD of each kind declares."""
         self.excused: set[Place] = set()
-        """The fields that have differed, and were let pass."""
+        """The fields that differed but were accepted. The report lists them."""
         self._runs = runs
         self.expected: list[State] = []
         self._random: set[tuple[int, Place]] = set()
@@ -82,26 +82,30 @@ class Baseline:
             self.refusals.append({one for each in seen for one in each.refusals})
             self.seconds.append(max(each.seconds for each in seen))
             self._learn(step, [self.names.state(each.snapshot) for each in seen])
-            replaced = [self.replaced(step, each.snapshot, each.history) for each in seen]
+            replaced = [self.replaced_places(step, each.snapshot, each.history) for each in seen]
             self.always_replaced.append(set.intersection(*replaced))
             self.ever_replaced.append(set.union(*replaced))
 
-    def expecting(self, run: Sequence[Observation]) -> "Baseline":
+    def with_expected_states(self, run: Sequence[Observation]) -> "Baseline":
         """Return a baseline with the states of a single run, and this one's random values."""
         other = copy.copy(self)
         other.expected = [self.names.state(each.snapshot) for each in run]
         return other
 
     def until(self, step: int) -> "Baseline":
-        """Return the baseline of the first steps, which adds its races and excuses to this one."""
+        """Return a baseline that ends at `step`, and shares `races` and `excused` with this one."""
         other = Baseline([run[: step + 1] for run in self._runs])
         other.declared = self.declared
         other.races = self.races
         other.excused = self.excused
         return other
 
-    def usual(self, step: int) -> set[str]:
-        """Return the refusals and signals up to a step, and those of work in progress."""
+    def usual_complaints(self, step: int) -> set[str]:
+        """Return the refusals and status signals that are normal at a step, as texts.
+
+        These are all that the reference runs had up to that step, and the transient signals of any
+        step.
+        """
         early = {s for run in self._runs for s in (*run[step].signals, *run[step].passing_signals)}
         passing = {s for run in self._runs for s in run[-1].passing_signals}
         passing -= {s for run in self._runs for each in run for s in each.signals}
@@ -111,7 +115,7 @@ class Baseline:
         return (step, place) not in self._random and not self._varies(step, place)
 
     def excuse_undeclared(self, place: Place) -> bool:
-        """Let a field of a status pass if its CRD does not declare it, and return whether it does.
+        """Accept a status field that its CRD does not declare, and return whether it is one.
 
         Frameworks put the results of handlers there, and a fault changes which handlers run.
         """
@@ -122,48 +126,49 @@ class Baseline:
         self.excused.add(place)
         return True
 
-    def existing(self, step: int) -> set[Key]:
+    def existing_keys(self, step: int) -> set[Key]:
         return {key for key, values in self.expected[step].now.items() if values is not None}
 
-    def renewed(self, step: int) -> set[Key]:
+    def recreated_keys(self, step: int) -> set[Key]:
         """Return the objects that a step deletes, and that the next one creates again."""
-        before = self.existing(step - 1) if step else set()
-        return (before - self.existing(step)) & self.existing(step + 1)
+        before = self.existing_keys(step - 1) if step else set()
+        return (before - self.existing_keys(step)) & self.existing_keys(step + 1)
 
-    def replaced(self, step: int, snapshot: Snapshot, history: History) -> set[Place]:
-        """Return the objects, pods and generated values that a run has replaced since its mark."""
-        # What an operator makes for itself, such as a lock or a certificate, may be new each time.
+    def replaced_places(self, step: int, snapshot: Snapshot, history: History) -> set[Place]:
+        """Return the objects, pods and generated values replaced since `History.mark`."""
+        # Objects from the operator's startup, such as locks and certificates, may be recreated.
         own = self.touched[0]
         return {
             place
-            for place in history.replaced(self.names.masking(snapshot))
+            for place in history.replaced_places(self.names.masking(snapshot))
             if place.key not in own or place.key.kind == states.CLAIM
-            if self._has_identity(step, place)
+            if self._replacement_matters(step, place)
         }
 
     def differences(self, step: int, state: State) -> list[Difference]:
         """Return how a state differs from the one that was expected after a step."""
         earlier = self.expected[step].before | (self.expected[step - 1].now if step else {})
         found = []
-        for each in self.unexplained(step, states.compare(self.expected[step], state)):
+        for each in self.filter_unexplained(step, states.compare(self.expected[step], state)):
             old = (earlier.get(each.place.key) or {}).get(each.place.path)
             found.append(each._replace(is_old=old is not None and old == each.actual))
         return found
 
-    def unexplained(self, step: int, differences: Iterable[Difference]) -> list[Difference]:
+    def filter_unexplained(self, step: int, differences: Iterable[Difference]) -> list[Difference]:
         found = [
             each
             for each in differences
             if not self._varies(step, each.place)
             and (each.actual is None or (step, each.place) not in self._random)
         ]
-        if all(each.is_excused for each in found):  # Otherwise nothing has passed.
+        # Record excused fields only if they are the reason why the run passes.
+        if all(each.is_excused for each in found):
             self.excused.update(each.place for each in found)
         return [each for each in found if not each.is_excused]
 
     def add_races(self, step: int, differences: Iterable[Difference]) -> None:
-        """Take note of differences that no fault has caused."""
-        for each in self.unexplained(step, differences):
+        """Record differences that occurred without a fault, and exclude them from comparisons."""
+        for each in self.filter_unexplained(step, differences):
             self.races[step, each.place] = each
             self._varying.add((step, each.place))
 
@@ -180,15 +185,15 @@ class Baseline:
         # If each run has a key in some map that no other run has, then its keys are random.
         self._varying |= {(step, at) for at, runs in holders.items() if len(runs) == len(seen)}
         self.add_races(step, differences)
-        # Three runs in three states are a race too, although that looks like a random value.
+        # A phase or condition that differs in every run looks random, but is reported as a race.
         self.races |= {
             (step, e.place): e
             for e in differences
             if is_state(e.place.path) and (step, e.place) in self._random
         }
 
-    def _has_identity(self, step: int, place: Place) -> bool:
-        """Return whether a replacement there is lost on a comparison of states, and matters."""
+    def _replacement_matters(self, step: int, place: Place) -> bool:
+        """Return whether replacing this place matters, but is invisible in the masked state."""
         key, path = place
         values = self.expected[step].now.get(key)
         if excuses.is_revision(key, values or {}):

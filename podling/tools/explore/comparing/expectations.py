@@ -18,7 +18,7 @@ from podling.tools.explore.planning.schedules import Fault, Schedule
 
 
 class Expectations:
-    """Without a schedule, a run must go exactly as the baseline does."""
+    """Compares a run with the baseline, and allows the differences that its fault justifies."""
 
     def __init__(self, baseline: Baseline, schedule: Schedule | None = None) -> None:
         self._baseline = baseline
@@ -27,16 +27,18 @@ class Expectations:
     def unmet(self, step: int, snapshot: Snapshot, history: History) -> list[Difference]:
         baseline = self._baseline
         state = baseline.names.state(snapshot)
-        found = [e for e in baseline.differences(step, state) if not self._is_remnant(e, state)]
-        replaced = baseline.replaced(step, snapshot, history)
+        found = [e for e in baseline.differences(step, state) if not self._is_side_effect(e, state)]
+        replaced = baseline.replaced_places(step, snapshot, history)
         explained = {each.place.key for each in found if not each.place.path}
-        events = [e for e in self._of_history(step, replaced) if e.place.key not in explained]
-        # Of an object that is new as a whole, all values and pods are new too.
+        events = [
+            e for e in self._replacement_differences(step, replaced) if e.place.key not in explained
+        ]
+        # If a whole object was recreated, do not report its new values and pods separately.
         whole = {each.place.key for each in events if each.place.path == IDENTITY}
         events = [e for e in events if e.place.path == IDENTITY or e.place.key not in whole]
-        return found + baseline.unexplained(step, events)
+        return found + baseline.filter_unexplained(step, events)
 
-    def _of_history(self, step: int, replaced: set[Place]) -> Iterator[Difference]:
+    def _replacement_differences(self, step: int, replaced: set[Place]) -> Iterator[Difference]:
         baseline = self._baseline
         schedule = self._schedule
         required = baseline.always_replaced[step]
@@ -46,14 +48,14 @@ class Expectations:
             first = schedule.last_step + 1
         allowed = set[Place]().union(*baseline.ever_replaced[first : step + 1])
         if schedule and not schedule.is_at_rest:
-            # An operator that cannot know how far it had come may run the step's pods once more.
+            # An operator that has lost track of its progress may rerun the step's pods.
             for key in set[Key]().union(*baseline.touched[schedule.step : schedule.last_step + 1]):
                 allowed.add(Place(key, IDENTITY if key.kind in ("Pod", "Job") else PODS))
         if schedule and step == schedule.last_step:
             if schedule.is_at_rest:
                 required = set()
             elif schedule.step < step:
-                renewed = baseline.renewed(schedule.step)
+                renewed = baseline.recreated_keys(schedule.step)
                 allowed |= {each for each in replaced if each.key in renewed}
                 # No operator can act on a change that was undone before it looked. That does no
                 # harm, unless a new pod gets the data of an old one.
@@ -64,8 +66,8 @@ class Expectations:
         yield from (Difference(place, "replaced") for place in sorted(replaced - allowed))
         yield from (Difference(place, "kept") for place in sorted(required - replaced))
 
-    def _is_remnant(self, difference: Difference, state: State) -> bool:
-        """Return whether this only lacks the traces of a step that the operator has missed."""
+    def _is_side_effect(self, difference: Difference, state: State) -> bool:
+        """Return whether a difference is a harmless side effect of a restart or a missed step."""
         schedule = self._schedule
         # A restart runs further handlers, and a missed step runs other ones.
         is_other_way = schedule and (difference.expected is None or schedule.misses_step)

@@ -33,12 +33,12 @@ class Sample:
     def __init__(
         self, cluster: ClusterFork, scenario: Scenario, obj: Object, step: int = CREATED
     ) -> None:
-        """`step` is the one that creates it."""
+        """`step` is the number of the step that creates the object."""
         self._scenario = scenario
         self._kind, self._schema = _definition(cluster, obj)
         self.step = step
         self.namespace = meta.namespace(obj) or "default"
-        # An object that was exported from a cluster has more, which a creation must not have.
+        # An exported object has server-set metadata, which a create request must not include.
         kept = ("name", "labels", "annotations", "finalizers")
         metadata = {name: value for name, value in obj["metadata"].items() if name in kept}
         if self._kind.namespaced:
@@ -68,26 +68,26 @@ class Sample:
         with cluster.fork() as fork:
             if error_text := sample._why_invalid(fork):
                 raise ExploreError(f"{file} is not valid: {error_text}")
-        sample._postpone(sample.obj.get("spec"), "spec")
+        sample._postpone_cron_schedules(sample.obj.get("spec"), "spec")
         return sample
 
     @functools.cached_property
     def changes(self) -> list[Change]:
         found = spec_changes.of_object(self._schema, self.obj)
-        return [each for each in found if each.value != spec_changes.other({}, _RARELY)]
+        return [each for each in found if each.value != spec_changes.other_value({}, _RARELY)]
 
     def has(self, place: Place) -> bool:
-        """Return whether a field is in the spec that we write, and that an operator may respell."""
+        """Return whether a field is in the sample's own spec, which an operator may normalize."""
         key, path = place
         is_own = (key.kind, key.name) == (self.obj["kind"], meta.name(self.obj))
         return is_own and bool(path) and path[0] not in spec_changes.NOT_SPEC
 
-    def life(self) -> list[Step]:
-        """Return the steps at which faults are tried."""
+    def life_cycle_steps(self) -> list[Step]:
+        """Return the steps in which faults are injected: create, change, delete and recreate."""
 
         def change(cluster: ClusterFork) -> None:
             for each in self.changes:
-                if not self._write(cluster, self.obj, each.applied(self.obj)):
+                if not self._write(cluster, self.obj, each.apply_to(self.obj)):
                     return
 
         def delete(cluster: ClusterFork) -> None:
@@ -101,8 +101,8 @@ class Sample:
 
         return [create, change, delete, create]
 
-    def writing(self, old: Object, new: Object, refusals: list[str]) -> Step:
-        """Return a step that gives the object a new spec, or notes why the API has refused that."""
+    def write_step(self, old: Object, new: Object, refusals: list[str]) -> Step:
+        """Return a step that applies a new spec, and appends any API error to `refusals`."""
 
         def write(cluster: ClusterFork) -> None:
             if refusal := self._write(cluster, old, new):
@@ -111,7 +111,7 @@ class Sample:
         return write
 
     def schedules(self) -> list[Schedule]:
-        """A change that `only` spells out is tried even if it is not among the generated ones."""
+        """Return a schedule for each generated change, and for each that `only` spells out."""
         changes = list(self.changes)
         for name in self._scenario.only:
             with contextlib.suppress(ValueError):
@@ -120,7 +120,7 @@ class Sample:
         return [Schedule(CHANGED, Fault.CHANGE, change=text) for text in texts]
 
     def _why_invalid(self, fork: ClusterFork) -> str:
-        """Ask the API without the webhooks, since no operator serves them yet."""
+        """Return the validation error of a dry run, or "". Deletes the fork's unserved webhooks."""
         removed = [fork.api.request("DELETE", each.path()) for each in webhooks.ADMISSION]
         path = f"{self._kind.path(self.namespace)}?dryRun=All&fieldValidation=Strict"
         try:
@@ -131,11 +131,11 @@ class Sample:
             return error.message if error.code in (400, 422) and not may_get_defaults else ""
         return ""
 
-    def _postpone(self, value: object, path: str) -> None:
-        """An operator follows a cron schedule in real time, which differs from run to run."""
+    def _postpone_cron_schedules(self, value: object, path: str) -> None:
+        """Make cron schedules fire only on February 29, so that no run depends on the time."""
         if isinstance(value, dict):
             for name, each in value.items():
-                self._postpone(each, f"{path}.{name}")
+                self._postpone_cron_schedules(each, f"{path}.{name}")
                 if isinstance(each, str) and _CRON.fullmatch(each):
                     value[name] = f"0 {_RARELY}" if len(each.split()) == 6 else _RARELY
                     self.notes.append(
@@ -144,7 +144,7 @@ class Sample:
                     )
 
     def _write(self, cluster: ClusterFork, old: Object, new: Object) -> str:
-        """Keep others' defaults, as `kubectl apply` does. Return the API's refusal, if any."""
+        """Patch or create the object, keeping defaulted fields. Return the API's error, or ""."""
         patch = merge_patch(old, new)
         try:
             try:

@@ -1,4 +1,4 @@
-"""Runs one step in the background, since a step may wait for the operator that a fault holds up."""
+"""Runs one step in the background, since it may block on an operator that a fault has stopped."""
 
 import asyncio
 import inspect
@@ -11,7 +11,7 @@ from typing import Protocol
 from podling.kube.objects.errors import ApiError
 from podling.tools.explore.scenario import Step
 from podling.tools.harness.handle import ClusterFork
-from podling.tools.judging.commands import Command, ending
+from podling.tools.judging.commands import Command, read_log_end
 
 
 class Action(Protocol):
@@ -25,7 +25,7 @@ class Action(Protocol):
         """Return the end of its output, which may have the values of Secrets."""
 
     def is_busy(self) -> bool:
-        """Return whether it is known to compute or to wait for a CPU."""
+        """Return whether it is known to be running on a CPU or waiting for one."""
 
     def kill(self) -> None:
         """End it, and all that it has started."""
@@ -42,11 +42,11 @@ def begin(step: Step, cluster: ClusterFork, cwd: Path | None) -> Action:
 
 class _Command(Command):
     def output(self) -> str:
-        return ending(self.log)
+        return read_log_end(self.log)
 
 
 class _Function:
-    """A thread cannot be killed. One that hangs is left, and fails once its cluster is gone."""
+    """Runs a function in a daemon thread. It cannot be killed, but fails once its fork is gone."""
 
     def __init__(self, step: Callable[[ClusterFork], object], cluster: ClusterFork) -> None:
         self.status: int | None = None

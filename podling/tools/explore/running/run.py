@@ -18,7 +18,7 @@ from podling.tools.explore.running import actions
 from podling.tools.explore.running.actions import Action
 from podling.tools.explore.running.companions import Companions
 from podling.tools.explore.running.pace import Pace
-from podling.tools.explore.running.supervised import OperatorState, Supervised
+from podling.tools.explore.running.supervised import OperatorState, SupervisedOperator
 from podling.tools.explore.scenario import Scenario
 from podling.tools.harness.handle import ClusterHandle
 from podling.tools.harness.operators import Operator
@@ -27,19 +27,19 @@ from podling.tools.ui.export_of_test import Recording
 
 CHANGES_MAX = 20_000
 RECREATIONS_MAX = 20
-"""A recreated object gets new pods or addresses, which look like progress, so this is counted."""
+"""Detects a loop of recreations, whose new pods and addresses would otherwise count as progress."""
 SHOWN_LINES = 20
 
 
 class StepState(enum.Enum):
     RUNNING = enum.auto()
     AWAITING_OPERATOR = enum.auto()
-    """Its command has failed for lack of the operator, and runs again when that is back."""
+    """The step failed while the operator was down, and is retried when it is back."""
     ENDED = enum.auto()
 
 
 class Run:
-    """Carries out steps, and waits while it looks after the operator and the step.
+    """Runs steps, and monitors the operator and the step's command during each wait.
 
     Step 0 is the operator's first start. A step is done when its state is ENDED and the operator is
     not coming up. After a fault, a step that fails gets a second attempt. Every wait raises Stuck
@@ -56,7 +56,7 @@ class Run:
         self.step = 0
         self.step_state = StepState.ENDED
         self.is_computing = True
-        """Whether it has needed a CPU at the latest poll."""
+        """Whether the latest poll found a runnable process or a new write."""
         self.pace = Pace()
         self.step_seconds = 0.0
         self.seconds_max = scenario.timeout + 2 * scenario.settle
@@ -66,9 +66,9 @@ class Run:
         self.usual_seconds: Sequence[float] = ()
         """How long the command of each step takes without faults, if that is known."""
         self.failure: Stuck | None = None
-        """How the step has failed after a fault. It may only have been too impatient."""
+        """The step's failure after a fault. It may only have timed out before the recovery."""
         self.remarks: list[tuple[str, str]] = []
-        """What may be by design, each with a title and the object or field."""
+        """Behavior that may be intended, as pairs of a title and an object or field."""
         self._changes_at_failure = 0
         self._stop = stop
         self._action: Action | None = None
@@ -86,7 +86,7 @@ class Run:
                 env={"TMPDIR": files, **scenario.env},
                 cwd=scenario.cwd,
             )
-            self.supervised = Supervised(self.operator, patience, self.cluster.api)
+            self.supervised = SupervisedOperator(self.operator, patience, self.cluster.api)
             self._companions = Companions(self.cluster, scenario, self.operator)
             stack.callback(self._companions.kill)
             stack.callback(self.operator.kill)
@@ -103,7 +103,7 @@ class Run:
 
     def log(self, lines: int = SHOWN_LINES) -> str:
         """Return the last lines of the operator's log, without the values of Secrets."""
-        return self.shown(commands.ending(self.operator.log_file), lines)
+        return self.redacted_tail(commands.read_log_end(self.operator.log_file), lines)
 
     @property
     def is_step_done(self) -> bool:
@@ -142,7 +142,7 @@ class Run:
         if not self.failure or self._attempts > 1 or self.pace.changes == self._changes_at_failure:
             return False
         self.pace.elapsed = 0
-        self.pace.begin_again()
+        self.pace.reset_idle()
         self._begin_action()
         return True
 
@@ -156,15 +156,16 @@ class Run:
             with contextlib.suppress(errors.NotFound):
                 self.cluster.api.request("DELETE", kinds.CONFIG_MAP.path(key.namespace, key.name))
         self.supervised.start()
-        self.pace.begin_again()
+        self.pace.reset_idle()
 
     def is_resting(self, seconds: float) -> bool:
         return self.is_step_done and self.pace.idle >= seconds
 
     def has_settled(self) -> bool:
-        """Return whether the operator is done, where no expected state can tell.
+        """Return whether the operator seems done, for runs without an expected state.
 
-        A pause of just the settle time must not pass for the end, so this waits twice as long.
+        This requires twice the settle time, so that a pause of exactly that length is not mistaken
+        for the end.
         """
         return self.is_resting(2 * self.scenario.settle)
 
@@ -173,25 +174,25 @@ class Run:
             self._poll()
             self._check_limits()
 
-    def hanging(self) -> Stuck:
-        """Return the error for a step that has had enough time."""
+    def timeout_error(self) -> Stuck:
+        """Return the error for a step or an operator start that has timed out."""
         if self._action:
-            return Stuck("the step does not end", self.shown(self._action.output()))
+            return Stuck("the step does not end", self.redacted_tail(self._action.output()))
         wanted = "lists or watches anything"
         wanted += " after the fault" if self.has_fault else " (does it read $KUBECONFIG?)"
         if self.scenario.webhook_port:
             wanted += ", or never opens its webhook port"
         return Stuck(f"the operator never {wanted}")
 
-    def shown(self, output: str, lines: int = SHOWN_LINES) -> str:
+    def redacted_tail(self, output: str, lines: int = SHOWN_LINES) -> str:
         """Return the last lines of a text, without the values of Secrets."""
         self._learn_secrets()
         return "\n".join(self.scenario.secrecy.output(output).splitlines()[-lines:])
 
     def _learn_secrets(self) -> None:
         secrecy = self.scenario.secrecy
-        secrecy.add(known_secrets.sent(self.cluster.api))
-        # In a difference, a UID, a time or an address within a value is masked.
+        secrecy.add(known_secrets.sent_values(self.cluster.api))
+        # Differences contain masked values, so the masked form of each Secret is redacted too.
         mask = Masking(self.journal.snapshot.aliases).text
         secrecy.add(mask(each.decode(errors="replace")).encode() for each in secrecy.values)
 
@@ -211,7 +212,7 @@ class Run:
             raise Interrupted
         for each in self._companions.programs:
             if each.status is not None:
-                log = self.shown(commands.ending(each.log_file), 3)
+                log = self.redacted_tail(commands.read_log_end(each.log_file), 3)
                 raise Skipped(f"a program beside the operator exits with {each.status}: {log}")
         programs: list[Operator | Action | None] = [
             self.operator,
@@ -219,7 +220,7 @@ class Run:
             *self._companions.programs,
         ]
         is_busy = any(each.is_busy() for each in programs if each is not None)
-        # This order makes the poll see all that a step or a start has done once it is over.
+        # Check the processes before the journal, so that it has all writes of one that has ended.
         has_new_state = self.supervised.check(self.pace.interval, may_exit=self.has_fault)
         has_ended = self._check_action()
         changes, is_progress = self.journal.poll()
@@ -228,7 +229,7 @@ class Run:
         if self.supervised.state is OperatorState.SCANNING:
             self.pace.elapsed = 0  # That state has a time limit of its own.
         if has_new_state or has_ended:
-            self.pace.begin_again()
+            self.pace.reset_idle()
 
     def _check_action(self) -> bool:
         """Return whether the step's command has just ended."""
@@ -240,7 +241,7 @@ class Run:
             return False
         earlier = self.failure
         self.failure = (
-            Stuck("the step fails", self.shown(self._action.output())) if status else None
+            Stuck("the step fails", self.redacted_tail(self._action.output())) if status else None
         )
         self.step_seconds = self.pace.elapsed
         self.step_state = StepState.ENDED
@@ -262,20 +263,20 @@ class Run:
         pace = self.pace
         is_late = pace.elapsed > self.seconds_max
         if is_late and not self.is_step_done:
-            raise self.hanging()
+            raise self.timeout_error()
         is_hot = (
             pace.is_hot(self.scenario.timeout / 4) or self.journal.recreations > RECREATIONS_MAX
         )
         if is_hot or pace.changes > CHANGES_MAX or (is_late and not pace.idle):
             self._learn_secrets()
-            busiest = self.scenario.secrecy.hide(self.journal.busiest())
-            if self._goes_on_alone():
+            busiest = self.scenario.secrecy.hide(self.journal.describe_busiest())
+            if self._changes_without_operator():
                 raise Skipped(f"the cluster keeps changing even without the operator: {busiest[0]}")
             origins = {("loops", each.split()[0]) for each in busiest[:1]}
             raise Looping("the cluster never comes to rest", "\n".join(busiest), origins)
 
-    def _goes_on_alone(self) -> bool:
-        """Stop the operator, and return whether the changes outlast what it had set in motion."""
+    def _changes_without_operator(self) -> bool:
+        """Kill the operator, and return whether the cluster keeps changing without it."""
         self.crash()
         rest = max(self.scenario.settle, 1.5 * self.pace.longest_pause)
         end = self.pace.elapsed + 3 * rest

@@ -1,4 +1,4 @@
-"""Plans and runs the trials: what happens to every object in ordinary life, without any fault."""
+"""Plans and runs the trials, which test everyday events in an object's life without any fault."""
 
 import contextlib
 import dataclasses
@@ -49,7 +49,7 @@ class Trials:
             trial = partial(life_cycle.create, needs_no_rights=self._ends_alike_with_all_rights())
         with self._runs.new(scenario) as run:
             subject = Subject(run, self._baseline, self._sample)
-            if is_repeat:  # No fault has yet shown how long the operator backs off.
+            if is_repeat:  # The operator's longest back-off may still be unknown.
                 subject.user.patience = scenario.patience or PATIENCE_MAX
             try:
                 problem = trial(subject)
@@ -105,7 +105,7 @@ class Trials:
                 continue
             name = str(key).replace(" ", ":")
             self._add(f"delete-child:{name}", f"{key} is deleted", partial(drift.delete, key))
-            for path in children.edited(key, values, objects.get(self._sample.key) or {}):
+            for path in children.editable_paths(key, values, objects.get(self._sample.key) or {}):
                 if self._baseline.is_steady(step, place := Place(key, path)):
                     text = f"somebody changes {dotted(path)} of {key}"
                     self._add(f"edit-child:{name}:{dotted(path)}", text, partial(drift.edit, place))
