@@ -118,9 +118,7 @@ class HollowNodes:
         self.ready = asyncio.Event()
         """Set when every node is Ready."""
         self.runtimes: dict[str, HollowRuntime] = {}
-        """The runtime of each node by node name, which tests use to make containers exit or calls
-        fail.
-        """
+        """The runtime of each node by node name, which tests use to make containers exit."""
 
     async def start(self) -> None:
         await self._informers.start()

@@ -1,11 +1,9 @@
 """An in-memory container runtime that serves the real CRI but only pretends to run containers.
 
     runtime = MemoryRuntime(wall_clock)
-    await runtime.start(socket)
+    channel = channel_to(runtime)
     ...
     runtime.exit("web", "app", code=1)       the container's process exits
-    runtime.say("web", "app", "hello")       it writes a line to its log
-    runtime.refuse("CreateContainer", grpc.StatusCode.INTERNAL, "disk full")
 
 A container runs until `exit` is called. StopContainer ends it immediately with code 143 or, if its
 name is in `stubborn`, with code 137 after the grace period. This runtime gives the kubelet the same
@@ -14,10 +12,8 @@ guarantees as the real one, and one contract test suite checks both.
 
 import asyncio
 import itertools
-from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from ipaddress import ip_network
 from pathlib import Path
 from typing import Any
@@ -65,12 +61,8 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         self._ids = itertools.count(1)
         self._network = ip_network(pod_cidr)
         self._last_host = 0
-        self._server: grpc.aio.Server | None = None
         self._readers: set[asyncio.Queue[cri.ContainerEventResponse]] = set()
-        self._refusals: dict[str, tuple[grpc.StatusCode, str]] = {}
         self.sandboxes: dict[str, MemorySandbox] = {}
-        self.calls: Counter[str] = Counter()
-        """The number of calls of each CRI method."""
         self.absent_images: set[str] = set()
         """Images that cannot be pulled; all others are present."""
         self.stubborn: set[str] = set()
@@ -82,20 +74,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         """The pod CIDR from the latest UpdateRuntimeConfig call."""
         self.execute: Callable[[str, list[str]], tuple[int, str]] = lambda name, command: (0, "")
         """Answers ExecSync: (container name, command) -> (exit code, output)."""
-
-    async def start(self, socket: str) -> None:
-        """Serve the CRI on the Unix socket at this path."""
-        self._server = grpc.aio.server()
-        api_pb2_grpc.add_RuntimeServiceServicer_to_server(self, self._server)
-        api_pb2_grpc.add_ImageServiceServicer_to_server(self, self._server)
-        self._server.add_insecure_port(f"unix:{socket}")
-        await self._server.start()
-
-    async def stop(self) -> None:
-        """Stop serving. Containers keep running, and `start` makes them available again."""
-        if self._server is not None:
-            await self._server.stop(None)
-            self._server = None
 
     # The verbs.
 
@@ -112,49 +90,14 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
             raise LookupError(f"pod {pod} has no container {name}")
         return max(found, key=lambda container: container.config.metadata.attempt)
 
-    def running(self, pod: str) -> list[str]:
-        """Names of the pod's running containers."""
-        return sorted(
-            container.config.metadata.name
-            for sandbox in self.sandboxes.values()
-            if sandbox.config.metadata.name == pod
-            for container in sandbox.containers.values()
-            if container.status.state == cri.CONTAINER_RUNNING
-        )
-
     def exit(self, pod: str, name: str, code: int = 0, *, notify: bool = True) -> None:
         """Make the newest container of that name exit. Without `notify`, its event is delayed."""
         container = self.container(pod, name)
         self._end(self._sandbox_of(container.id), container, code, notify=notify)
 
-    def say(self, pod: str, name: str, text: str) -> None:
-        """Write a line to the container's log, as if the container had printed it to stdout."""
-        container = self.container(pod, name)
-        moment = datetime.fromtimestamp(self._clock(), UTC)
-        stamp = f"{moment:%Y-%m-%dT%H:%M:%S}.{moment.microsecond:06d}000Z"
-        path = Path(container.status.log_path)
-        path.parent.mkdir(parents=True, exist_ok=True)
-        with path.open("a", encoding="utf-8") as log:
-            log.write(f"{stamp} stdout F {text}\n")
-
-    def lose_sandbox(self, pod: str) -> None:
-        """Stop the pod's newest sandbox and kill all its containers, as if the sandbox had
-        crashed.
-        """
-        found = [s for s in self.sandboxes.values() if s.config.metadata.name == pod]
-        self._stop_sandbox(max(found, key=lambda sandbox: sandbox.config.metadata.attempt), 137)
-
-    def refuse(self, call: str, code: grpc.StatusCode, text: str) -> None:
-        """Make every call of this CRI method fail until `allow` is called."""
-        self._refusals[call] = (code, text)
-
-    def allow(self, call: str) -> None:
-        self._refusals.pop(call, None)
-
     # The runtime itself.
 
     async def Version(self, request: cri.VersionRequest, context: Context) -> cri.VersionResponse:
-        await self._called("Version", context)
         return cri.VersionResponse(
             version="0.1.0",
             runtime_name="memory",
@@ -163,7 +106,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         )
 
     async def Status(self, request: cri.StatusRequest, context: Context) -> cri.StatusResponse:
-        await self._called("Status", context)
         conditions = [
             cri.RuntimeCondition(
                 type="RuntimeReady", status=not self.trouble, message=self.trouble
@@ -178,7 +120,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def UpdateRuntimeConfig(
         self, request: cri.UpdateRuntimeConfigRequest, context: Context
     ) -> cri.UpdateRuntimeConfigResponse:
-        await self._called("UpdateRuntimeConfig", context)
         self.pod_cidr = request.runtime_config.network_config.pod_cidr
         return cri.UpdateRuntimeConfigResponse()
 
@@ -187,7 +128,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def RunPodSandbox(
         self, request: cri.RunPodSandboxRequest, context: Context
     ) -> cri.RunPodSandboxResponse:
-        await self._called("RunPodSandbox", context)
         config = request.config
         if any(each.config.metadata == config.metadata for each in self.sandboxes.values()):
             text = f"sandbox {config.metadata.name} exists"
@@ -209,7 +149,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def StopPodSandbox(
         self, request: cri.StopPodSandboxRequest, context: Context
     ) -> cri.StopPodSandboxResponse:
-        await self._called("StopPodSandbox", context)
         sandbox = self.sandboxes.get(request.pod_sandbox_id)
         if sandbox is not None and sandbox.status.state == cri.SANDBOX_READY:
             self._stop_sandbox(sandbox, 137)
@@ -218,7 +157,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def RemovePodSandbox(
         self, request: cri.RemovePodSandboxRequest, context: Context
     ) -> cri.RemovePodSandboxResponse:
-        await self._called("RemovePodSandbox", context)
         sandbox = self.sandboxes.get(request.pod_sandbox_id)
         if sandbox is not None:
             if sandbox.status.state == cri.SANDBOX_READY:
@@ -230,7 +168,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def PodSandboxStatus(
         self, request: cri.PodSandboxStatusRequest, context: Context
     ) -> cri.PodSandboxStatusResponse:
-        await self._called("PodSandboxStatus", context)
         sandbox = self.sandboxes.get(request.pod_sandbox_id)
         if sandbox is None:
             await context.abort(grpc.StatusCode.NOT_FOUND, f"no sandbox {request.pod_sandbox_id}")
@@ -243,7 +180,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def ListPodSandbox(
         self, request: cri.ListPodSandboxRequest, context: Context
     ) -> cri.ListPodSandboxResponse:
-        await self._called("ListPodSandbox", context)
         items = [
             cri.PodSandbox(
                 id=sandbox.id,
@@ -261,7 +197,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def CreateContainer(
         self, request: cri.CreateContainerRequest, context: Context
     ) -> cri.CreateContainerResponse:
-        await self._called("CreateContainer", context)
         sandbox = self.sandboxes.get(request.pod_sandbox_id)
         if sandbox is None or sandbox.status.state != cri.SANDBOX_READY:
             await context.abort(grpc.StatusCode.NOT_FOUND, f"no sandbox {request.pod_sandbox_id}")
@@ -288,7 +223,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def StartContainer(
         self, request: cri.StartContainerRequest, context: Context
     ) -> cri.StartContainerResponse:
-        await self._called("StartContainer", context)
         sandbox, container = await self._find(request.container_id, context)
         container.status.state = cri.CONTAINER_RUNNING
         container.status.started_at = self._now()
@@ -298,7 +232,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def StopContainer(
         self, request: cri.StopContainerRequest, context: Context
     ) -> cri.StopContainerResponse:
-        await self._called("StopContainer", context)
         sandbox, container = await self._find(request.container_id, context)
         code = 143
         if self._ignores_sigterm(container):
@@ -314,7 +247,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def RemoveContainer(
         self, request: cri.RemoveContainerRequest, context: Context
     ) -> cri.RemoveContainerResponse:
-        await self._called("RemoveContainer", context)
         for sandbox in self.sandboxes.values():
             container = sandbox.containers.get(request.container_id)
             if container is not None:
@@ -332,7 +264,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def UpdateContainerResources(
         self, request: cri.UpdateContainerResourcesRequest, context: Context
     ) -> cri.UpdateContainerResourcesResponse:
-        await self._called("UpdateContainerResources", context)
         _, container = await self._find(request.container_id, context)
         container.status.resources.linux.MergeFrom(request.linux)
         return cri.UpdateContainerResourcesResponse()
@@ -345,7 +276,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def ExecSync(
         self, request: cri.ExecSyncRequest, context: Context
     ) -> cri.ExecSyncResponse:
-        await self._called("ExecSync", context)
         _, container = await self._find(request.container_id, context)
         code, output = self.execute(container.config.metadata.name, list(request.cmd))
         return cri.ExecSyncResponse(exit_code=code, stdout=output.encode())
@@ -353,7 +283,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def GetContainerEvents(  # type: ignore[override]
         self, request: cri.GetEventsRequest, context: Context
     ) -> None:
-        await self._called("GetContainerEvents", context)
         # Subscribe before sending the metadata, so that no event after it can be missed.
         reader: asyncio.Queue[cri.ContainerEventResponse] = asyncio.Queue(EVENTS)
         self._readers.add(reader)
@@ -369,7 +298,6 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def ImageStatus(
         self, request: cri.ImageStatusRequest, context: Context
     ) -> cri.ImageStatusResponse:
-        await self._called("ImageStatus", context)
         name = request.image.image
         if name in self.absent_images:
             return cri.ImageStatusResponse()
@@ -381,18 +309,12 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
     async def PullImage(
         self, request: cri.PullImageRequest, context: Context
     ) -> cri.PullImageResponse:
-        await self._called("PullImage", context)
         name = request.image.image
         if name in self.absent_images:
             await context.abort(grpc.StatusCode.NOT_FOUND, f"image {name} is not known")
         return cri.PullImageResponse(image_ref=name)
 
     # What the calls share.
-
-    async def _called(self, call: str, context: Context) -> None:
-        self.calls[call] += 1
-        if call in self._refusals:
-            await context.abort(*self._refusals[call])
 
     async def _find(
         self, container_id: str, context: Context

@@ -11,6 +11,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
+from podling.node.cripb import api_pb2 as cri
 from podling.node.hollow.hollow_nodes import (
     NOWHERE,
     HollowNodes,
@@ -67,7 +68,9 @@ async def test_a_pod_lives_on_its_node_alone_and_leaves_nothing_on_the_machine(
 ) -> None:
     pod = await ready_pod(world, "hollow-2")
     assert (pod["status"]["hostIP"], pod["status"]["podIP"]) == ("240.0.2.1", "240.0.2.2")
-    assert [runtime.running("web") for runtime in nodes.runtimes.values()] == [[], ["app"], []]
+    runtimes = list(nodes.runtimes.values())
+    assert [len(runtime.sandboxes) for runtime in runtimes] == [0, 1, 0]
+    assert runtimes[1].container("web", "app").status.state == cri.CONTAINER_RUNNING
     assert not NOWHERE.exists()
     await world.client.delete(kinds.POD, meta.name(pod), "default")
     await world.until("the pod is gone", lambda: world.gone(kinds.POD, "web"))

@@ -10,6 +10,7 @@ from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.cri.runtime_client import RuntimeClient
 from tests.contract.container_runtime import RuntimeContract
+from tests.node.hollow.controlled_runtime import ControlledRuntime
 
 
 @dataclass(slots=True)
@@ -29,7 +30,7 @@ class TestMemoryRuntime(RuntimeContract):
     @pytest.fixture
     async def running(self) -> AsyncIterator[RunningMemory]:
         with tempfile.TemporaryDirectory(prefix="mr-") as path:
-            runtime = MemoryRuntime(system_wall_clock)
+            runtime = ControlledRuntime(system_wall_clock)
             socket = f"{path}/cri.sock"
             await runtime.start(socket)
             client = RuntimeClient(socket, system_wall_clock)

@@ -9,10 +9,10 @@ from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.ids import random_uuid, system_rng
 from podling.aiokit.moved_ports import MovedPorts
 from podling.kube.client.client import Client
-from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.network.pod_network import LoopbackNetwork
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
 from podling.tools.simulate.api_server import MemoryApiServer
+from tests.node.hollow.controlled_runtime import ControlledRuntime
 from tests.node.kubelet import certificates as certificate_maker
 from tests.node.kubelet.builders import CIDR
 from tests.node.kubelet.certificates import Certificates
@@ -72,7 +72,7 @@ async def real(certificates: Certificates) -> AsyncIterator[Node]:
         api = MemoryApiServer(system_wall_clock, random_uuid)
         await api.start()
         client = Client(api, user_agent="test")
-        made = Node(folder, api, MemoryRuntime(system_wall_clock), client, certificates)
+        made = Node(folder, api, ControlledRuntime(system_wall_clock), client, certificates)
         try:
             await made.ready_with(CIDR)
             yield made

@@ -18,11 +18,11 @@ from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
-from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.planning.restart_policy import DelayRange
 from podling.tools.simulate.api_server import MemoryApiServer
+from tests.node.hollow.controlled_runtime import ControlledRuntime
 from tests.node.kubelet.certificates import Certificates
 from tests.waiting import until
 
@@ -36,7 +36,7 @@ class Node:
 
     directory: Path
     api: MemoryApiServer
-    runtime: MemoryRuntime
+    runtime: ControlledRuntime
     client: Client
     certificates: Certificates
     changes: Mapping[str, Any] = field(default_factory=dict)
@@ -203,7 +203,7 @@ async def node(certificates: Certificates, **changes: Any) -> AsyncIterator[Node
     clock = SteadyWallClock()
     api = MemoryApiServer(clock, random_uuid)
     await api.start()
-    runtime = MemoryRuntime(clock)
+    runtime = ControlledRuntime(clock)
     await runtime.start(str(directory / "cri.sock"))
     made = Node(
         directory, api, runtime, Client(api, user_agent="test"), certificates, changes, clock

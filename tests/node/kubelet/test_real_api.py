@@ -19,10 +19,10 @@ from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects.meta import Object
-from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
 from tests.controlplane.apiserver.server import Certificates, Kubectl, Server, running_server
+from tests.node.hollow.controlled_runtime import ControlledRuntime
 from tests.waiting import until
 
 PROGRAM = Path(sys.executable).with_name("kubectl")
@@ -44,7 +44,7 @@ class NodeClock:
 @dataclass(slots=True)
 class Cluster:
     server: Server
-    runtime: MemoryRuntime
+    runtime: ControlledRuntime
     client: Client
     kubectl: Kubectl
     clock: NodeClock
@@ -60,7 +60,7 @@ async def cluster(tmp_path: Path) -> AsyncIterator[Cluster]:
     async with AsyncExitStack() as stack:
         server = await stack.enter_async_context(running_server(certificates))
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="ka-")))
-        runtime = MemoryRuntime(system_wall_clock)
+        runtime = ControlledRuntime(system_wall_clock)
         await runtime.start(str(folder / "cri.sock"))
         stack.push_async_callback(runtime.stop)
         admin = HttpTransport([server.url], certificates.client_context("admin"))

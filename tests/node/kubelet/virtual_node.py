@@ -23,7 +23,6 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects.meta import Object
-from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet import hollow
 from podling.node.kubelet.config import KubeletConfig
@@ -32,6 +31,7 @@ from podling.node.kubelet.parts import KubeletParts
 from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
 from podling.tools.simulate.api_link import ApiLink
 from podling.tools.simulate.api_server import MemoryApiServer
+from tests.node.hollow.controlled_runtime import ControlledRuntime
 from tests.virtual_time import in_virtual_time
 
 EPOCH = 1_767_225_600  # 2026-01-01T00:00:00Z
@@ -80,7 +80,7 @@ class VirtualNode:
         self.directory = directory
         self.api = api
         self.client = Client(api, user_agent="test")
-        self.runtime = MemoryRuntime(clock, pod_cidr="10.1.0.0/24")
+        self.runtime = ControlledRuntime(clock, pod_cidr="10.1.0.0/24")
         self.wire = Wire(self.runtime)
         self.parts = KubeletParts(node_api=hollow.HollowNodeApi, csi=hollow.HollowCsiGate)
         self.kubelet: Any = None

@@ -9,10 +9,10 @@ import grpc
 import pytest
 
 from podling.kube import kinds
-from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.kubelet.logs.termination_messages import TerminationMessages
 from podling.node.kubelet.network_gate import OpenGate
 from podling.node.kubelet.planning.pod_view import Halt
+from tests.node.hollow.controlled_runtime import ControlledRuntime
 from tests.node.kubelet.builders import container_spec, pod
 from tests.node.kubelet.virtual_node import UNAVAILABLE, Wire, clock, now, on_virtual_node
 
@@ -174,7 +174,7 @@ async def test_a_pod_hears_only_of_the_limits_of_its_own_level_that_concern_it(n
 
 @on_virtual_node
 async def test_a_pod_is_told_once_about_each_of_its_ports_that_was_moved(node, moved):
-    node.runtime = MemoryRuntime(clock, pod_cidr="127.9.64.0/24")
+    node.runtime = ControlledRuntime(clock, pod_cidr="127.9.64.0/24")
     node.wire = Wire(node.runtime)
     for port, protocol in ((5000, "TCP"), (5001, "UDP")):
         moved.record(port, protocol)
