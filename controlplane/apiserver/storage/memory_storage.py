@@ -34,11 +34,7 @@ _mod_revision = attrgetter("mod_revision")
 
 
 class MemoryStorage:
-    """Implements the API server's `Storage` in memory. Leases expire by the event loop's clock.
-
-    `fail_next` makes a call fail on purpose, to simulate a store that has lost its quorum or a
-    write whose outcome is unknown.
-    """
+    """Implements the API server's `Storage` in memory. Leases expire by the event loop's clock."""
 
     def __init__(self, watch_backlog_max: int = WATCH_BACKLOG_MAX) -> None:
         self._revision = 1
@@ -51,22 +47,13 @@ class MemoryStorage:
         self._leases: dict[int, set[bytes]] = {}
         self._last_lease = 0
         self._backlog_max = watch_backlog_max
-        self._faults: deque[tuple[StorageError, bool]] = deque()
-
-    def fail_next(self, error: StorageError, *, applied: bool = False) -> None:
-        """Make the next call raise `error`. With `applied`, a write takes effect despite the
-        error.
-        """
-        self._faults.append((error, applied))
 
     async def get(self, key: bytes) -> GetResult:
-        self._fail_read()
         return GetResult(self._latest(key), self._revision)
 
     async def list(
         self, start: bytes, end: bytes, *, limit: int = 0, revision: int = 0
     ) -> ListResult:
-        self._fail_read()
         if revision > self._revision:
             raise FutureRevision(
                 f"revision {revision} is in the future; the current one is {self._revision}"
@@ -93,7 +80,6 @@ class MemoryStorage:
         return WriteResult(False, self._revision, self._latest(key))
 
     async def put_all(self, puts: Sequence[Put], guard: Guard | None = None) -> int:
-        fault = self._fail_write()
         for lease in {put.lease for put in puts if put.lease} - self._leases.keys():
             raise StorageError(f"lease {lease} does not exist")
         if not self._holds(guard):
@@ -108,24 +94,18 @@ class MemoryStorage:
             version = current.version + 1 if current else 1
             kv = KeyValue(put.key, put.value, created, self._revision, version, put.lease)
             self._record(kv, current, deleted=False)
-        if fault is not None:
-            raise fault
         return self._revision
 
     async def delete(
         self, key: bytes, *, expected_revision: int, guard: Guard | None = None
     ) -> WriteResult:
-        fault = self._fail_write()
         current = self._latest(key)
         if current is None or current.mod_revision != expected_revision or not self._holds(guard):
             return WriteResult(False, self._revision, current)
         self._remove(current)
-        if fault is not None:
-            raise fault
         return WriteResult(True, self._revision, current)
 
     async def watch(self, start: bytes, end: bytes, *, after_revision: int) -> "MemoryWatch":
-        self._fail_read()
         if after_revision < self._compacted:
             raise Compacted(self._compacted)
         watch = MemoryWatch(self, start, end, after_revision, self._backlog_max)
@@ -135,7 +115,6 @@ class MemoryStorage:
         return watch
 
     async def grant_lease(self, ttl: int) -> int:
-        self._fail_read()
         self._last_lease += 1
         lease = self._last_lease
         self._leases[lease] = set()
@@ -143,7 +122,6 @@ class MemoryStorage:
         return lease
 
     async def compact(self, revision: int) -> None:
-        self._fail_read()
         if revision > self._revision:
             raise FutureRevision(
                 f"revision {revision} is in the future; the current one is {self._revision}"
@@ -154,11 +132,6 @@ class MemoryStorage:
         self._log = [event for event in self._log if event.kv.mod_revision > revision]
         for key in list(self._versions):
             self._compact_key(key, revision)
-
-    def drop_watches(self, error: StorageError) -> None:
-        """End every watch with `error`, as happens when a store becomes unavailable."""
-        for watch in list(self._watches):
-            watch.end(error)
 
     def discard(self, watch: "MemoryWatch") -> None:
         self._watches.pop(watch, None)
@@ -214,18 +187,6 @@ class MemoryStorage:
         del versions[:keep]
         if not versions:
             del self._versions[key]
-
-    def _fail_read(self) -> None:
-        if self._faults:
-            raise self._faults.popleft()[0]
-
-    def _fail_write(self) -> StorageError | None:
-        if not self._faults:
-            return None
-        error, applied = self._faults.popleft()
-        if not applied:
-            raise error
-        return error
 
 
 class MemoryWatch:

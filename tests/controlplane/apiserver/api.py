@@ -24,6 +24,7 @@ from podling.controlplane.apiserver.storage.interface import Storage
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.kube.objects.meta import Object
+from tests.controlplane.apiserver.storage.failing_storage import FailingStorage
 
 ADMIN = User("kubernetes-admin", (MASTERS, AUTHENTICATED))
 NOW = 1_700_000_000.0
@@ -256,7 +257,7 @@ async def running_api(
     storage: Storage | None = None, config: ApiCoreConfig = CONFIG, ids: Ids | None = None
 ) -> AsyncIterator[Api]:
     """An API server that has made its first objects."""
-    memory = MemoryStorage()
+    memory = FailingStorage()
     logs = FakeNodeLogs()
     world = ApiCoreDependencies(
         lambda: NOW, ids or Ids(), random.Random(1), CollectorRegistry(), logs, never

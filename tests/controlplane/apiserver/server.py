@@ -22,8 +22,8 @@ from podling.controlplane.apiserver.api_server import (
 )
 from podling.controlplane.apiserver.frontends.http_server import HttpServerConfig, TlsFiles
 from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClientFiles
-from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG, PATIENCE, never
+from tests.controlplane.apiserver.storage.failing_storage import FailingStorage
 
 HOST = "127.0.0.1"
 
@@ -66,7 +66,7 @@ class Server:
     """A running server."""
 
     def __init__(
-        self, server: ApiServer, storage: MemoryStorage, certificates: Certificates
+        self, server: ApiServer, storage: FailingStorage, certificates: Certificates
     ) -> None:
         self.server = server
         self.storage = storage
@@ -129,7 +129,7 @@ async def running_server(
             str(pem("admin.crt")), str(pem("admin.key")), ca=str(pem("ca.crt"))
         ),
     )
-    storage = MemoryStorage()
+    storage = FailingStorage()
     dependencies = ApiServerDependencies(
         system_wall_clock, random_uuid, random.Random(1), CollectorRegistry(), never
     )

@@ -14,12 +14,12 @@ from podling.controlplane.apiserver.allocators.service_addresses import (
 )
 from podling.controlplane.apiserver.storage import interface as storage
 from podling.controlplane.apiserver.storage.compactor import KEY, Compactor
-from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube.kinds import SERVICE
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.allocators.services import SERVICES, claimed, service
 from tests.controlplane.apiserver.api import CONFIG, NOW, Api, Ids, running_api
 from tests.controlplane.apiserver.catalogue import CATALOGUE
+from tests.controlplane.apiserver.storage.failing_storage import FailingStorage
 
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
 RANGE = ServiceRange(ipaddress.ip_network("127.9.0.0/18"))
@@ -175,7 +175,7 @@ async def test_a_second_server_finds_everything_and_changes_nothing(api: Api) ->
 
 
 async def test_a_server_waits_for_a_store_that_comes_later() -> None:
-    store = MemoryStorage()
+    store = FailingStorage()
     for _ in range(5):
         store.fail_next(storage.Unavailable("no quorum yet"))
     async with running_api(store) as api:
@@ -200,7 +200,7 @@ async def test_events_die_with_a_shared_lease(api: Api) -> None:
 
 
 async def test_of_two_compactors_one_compacts_a_period_late() -> None:
-    store = MemoryStorage()
+    store = FailingStorage()
     await store.put(b"long-ago", b"", expected_revision=0)
     one, two = Compactor(store, 300), Compactor(store, 300)
     for compactor in (one, two):

@@ -4,10 +4,10 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from podling.controlplane.apiserver.storage.interface import Unavailable
-from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube import versions
 from tests.controlplane.apiserver.api import CONFIG_MAPS, Api, config_map, running_api
+from tests.controlplane.apiserver.storage.failing_storage import FailingStorage
 from tests.waiting import until
 
 
@@ -141,7 +141,7 @@ async def test_metrics_are_for_some(api: Api) -> None:
 
 
 async def test_a_server_whose_store_is_away_says_what_it_waits_for() -> None:
-    store = MemoryStorage()
+    store = FailingStorage()
     async with running_api(store) as api:
         api.core.cache.loaded.clear()
         reply = await api.get("/readyz")
@@ -153,7 +153,7 @@ async def test_a_server_whose_store_is_away_says_what_it_waits_for() -> None:
 
 
 async def test_a_server_that_lost_its_store_is_not_ready_until_it_is_back() -> None:
-    store = MemoryStorage()
+    store = FailingStorage()
     async with running_api(store) as api:
         away = Unavailable("no leader")
         for _ in range(8):

@@ -9,6 +9,7 @@ from podling.controlplane.apiserver.storage.interface import (
 )
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from tests.contract.storage import StorageContract, create, key, watch
+from tests.controlplane.apiserver.storage.failing_storage import FailingStorage
 
 
 class TestMemoryStorage(StorageContract):
@@ -18,7 +19,7 @@ class TestMemoryStorage(StorageContract):
 
 
 async def test_a_call_fails_on_purpose() -> None:
-    storage = MemoryStorage()
+    storage = FailingStorage()
     storage.fail_next(Unavailable("no quorum"))
     with pytest.raises(Unavailable):
         await storage.put(key("a"), b"1", expected_revision=0)
@@ -26,7 +27,7 @@ async def test_a_call_fails_on_purpose() -> None:
 
 
 async def test_a_write_of_unknown_outcome_may_have_happened() -> None:
-    storage = MemoryStorage()
+    storage = FailingStorage()
     storage.fail_next(OutcomeUnknown("timed out"), applied=True)
     with pytest.raises(OutcomeUnknown):
         await storage.put(key("a"), b"1", expected_revision=0)
@@ -44,7 +45,7 @@ async def test_a_watch_that_is_not_read_is_ended() -> None:
 
 
 async def test_dropped_watches_end_with_the_error() -> None:
-    storage = MemoryStorage()
+    storage = FailingStorage()
     async with await watch(storage, 1) as reader:
         storage.drop_watches(Unavailable("gone"))
         with pytest.raises(Unavailable):

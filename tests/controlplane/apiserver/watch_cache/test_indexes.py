@@ -8,13 +8,13 @@ import pytest
 from podling.aiokit.backoff import Backoff
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.interface import Unavailable
-from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache, WatchCacheConfig
 from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import PATIENCE, config_map, never
 from tests.controlplane.apiserver.catalogue import CATALOGUE
+from tests.controlplane.apiserver.storage.failing_storage import FailingStorage
 
 RESOURCE = CATALOGUE.of(kinds.CONFIG_MAP)
 
@@ -41,7 +41,7 @@ class Cached:
     """A cache with an index, and the store that it follows."""
 
     def __init__(self) -> None:
-        self.storage = MemoryStorage()
+        self.storage = FailingStorage()
         backoff = Backoff(0.001, 0.01, random.Random(1))
         self.cache = WatchCache(self.storage, CATALOGUE, WatchCacheConfig(), backoff, never)
         self.index = Names()
