@@ -1,4 +1,4 @@
-"""Formats Raft messages, Readies, status and logs as compact text for people.
+"""Formats Raft messages, Readies and logs as compact text for people.
 
 Log lines, scenario files and the dump command all use this format:
 
@@ -24,8 +24,7 @@ from podling.controlplane.raft.messages import (
     VoteRequest,
 )
 from podling.controlplane.raft.quorum import Configuration
-from podling.controlplane.raft.rawnode import RawNode, Ready
-from podling.controlplane.raft.state import Role
+from podling.controlplane.raft.rawnode import Ready
 
 _ADDRESSING = ("sender", "to", "term")
 _ENTRIES_SHOWN = 8
@@ -142,28 +141,3 @@ def ready(item: Ready) -> str:
     if item.configuration is not None:
         lines.append(f"  members {configuration(item.configuration)}")
     return "\n".join(lines)
-
-
-def status(node: RawNode) -> str:
-    """Describe a member in one line, plus one line for each follower if it is the leader."""
-    raft = node.raft
-    lines = [
-        f"{raft.id}: {raft.role.value} term={raft.term} vote={raft.vote} leader={raft.leader} "
-        f"applied={raft.log.applied} committed={raft.log.committed} stable={raft.log.stable} "
-        f"last={raft.log.last_term}/{raft.log.last_index}"
-    ]
-    if raft.role is Role.LEADER:
-        lines += [_progress(node, peer) for peer in raft.peers]
-    return "\n".join(lines)
-
-
-def _progress(node: RawNode, peer: int) -> str:
-    item = node.raft.progress[peer]
-    words = [f"  {peer}: {item.state.value} match={item.match_index} next={item.next_index}"]
-    if item.window:
-        words.append(f"inflight={len(item.window)}")
-    if item.snapshot_index:
-        words.append(f"snapshot={item.snapshot_index}")
-    words += ["paused"] if item.paused else []
-    words += [] if item.active else ["inactive"]
-    return " ".join(words)

@@ -105,14 +105,3 @@ class KeyIndex:
         if self.older is not None:
             yield from self.older
         yield self.newest
-
-    def generations(self) -> list[list[KeyValue]]:
-        """Return the records grouped by generation. Every generation but the last ends with a
-        tombstone.
-        """
-        lives: list[list[KeyValue]] = []
-        for record in self.records():
-            if not lives or not lives[-1][-1].version:
-                lives.append([])
-            lives[-1].append(record)
-        return lives

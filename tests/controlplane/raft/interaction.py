@@ -26,6 +26,7 @@ from podling.controlplane.raft.messages import (
 from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.raft.rawnode import ProposalRefused, Ready
 from tests.controlplane.raft.member import Member
+from tests.controlplane.raft.status_text import describe_status
 
 MAX_LINES = 1000
 SCENARIOS = Path(__file__).parent / "scenarios"
@@ -82,7 +83,7 @@ class Interaction:
             raft.election_elapsed = raft.config.election_ticks
         election.campaign(self._node(member).raft)
         self.do_stabilize(member, *others)
-        return describe.status(self._node(member)).splitlines()[0]
+        return describe_status(self._node(member)).splitlines()[0]
 
     def do_configure(self, member: str, **sets: str) -> str:
         """configure 1 voters=1,2,3 learners=4: member 1 asks for these members."""
@@ -168,7 +169,7 @@ class Interaction:
 
     def do_status(self, *members: str) -> str:
         ids = [int(member) for member in members] or sorted(self.members)
-        return "\n".join(describe.status(self.members[number].node) for number in ids)
+        return "\n".join(describe_status(self.members[number].node) for number in ids)
 
     def do_log(self, *members: str) -> str:
         ids = [int(member) for member in members] or sorted(self.members)
@@ -202,7 +203,7 @@ class Interaction:
     def do_restart(self, member: str) -> str:
         """restart 1: member 1 starts from its disk."""
         self.members[int(member)].start()
-        return describe.status(self._node(member))
+        return describe_status(self._node(member))
 
     def do_snapshot(self, member: str, keep: str = "0") -> str:
         """snapshot 1 keep=2: save a snapshot, drop all entries but the last two it covers."""

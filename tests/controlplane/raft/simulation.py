@@ -14,7 +14,7 @@ from collections import Counter
 from contextlib import suppress
 from dataclasses import replace
 
-from podling.controlplane.raft import configuration_entry, describe
+from podling.controlplane.raft import configuration_entry
 from podling.controlplane.raft.config import Config
 from podling.controlplane.raft.messages import (
     AppendRequest,
@@ -28,6 +28,7 @@ from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.raft.rawnode import ProposalRefused
 from podling.controlplane.raft.state import Role
 from tests.controlplane.raft.member import Member
+from tests.controlplane.raft.status_text import describe_status
 
 ELECTION_TICKS = 6
 SPARE = 3
@@ -295,7 +296,7 @@ class Simulation:
             self.exchange()
             if self.settled():
                 return
-        status = "\n".join(describe.status(each.node) for each in self.members.values())
+        status = "\n".join(describe_status(each.node) for each in self.members.values())
         raise AssertionError(f"not settled:\n{status}")
 
     def exchange(self) -> None:

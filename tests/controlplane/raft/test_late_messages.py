@@ -2,12 +2,12 @@
 
 import pytest
 
-from podling.controlplane.raft import describe
 from podling.controlplane.raft.messages import AppendResponse, Heartbeat, TimeoutNow, VoteResponse
 from podling.controlplane.raft.progress import Progress, Window
 from podling.controlplane.raft.proposals import ProposalRefused
 from podling.controlplane.raft.state import Role
 from tests.controlplane.raft.nodes import THREE, acknowledge, leader, member, settle, voters
+from tests.controlplane.raft.status_text import describe_status
 
 
 def test_votes_and_pre_votes_do_not_count_for_each_other():
@@ -34,10 +34,10 @@ def test_any_response_of_a_later_term_but_a_granted_pre_vote_raises_the_term(pre
 )
 def test_a_misdirected_or_impossible_message_changes_nothing(message):
     node = leader()
-    before = describe.status(node)
+    before = describe_status(node)
     node.step(message)
     node.forget_leader()
-    assert (describe.status(node), node.ready()) == (before, None)
+    assert (describe_status(node), node.ready()) == (before, None)
 
 
 @pytest.mark.parametrize(("lost", "successor"), [([], 3), ([3], 4), ([3, 4], 2)])

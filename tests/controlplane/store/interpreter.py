@@ -46,6 +46,7 @@ from tests.controlplane.store.interpreter_auth import (
     identity,
     request_of,
 )
+from tests.controlplane.store.machine.generations import generations
 
 MAX_OPS = 5
 """Operations allowed in each list of a txn."""
@@ -182,7 +183,7 @@ class Interpreter:
             return "none"
         return ", ".join(
             "{" + ", ".join(f"{kv.mod_revision}{'' if kv.version else 't'}" for kv in life) + "}"
-            for life in index.generations()
+            for life in generations(index)
         )
 
     def do_history(self) -> str:

@@ -4,6 +4,7 @@ import pytest
 
 from podling.controlplane.store.key_values import KeyValue, tombstone
 from podling.controlplane.store.machine.key_index import KeyIndex
+from tests.controlplane.store.machine.generations import generations
 
 
 def foo() -> KeyIndex:
@@ -16,7 +17,7 @@ def foo() -> KeyIndex:
 
 
 def lives(index: KeyIndex) -> list[list[int]]:
-    return [[kv.mod_revision for kv in life] for life in index.generations()]
+    return [[kv.mod_revision for kv in life] for life in generations(index)]
 
 
 @pytest.mark.parametrize(
