@@ -142,18 +142,20 @@ class Client:
     async def create(self, kind: Kind, obj: Object, namespace: str = "") -> Object:
         """Create the object. `namespace` is needed only if the object does not name its own."""
         path = kind.path(namespace or meta.namespace(obj))
-        return await self._call("POST", path, body=_encode(obj))
+        return await self._call("POST", path, body=orjson.dumps(obj))
 
     async def create_subresource(
         self, kind: Kind, name: str, subresource: str, obj: Object, namespace: str = ""
     ) -> Object:
         """POST an object to a subresource, such as a pod's `binding` or `eviction`."""
-        return await self._call("POST", kind.path(namespace, name, subresource), body=_encode(obj))
+        return await self._call(
+            "POST", kind.path(namespace, name, subresource), body=orjson.dumps(obj)
+        )
 
     async def update(self, kind: Kind, obj: Object, subresource: str = "") -> Object:
         """Replace the object; a resourceVersion in it makes that conditional (Conflict)."""
         path = kind.path(meta.namespace(obj), meta.name(obj), subresource)
-        return await self._call("PUT", path, body=_encode(obj))
+        return await self._call("PUT", path, body=orjson.dumps(obj))
 
     async def patch(
         self,
@@ -168,7 +170,7 @@ class Client:
         return await self._call(
             "PATCH",
             kind.path(namespace, name, subresource),
-            body=_encode(patch),
+            body=orjson.dumps(patch),
             content_type=content_type,
         )
 
@@ -194,7 +196,7 @@ class Client:
             propagationPolicy=propagation_policy,
             preconditions=preconditions or None,
         )
-        return await self._call("DELETE", kind.path(namespace, name), body=_encode(options))
+        return await self._call("DELETE", kind.path(namespace, name), body=orjson.dumps(options))
 
     def watch(
         self,
@@ -328,10 +330,6 @@ def error_from(status: int, body: bytes) -> ApiError:
         return ApiError.from_status(answer)
     text = body[:500].decode(errors="replace").strip()
     return ApiError.from_status({"code": status, "message": text})
-
-
-def _encode(obj: Object | Sequence[Object]) -> bytes:
-    return orjson.dumps(obj)
 
 
 def _present(**parameters: str) -> dict[str, str]:

@@ -31,7 +31,6 @@ OnWrite = Callable[[int, str], None]
 class Served:
     """The last seen state of a CRD, and the resources that are served for it."""
 
-    revision: int
     described: object = None
     """The parts of the CRD from which `resources` were built, to detect changes."""
     resources: Sequence[Resource] = NOTHING
@@ -71,11 +70,11 @@ class ServedDefinitions:
         name, revision = meta.name(obj), int(meta.resource_version(obj))
         old = self._pop(name)
         try:
-            new = self._read(obj, revision, old)
+            new = self._read(obj, old)
         except Exception:
             # It costs only itself: this is called for every definition in the store.
             log.exception("cannot process CRD %s; it is not served", name)
-            new = Served(revision)
+            new = Served()
         self._served[name] = new
         for accepted in new.names:
             self._holders.setdefault(accepted, set()).add(name)
@@ -94,7 +93,7 @@ class ServedDefinitions:
 
     def _pop(self, name: str) -> Served:
         """Remove a CRD from all indexes, and return its last known state."""
-        served = self._served.pop(name, Served(0))
+        served = self._served.pop(name, Served())
         self._waiting.pop(name, None)
         for accepted in served.names:
             self._holders[accepted].discard(name)
@@ -117,7 +116,7 @@ class ServedDefinitions:
         """Return the resources that are served for the named CRD."""
         return self._served[name].resources if name in self._served else NOTHING
 
-    def _read(self, crd: Object, revision: int, old: Served) -> Served:
+    def _read(self, crd: Object, old: Served) -> Served:
         described, resources = _described(crd), old.resources
         if described != old.described:
             established = conditions.status_of(crd, ESTABLISHED) == conditions.TRUE
@@ -130,7 +129,7 @@ class ServedDefinitions:
         }
         waits = conditions.status_of(crd, NAMES_ACCEPTED) == conditions.FALSE
         names = _in_group(crd, crd["status"].get("acceptedNames") or {})
-        return Served(revision, described, resources, summary, names, waits)
+        return Served(described, resources, summary, names, waits)
 
     def _conversion(self, crd: Object) -> WebhookConversion | None:
         conversion = crd["spec"].get("conversion") or {}

@@ -22,11 +22,11 @@ _COUNTED = frozenset(
 class GenericStrategy(BaseStrategy):
     """A `Strategy` for any kind, with no kind-specific defaults or validation."""
 
-    def __init__(self, kind: Kind, *, has_status: bool, has_generation: bool | None = None) -> None:
-        """If `has_generation` is not given, it follows upstream for the built-in kind."""
+    def __init__(self, kind: Kind, *, has_status: bool) -> None:
+        """`has_generation` follows upstream for the built-in kind."""
         super().__init__(kind)
         self.has_status = has_status
-        self.has_generation = kind.kind in _COUNTED if has_generation is None else has_generation
+        self.has_generation = kind.kind in _COUNTED
 
     def generation_of(self, obj: Object) -> Any:
         return {name: obj[name] for name in obj if name not in ("metadata", "status")}

@@ -31,16 +31,9 @@ SNAPSHOT_PATIENCE = 60.0
 class MaintenanceService:
     """Implements etcdserverpb.Maintenance."""
 
-    def __init__(
-        self,
-        store: Store,
-        writer: ResponseWriter,
-        *,
-        snapshot_patience: float = SNAPSHOT_PATIENCE,
-    ) -> None:
+    def __init__(self, store: Store, writer: ResponseWriter) -> None:
         self._store = store
         self._writer = writer
-        self._snapshot_patience = snapshot_patience
 
     async def alarm(self, request: rpc_pb2.AlarmRequest, caller: Caller) -> rpc_pb2.AlarmResponse:
         try:
@@ -124,7 +117,7 @@ class MaintenanceService:
         await check_admin(self._store, caller)
         size, chunks = await self._store.snapshot()
         padding = bytes(-size % PADDED_TO)
-        unread = _Unread(itertools.chain(chunks, [padding]), self._snapshot_patience)
+        unread = _Unread(itertools.chain(chunks, [padding]), SNAPSHOT_PATIENCE)
         del chunks
         digest, remaining = hashlib.sha256(), size + len(padding)
         try:

@@ -39,19 +39,15 @@ class Decision:
 Authorize = Callable[[AccessCheck], Decision]
 
 
-def _dump(value: Any) -> Mapping[str, Any]:
-    return asdict(value)
-
-
 def _load_check(value: Mapping[str, Any]) -> AccessCheck:
     return AccessCheck(**value)
 
 
-AUTHORIZER = OpaqueType("kubernetes.authorization.Authorizer", _dump, _load_check)
-PATH_CHECK = OpaqueType("kubernetes.authorization.PathCheck", _dump, _load_check)
-GROUP_CHECK = OpaqueType("kubernetes.authorization.GroupCheck", _dump, _load_check)
-RESOURCE_CHECK = OpaqueType("kubernetes.authorization.ResourceCheck", _dump, _load_check)
-DECISION = OpaqueType("kubernetes.authorization.Decision", _dump, lambda value: Decision(**value))
+AUTHORIZER = OpaqueType("kubernetes.authorization.Authorizer", asdict, _load_check)
+PATH_CHECK = OpaqueType("kubernetes.authorization.PathCheck", asdict, _load_check)
+GROUP_CHECK = OpaqueType("kubernetes.authorization.GroupCheck", asdict, _load_check)
+RESOURCE_CHECK = OpaqueType("kubernetes.authorization.ResourceCheck", asdict, _load_check)
+DECISION = OpaqueType("kubernetes.authorization.Decision", asdict, lambda value: Decision(**value))
 TYPES = (AUTHORIZER, PATH_CHECK, GROUP_CHECK, RESOURCE_CHECK, DECISION)
 _A, _P, _G, _R, _D = (type_.name for type_ in TYPES)
 

@@ -28,7 +28,6 @@ class Usage:
     """The uses of one API server by user and user agent."""
 
     def __init__(self, clock: WallClock) -> None:
-        self._clock = clock
         self.since = clock()
         self.clients: dict[tuple[str, str], Uses] = {}
         self.has_overflowed = False

@@ -101,7 +101,7 @@ class RestLogs:
         return ApiResponse(
             200,
             content_type="text/plain",
-            stream=_LogBody(opened, stream, address).write,
+            stream=_LogBody(opened, stream).write,
             web_socket=True,
         )
 
@@ -113,11 +113,9 @@ class _LogBody:
         self,
         opened: AbstractAsyncContextManager[LogStream],
         stream: LogStream,
-        address: NodeAddress,
     ) -> None:
         self._opened = opened
         self._stream = stream
-        self._address = address
 
     async def write(self, sink: Sink) -> None:
         try:

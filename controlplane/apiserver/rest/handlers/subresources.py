@@ -97,7 +97,7 @@ class RestSubresources:
         else:
             call = self._objects.call(request, "UpdateOptions")
             body = orjson.dumps(await self._objects.body(request, call))
-            wanted = lambda _: _loads(body)  # noqa: E731
+            wanted = lambda _: orjson.loads(body)  # noqa: E731
 
         def settle(new: Object, old: Object) -> None:
             if wrong := certificate_requests.approve(new, old, call.now):
@@ -193,7 +193,7 @@ class RestSubresources:
                 raise errors.Invalid(kind=request.kind, name=request.name, errors=wrong)
 
         def change(old: Object) -> Object:
-            new = _loads(body)
+            new: Object = orjson.loads(body)
             settle(new, old)
             return new
 
@@ -201,11 +201,6 @@ class RestSubresources:
             request.hub, "", request.name, change, call, subresource="finalize", settle=settle
         )
         return await self._objects.written(request, updated, call)
-
-
-def _loads(body: bytes) -> Object:
-    obj: Object = orjson.loads(body)
-    return obj
 
 
 def _success(call: Call) -> ApiResponse:
