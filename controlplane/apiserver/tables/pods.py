@@ -7,6 +7,7 @@ from podling.controlplane.apiserver.tables import ages
 from podling.controlplane.apiserver.tables.columns import AGE, NAME, Printer, text, wide
 from podling.kube.objects import conditions, meta, timestamps
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_resources import is_sidecar
 
 NONE = "<none>"
 
@@ -57,7 +58,7 @@ def _summarize_init_containers(pod: Object, summary: _Summary, sidecars: _Summar
     spec_of = {container["name"]: container for container in _init_containers(pod)}
     for index, status in enumerate((pod.get("status") or {}).get("initContainerStatuses") or ()):
         summary.count_restarts(status)
-        sidecar = _is_sidecar(spec_of.get(status["name"], {}))
+        sidecar = is_sidecar(spec_of.get(status["name"], {}))
         if sidecar:
             sidecars.count_restarts(status)
         state = status.get("state") or {}
@@ -107,14 +108,10 @@ def _init_containers(pod: Object) -> list[Object]:
     return list((pod.get("spec") or {}).get("initContainers") or ())
 
 
-def _is_sidecar(container: Object) -> bool:
-    return container.get("restartPolicy") == "Always"
-
-
 def _cells(pod: Object, now: float) -> list[Any]:
     spec, status = pod.get("spec") or {}, pod.get("status") or {}
     summary = summarize(pod)
-    sidecars = sum(map(_is_sidecar, _init_containers(pod)))
+    sidecars = sum(map(is_sidecar, _init_containers(pod)))
     restarts = str(summary.restarts)
     if summary.restarts and summary.last_restart:
         restarts += f" ({ages.human_duration(now - summary.last_restart)} ago)"

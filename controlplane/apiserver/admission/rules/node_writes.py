@@ -18,7 +18,7 @@ from podling.controlplane.apiserver.admission.attributes import CREATE, DELETE, 
 from podling.controlplane.apiserver.authorization import pod_references
 from podling.controlplane.apiserver.authorization.authz import Objects, kind_of
 from podling.controlplane.apiserver.authorization.node_authorizer import LEASE_NAMESPACE
-from podling.kube.objects import errors, meta
+from podling.kube.objects import errors, meta, pod_state
 from podling.kube.objects.meta import MIRROR, Object
 
 _KUBELET_LABELS = frozenset({
@@ -81,16 +81,12 @@ def find(objects: Objects, resource: str, namespace: str, name: str) -> Object:
     return found
 
 
-def node_of(pod: Object) -> str:
-    return str((pod.get("spec") or {}).get("nodeName") or "")
-
-
 def _pod(node: str, write: Admission, objects: Objects) -> None:
     match (write.subresource, write.operation):
         case ("", "CREATE"):
             _mirror_pod(node, write.obj or {}, objects)
         case ("", "DELETE"):
-            if node_of(find(objects, "pods", write.namespace, write.name)) != node:
+            if pod_state.node_name(find(objects, "pods", write.namespace, write.name)) != node:
                 raise Refused(
                     f'node "{node}" can only delete pods with spec.nodeName set to itself'
                 )
@@ -103,7 +99,7 @@ def _pod(node: str, write: Admission, objects: Objects) -> None:
             _pod_status(node, write.obj or {}, write.old or {})
         case ("eviction", "CREATE"):
             name = write.name or meta.name(write.obj or {})
-            if node_of(find(objects, "pods", write.namespace, name)) != node:
+            if pod_state.node_name(find(objects, "pods", write.namespace, name)) != node:
                 raise Refused(f"node {node} can only evict pods with spec.nodeName set to itself")
         case ("status" | "eviction", operation):
             raise Refused(f'unexpected operation "{operation}"')
@@ -120,7 +116,7 @@ def _mirror_pod(node: str, pod: Object, objects: Objects) -> None:
             f'pod does not have "{MIRROR}" annotation, node "{node}" can only create mirror pods'
         )
     may_only = f'node "{node}" can only create pods with'
-    if node_of(pod) != node:
+    if pod_state.node_name(pod) != node:
         raise Refused(f"{may_only} spec.nodeName set to itself")
     owners = meta.owner_references(pod)
     if len(owners) > 1:
@@ -142,7 +138,7 @@ def _mirror_pod(node: str, pod: Object, objects: Objects) -> None:
 
 
 def _pod_status(node: str, new: Object, old: Object) -> None:
-    if node_of(old) != node:
+    if pod_state.node_name(old) != node:
         raise Refused(
             f'node "{node}" can only update pod status for pods with spec.nodeName set to itself'
         )
@@ -238,7 +234,7 @@ def _resource_slice(node: str, write: Admission, objects: Objects) -> None:
     if write.operation not in (CREATE, DELETE):
         return
     verb, written = ("create", write.obj) if write.operation == CREATE else ("delete", write.old)
-    if node_of(written or {}) != node:
+    if pod_state.node_name(written or {}) != node:
         raise Refused(
             f"can only {verb} ResourceSlice with the same NodeName as the requesting node"
         )

@@ -13,10 +13,9 @@ from podling.controlplane.apiserver.admission.rules.node_writes import (
     Refused,
     find,
     forbidden,
-    node_of,
 )
 from podling.controlplane.apiserver.authorization.authz import Attributes, Authorizer, Objects
-from podling.kube.objects import errors, meta
+from podling.kube.objects import errors, meta, pod_state
 from podling.kube.objects.meta import MIRROR, Object
 
 
@@ -52,7 +51,7 @@ def _token(node: str, write: Admission, objects: Objects, authorizer: Authorizer
             f"the UID in the bound object reference ({ref['uid']}) does not match the UID in "
             "record. The object might have been deleted and then recreated"
         )
-    if node_of(pod) != node:
+    if pod_state.node_name(pod) != node:
         raise Refused("node requested token bound to a pod scheduled on a different node")
     audiences = spec.get("audiences") or [""]
     if len(audiences) > 1:
@@ -100,7 +99,7 @@ def _certificate(node: str, write: Admission, objects: Objects, authorizer: Auth
     pod = find(objects, "pods", write.namespace, spec.get("podName") or "")
     account_name = (pod.get("spec") or {}).get("serviceAccountName")
     who = f"{write.namespace}/{meta.name(pod)}"
-    if node_of(pod) != node:
+    if pod_state.node_name(pod) != node:
         raise Refused(
             f'pod "{who}" is not running on node "{node}" named in the PodCertificateRequest'
         )
