@@ -3,7 +3,6 @@
 Source: kube-apiserver's `validateJobSpec`, texts included.
 """
 
-import re
 from typing import Any
 
 from podling.controlplane.apiserver.strategies.pod.pod_validation import validate_pod_template
@@ -14,6 +13,9 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     not_negative,
     recent,
     value_at,
+)
+from podling.controlplane.apiserver.strategies.validation.values_validation import (
+    domain_prefixed_path,
 )
 from podling.kube.objects import job_indexes, names
 from podling.kube.objects.errors import FieldError
@@ -30,7 +32,6 @@ MANY = 100_000
 _FEW = 10_000
 _MAX_RULES, _MAX_PATTERNS, _MAX_EXIT_CODES = 20, 20, 255
 _MAX_MANAGER, _MAX_INDEXES = 63, 64 * 1024
-_URL_PATH = r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+"
 _PER_INDEX = "completions are above 100000 and used with backoff limit per index"
 
 _RULES = (
@@ -63,19 +64,7 @@ def _validate_manager(manager: str | None, path: str) -> list[FieldError]:
     """Validate `managedBy`, a controller's name such as `example.com/queue`."""
     if manager is None:
         return []
-    domain, slash, rest = manager.partition("/")
-    errors = []
-    if not manager:
-        errors.append(FieldError.required(path))
-    elif not slash or not domain or not rest:
-        text = 'must be a domain-prefixed path (such as "acme.io/foo")'
-        errors.append(FieldError.invalid(path, manager, text))
-    else:
-        texts = names.dns_subdomain_errors(domain)
-        errors += [FieldError.invalid(path, domain, text) for text in texts]
-        if re.fullmatch(_URL_PATH, rest) is None:
-            text = f"Invalid path (regex used for validation is '{_URL_PATH}')"
-            errors.append(FieldError.invalid(path, rest, text))
+    errors = domain_prefixed_path(manager, path) if manager else [FieldError.required(path)]
     if len(manager) > _MAX_MANAGER:
         errors.append(FieldError.too_long(path, _MAX_MANAGER))
     return errors

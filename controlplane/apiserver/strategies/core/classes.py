@@ -12,7 +12,8 @@ from podling.controlplane.apiserver.strategies.validation.toleration_validation 
     validate_tolerations,
 )
 from podling.controlplane.apiserver.strategies.validation.value_rules import unique
-from podling.kube.objects import meta, names
+from podling.controlplane.apiserver.strategies.validation.values_validation import dns_label
+from podling.kube.objects import meta
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
@@ -63,9 +64,7 @@ class RuntimeClassStrategy(DeclaredStrategy):
 
     def validate(self, obj: Object) -> list[FieldError]:
         errors, handler = super().validate(obj), obj.get("handler") or ""
-        errors += [
-            FieldError.invalid("handler", handler, text) for text in names.dns_label_errors(handler)
-        ]
+        errors += dns_label(handler, "handler")
         overhead = (obj.get("overhead") or {}).get("podFixed") or {}
         errors += validate_resources({"limits": overhead}, "overhead")
         scheduling = obj.get("scheduling") or {}

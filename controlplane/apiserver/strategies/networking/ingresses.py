@@ -3,7 +3,6 @@
 Source: kube-apiserver's `apis/networking/validation`, texts included.
 """
 
-import re
 from typing import Any, ClassVar
 
 from podling.controlplane.apiserver.strategies.base import new_errors
@@ -23,7 +22,10 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
     value,
     values,
 )
-from podling.controlplane.apiserver.strategies.validation.values_validation import port_number
+from podling.controlplane.apiserver.strategies.validation.values_validation import (
+    domain_prefixed_path,
+    port_number,
+)
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.filling import fill
@@ -36,7 +38,6 @@ SCOPES = ("Cluster", "Namespace")
 _FORBIDDEN_IN_PATHS = ("//", "/./", "/../", "%2f", "%2F")
 _FORBIDDEN_ENDS = ("/..", "/.")
 _NO_HOST = "must be a DNS name, not an IP address"
-_HTTP_PATH = re.compile(r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+")
 
 subdomain = text(names.dns_subdomain_errors)
 segment = text(names.path_segment_errors)
@@ -175,19 +176,6 @@ class IngressStrategy(DeclaredStrategy):
         ]
 
 
-def _validate_controller(controller: str, path: str) -> list[FieldError]:
-    """Validate an IngressClass's controller, a domain-prefixed path such as `example.com/name`."""
-    host, _, name = controller.partition("/")
-    if not host or not name:
-        detail = 'must be a domain-prefixed path (such as "acme.io/foo")'
-        return [FieldError.invalid(path, controller, detail)]
-    errors = subdomain(host, path)
-    if _HTTP_PATH.fullmatch(name) is None:
-        detail = f"Invalid path (regex used for validation is '{_HTTP_PATH.pattern}')"
-        errors.append(FieldError.invalid(path, name, detail))
-    return errors
-
-
 def _validate_scope(parameters: Object, path: str) -> list[FieldError]:
     scope, namespace = parameters.get("scope"), parameters.get("namespace")
     where = f"{path}.namespace"
@@ -205,7 +193,7 @@ class IngressClassStrategy(DeclaredStrategy):
     has_generation = True
     immutable = ("spec.controller",)
     rules = (
-        required_value("spec.controller", longest(250), _validate_controller),
+        required_value("spec.controller", longest(250), domain_prefixed_path),
         under("spec.parameters", *_REFERENCE, _validate_scope),
     )
 

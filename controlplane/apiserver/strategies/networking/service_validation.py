@@ -42,9 +42,7 @@ _ONLY_BALANCERS = "may only be used when `type` is 'LoadBalancer'"
 
 
 def app_protocol(name: str, path: str) -> list[FieldError]:
-    return recent(
-        FieldError.invalid(path, name, text) for text in names.qualified_name_errors(name)
-    )
+    return recent(values_validation.qualified_name(name, path))
 
 
 _RULES = (

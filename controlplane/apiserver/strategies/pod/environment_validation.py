@@ -11,6 +11,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     recent,
     required,
 )
+from podling.controlplane.apiserver.strategies.validation.values_validation import dns_subdomain
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -149,9 +150,7 @@ def _validate_divisor(divisor: str, resource: str, path: str) -> list[FieldError
 
 def _validate_key_reference(reference: Object, path: str) -> list[FieldError]:
     name = reference.get("name") or ""
-    errors = [
-        FieldError.invalid(f"{path}.name", name, text) for text in names.dns_subdomain_errors(name)
-    ]
+    errors = dns_subdomain(name, f"{path}.name")
     key = reference.get("key") or ""
     if not key:
         errors.append(FieldError.required(f"{path}.key"))

@@ -135,15 +135,11 @@ def _gates(spec: Object, path: str) -> list[FieldError]:
     for index, gate in enumerate(spec.get("readinessGates") or ()):
         kind = gate.get("conditionType") or ""
         where = f"{path}.readinessGates[{index}].conditionType"
-        errors += [
-            FieldError.invalid(where, kind, text) for text in names.qualified_name_errors(kind)
-        ]
+        errors += values_validation.qualified_name(kind, where)
     seen: set[str] = set()
     for index, gate in enumerate(spec.get("schedulingGates") or ()):
         name, where = gate.get("name") or "", f"{path}.schedulingGates[{index}]"
-        errors += [
-            FieldError.invalid(where, name, text) for text in names.qualified_name_errors(name)
-        ]
+        errors += values_validation.qualified_name(name, where)
         if name in seen:
             errors.append(FieldError.duplicate(where, name))
         seen.add(name)

@@ -79,7 +79,7 @@ def _validate_node_term(term: Object, path: str, *, any_values: bool) -> list[Fi
                 errors.append(FieldError.required(f"{where}.values", text))
         else:
             errors += values_validation.selector_operator(expression, where)
-        errors += _validate_label_name(expression.get("key") or "", f"{where}.key")
+        errors += values_validation.qualified_name(expression.get("key") or "", f"{where}.key")
         if not any_values:
             errors += values_validation.selector_values(expression, where)
     for index, expression in enumerate(term.get("matchFields") or ()):
@@ -117,7 +117,7 @@ def _validate_pod_term(term: Object, path: str) -> list[FieldError]:
     key = term.get("topologyKey") or ""
     if not key:
         errors.append(FieldError.required(f"{path}.topologyKey", "can not be empty"))
-    return errors + _validate_label_name(key, f"{path}.topologyKey")
+    return errors + values_validation.qualified_name(key, f"{path}.topologyKey")
 
 
 def _validate_label_keys(term: Object, path: str) -> list[FieldError]:
@@ -128,7 +128,7 @@ def _validate_label_keys(term: Object, path: str) -> list[FieldError]:
             errors.append(FieldError.forbidden(f"{path}.{field}", _NO_SELECTOR))
         elif selector is not None:
             for index, key in enumerate(keys):
-                errors += _validate_label_name(key, f"{path}.{field}[{index}]")
+                errors += values_validation.qualified_name(key, f"{path}.{field}[{index}]")
     selected = _selected_keys(selector)
     for index, key in enumerate(matching):
         if selected[key] > 1:  # Once is what `merge_label_keys` adds.
@@ -143,10 +143,6 @@ def _selected_keys(selector: Object | None) -> Counter[str]:
     """Count how often each label key occurs in a meta/v1 LabelSelector."""
     keys = [one.get("key") for one in (selector or {}).get("matchExpressions") or ()]
     return Counter([*((selector or {}).get("matchLabels") or ()), *keys])
-
-
-def _validate_label_name(name: str, path: str) -> list[FieldError]:
-    return [FieldError.invalid(path, name, text) for text in names.qualified_name_errors(name)]
 
 
 def validate_spreading(constraints: Iterable[Object], path: str) -> list[FieldError]:

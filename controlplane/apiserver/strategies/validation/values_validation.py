@@ -4,7 +4,10 @@ import re
 from collections.abc import Collection
 from typing import Any
 
-from podling.controlplane.apiserver.strategies.validation.metadata_validation import NOT_NEGATIVE
+from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
+    NOT_NEGATIVE,
+    validate_labels,
+)
 from podling.kube.objects import label_selectors, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -16,6 +19,7 @@ _PERCENT_TEXT = (
     "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  "
     "or '93%', regex used for validation is '[0-9]+%')"
 )
+_HTTP_PATH = re.compile(r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+")
 _OPERATORS_WITH_VALUES = ("In", "NotIn")
 _OPERATORS_WITHOUT_VALUES = ("Exists", "DoesNotExist")
 
@@ -63,6 +67,27 @@ def required_dns_label(value: str, path: str) -> list[FieldError]:
     return dns_label(value, path) if value else [FieldError.required(path)]
 
 
+def qualified_name(name: str, path: str) -> list[FieldError]:
+    return [FieldError.invalid(path, name, text) for text in names.qualified_name_errors(name)]
+
+
+def dns_subdomain(value: str, path: str) -> list[FieldError]:
+    return [FieldError.invalid(path, value, text) for text in names.dns_subdomain_errors(value)]
+
+
+def domain_prefixed_path(controller: str, path: str) -> list[FieldError]:
+    """Validate a controller's name, a domain-prefixed path such as `example.com/name`."""
+    host, _, name = controller.partition("/")
+    if not host or not name:
+        detail = 'must be a domain-prefixed path (such as "acme.io/foo")'
+        return [FieldError.invalid(path, controller, detail)]
+    errors = dns_subdomain(host, path)
+    if _HTTP_PATH.fullmatch(name) is None:
+        detail = f"Invalid path (regex used for validation is '{_HTTP_PATH.pattern}')"
+        errors.append(FieldError.invalid(path, name, detail))
+    return errors
+
+
 def count_or_percent(value: Any, path: str) -> list[FieldError]:
     """Validate an IntOrString that holds a pod count or a percentage."""
     if isinstance(value, int):
@@ -81,15 +106,7 @@ def percent(value: Any) -> int | None:
 
 def label_selector(selector: Object, path: str) -> list[FieldError]:
     """Validate a meta/v1 LabelSelector."""
-    errors = []
-    for key, value in (selector.get("matchLabels") or {}).items():
-        where = f"{path}.matchLabels"
-        errors += [
-            FieldError.invalid(where, key, text) for text in names.qualified_name_errors(key)
-        ]
-        errors += [
-            FieldError.invalid(where, value, text) for text in names.label_value_errors(value)
-        ]
+    errors = validate_labels(selector.get("matchLabels") or {}, f"{path}.matchLabels")
     for index, expression in enumerate(selector.get("matchExpressions") or ()):
         errors += _expression(expression, f"{path}.matchExpressions[{index}]")
     return errors
@@ -99,10 +116,7 @@ def _expression(expression: Object, path: str) -> list[FieldError]:
     key = expression.get("key") or ""
     return [
         *selector_operator(expression, path),
-        *(
-            FieldError.invalid(f"{path}.key", key, text)
-            for text in names.qualified_name_errors(key)
-        ),
+        *qualified_name(key, f"{path}.key"),
         *selector_values(expression, path),
     ]
 
