@@ -11,12 +11,10 @@ import orjson
 
 from podling.kube import schema
 from podling.kube.custom.embedded import OBJECT_META
-from podling.kube.custom.structural import Structural
+from podling.kube.custom.structural import Path, Structural, dotted
 from podling.kube.objects.meta import Object
 
 _META_FIELDS = frozenset({"apiVersion", "kind", "metadata"})
-
-_Path = tuple[Any, str | int] | None
 
 
 class _Walk(NamedTuple):
@@ -43,10 +41,10 @@ def prune_value(node: Structural, value: Any) -> list[str]:
     return sorted(walk.unknown)
 
 
-def _prune(node: Structural | None, value: Any, path: _Path, walk: _Walk) -> None:
+def _prune(node: Structural | None, value: Any, path: Path, walk: _Walk) -> None:
     if type(value) is dict:
         if node is None:
-            walk.unknown.extend(_text((path, name)) for name in value)
+            walk.unknown.extend(dotted((path, name)) for name in value)
             value.clear()
         else:
             _prune_object(node, value, path, walk, is_resource=node.embedded)
@@ -61,7 +59,7 @@ def _prune(node: Structural | None, value: Any, path: _Path, walk: _Walk) -> Non
 
 
 def _prune_preserved_list(
-    items: Structural | None, values: list[Any], path: _Path, walk: _Walk
+    items: Structural | None, values: list[Any], path: Path, walk: _Walk
 ) -> None:
     """Prune a list with `x-kubernetes-preserve-unknown-fields`, keeping its items' unknown
     fields.
@@ -78,7 +76,7 @@ def _prune_preserved_list(
 def _prune_object(
     node: Structural,
     obj: Object,
-    path: _Path,
+    path: Path,
     walk: _Walk,
     *,
     is_resource: bool,
@@ -100,15 +98,15 @@ def _prune_object(
                 _prune(child, value, (path, name), walk)
         elif not keep:
             gone.append(name)
-            walk.unknown.append(_text((path, name)))
+            walk.unknown.append(dotted((path, name)))
     for name in gone:
         del obj[name]
 
 
-def _prune_metadata(metadata: Any, path: _Path, walk: _Walk) -> None:
+def _prune_metadata(metadata: Any, path: Path, walk: _Walk) -> None:
     """Prune the metadata of an embedded resource to the fields of ObjectMeta."""
     if type(metadata) is dict:
-        before = _text(path)
+        before = dotted(path)
         walk.unknown.extend(
             f"{before}.{one}" for one in schema.check(OBJECT_META, metadata).unknown
         )
@@ -152,11 +150,3 @@ def _copy(value: Any) -> Any:
     later.
     """
     return orjson.loads(orjson.dumps(value)) if type(value) in (dict, list) else value
-
-
-def _text(path: _Path) -> str:
-    steps: list[str] = []
-    while path is not None:
-        path, step = path
-        steps.append(f"[{step}]" if isinstance(step, int) else f".{step}")
-    return "".join(reversed(steps)).removeprefix(".")

@@ -181,3 +181,15 @@ def _compile_children(node: Structural, raw: OpenApi) -> None:
     if raw.get("not") is not None:
         node.not_ = compile_schema(raw["not"])
     node.has_junctors = bool(node.all_of or node.any_of or node.one_of or node.not_)
+
+
+Path = tuple[Any, str | int] | None
+"""The place of a value: its parent's path and its name or index. The root is None."""
+
+
+def dotted(path: Path) -> str:
+    steps: list[str] = []
+    while path is not None:
+        path, step = path
+        steps.append(f"[{step}]" if isinstance(step, int) else f".{step}")
+    return "".join(reversed(steps)).removeprefix(".")

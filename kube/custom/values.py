@@ -12,7 +12,7 @@ from typing import Any, Final
 import orjson
 
 from podling.kube.custom import go_format, limits
-from podling.kube.custom.structural import Structural
+from podling.kube.custom.structural import Path, Structural, dotted
 from podling.kube.objects.field_errors import INVALID, NOT_SUPPORTED, FieldError
 
 _ABSENT: Final = object()
@@ -21,8 +21,6 @@ _WEIGHTS: Final = {str: 5, int: 6, float: 6, bool: 4, list: 6, dict: 5, type(Non
 """Number of upstream's checks that apply to a value of each type, whether or not they pass."""
 _PLAIN_WEIGHT: Final = 7
 _TYPE_META = ("apiVersion", "kind")
-
-_Path = tuple[Any, str | int] | None
 
 
 class _Outcome:
@@ -82,7 +80,7 @@ def validate(node: Structural, value: Any, old: Any = None, field: str = "") -> 
     return outcome.errors
 
 
-def _check(node: Structural, value: Any, old: Any, path: _Path, outcome: _Outcome) -> None:
+def _check(node: Structural, value: Any, old: Any, path: Path, outcome: _Outcome) -> None:
     kind = type(value)
     outcome.matches += _WEIGHTS[kind] + node.weight
     if kind is int and value in node.safe:
@@ -90,7 +88,7 @@ def _check(node: Structural, value: Any, old: Any, path: _Path, outcome: _Outcom
     if kind not in node.accepts and node.rules:
         wrong = _type_error(node, value)
         if wrong:
-            text = _text(path)
+            text = dotted(path)
             message = f"{text} in body must be of type {wrong[0]}: {_quoted(wrong[1])}"
             outcome.add(FieldError.type_invalid(outcome.field(text), wrong[1], message))
             outcome.matches -= 1
@@ -133,39 +131,39 @@ _JSON_TYPES: Mapping[type, tuple[str, str]] = {
 }  # fmt: skip
 
 
-def _check_string(node: Structural, value: str, path: _Path, outcome: _Outcome) -> None:
+def _check_string(node: Structural, value: str, path: Path, outcome: _Outcome) -> None:
     """Check a string. Like upstream, report the first failed length or pattern check, and the
     format.
     """
     rules, text = node.rules, ""
     longest, shortest = rules.get("maxLength"), rules.get("minLength")
     if longest is not None and len(value) > longest:
-        outcome.add(FieldError.too_long(outcome.field(_text(path)), longest))
+        outcome.add(FieldError.too_long(outcome.field(dotted(path)), longest))
     elif shortest is not None and len(value) < shortest:
         text = f"should be at least {shortest} chars long"
     elif node.matches is not None and not node.matches(value):
         text = f"should match '{rules['pattern']}'"
     if text:
-        outcome.invalid(_text(path), value, f"{_text(path)} in body {text}")
+        outcome.invalid(dotted(path), value, f"{dotted(path)} in body {text}")
     if node.is_format is not None and not node.is_format(value):
-        message = f"{_text(path)} in body must be of type {node.format}: {_quoted(value)}"
-        outcome.add(FieldError.type_invalid(outcome.field(_text(path)), value, message))
+        message = f"{dotted(path)} in body must be of type {node.format}: {_quoted(value)}"
+        outcome.add(FieldError.type_invalid(outcome.field(dotted(path)), value, message))
 
 
-def _check_number(node: Structural, value: float, path: _Path, outcome: _Outcome) -> None:
+def _check_number(node: Structural, value: float, path: Path, outcome: _Outcome) -> None:
     for text in limits.misfits(node, value):
-        outcome.unplaced(f"{text} in {_text(path)}")
+        outcome.unplaced(f"{text} in {dotted(path)}")
     for text in limits.violations(node, value):
-        outcome.invalid(_text(path), value, f"{_text(path)} in body should be {text}")
+        outcome.invalid(dotted(path), value, f"{dotted(path)} in body should be {text}")
 
 
-def _check_enum(choices: tuple[Any, ...], value: Any, path: _Path, outcome: _Outcome) -> None:
+def _check_enum(choices: tuple[Any, ...], value: Any, path: Path, outcome: _Outcome) -> None:
     if value is not None and any(_equals(choice, value) for choice in choices):
         return
     texts = (one if isinstance(one, str) else go_format.value(one) for one in choices)
     listed = ", ".join(map(_quoted, texts))
     message = f"Unsupported value: {go_format.value(value)}: supported values: {listed}"
-    outcome.add(FieldError(outcome.field(_text(path)), NOT_SUPPORTED, message))
+    outcome.add(FieldError(outcome.field(dotted(path)), NOT_SUPPORTED, message))
 
 
 def _equals(choice: Any, value: Any) -> bool:
@@ -178,7 +176,7 @@ def _equals(choice: Any, value: Any) -> bool:
 
 
 def _check_list(
-    node: Structural, values: list[Any], old: Any, path: _Path, outcome: _Outcome
+    node: Structural, values: list[Any], old: Any, path: Path, outcome: _Outcome
 ) -> None:
     items, rules = node.items, node.rules
     if items is not None:
@@ -191,7 +189,7 @@ def _check_list(
                 _check_part(items, value, was, (path, index), outcome)
     if not node.has_size_rules:
         return
-    size, text = len(values), _text(path)
+    size, text = len(values), dotted(path)
     if rules.get("minItems") is not None and size < rules["minItems"]:
         message = f"{text} in body should have at least {rules['minItems']} items"
         outcome.invalid(text, size, message)
@@ -202,7 +200,7 @@ def _check_list(
 
 
 def _check_object(
-    node: Structural, obj: Mapping[str, Any], old: Any, path: _Path, outcome: _Outcome
+    node: Structural, obj: Mapping[str, Any], old: Any, path: Path, outcome: _Outcome
 ) -> None:
     properties, additional, rules = node.properties, node.additional, node.rules
     was: Mapping[str, Any] = old if type(old) is dict else {}
@@ -210,17 +208,17 @@ def _check_object(
         child = properties.get(name) or additional
         if child is None:
             if node.allows_additional is False:
-                text = _text((path, name))
-                outcome.invalid(_text(path), name, f"{text} in body is a forbidden property")
+                text = dotted((path, name))
+                outcome.invalid(dotted(path), name, f"{text} in body is a forbidden property")
         elif type(value) in child.only_type or (type(value) is int and value in child.safe):
             outcome.matches += _PLAIN_WEIGHT
         else:
             _check_part(child, value, was.get(name, _ABSENT), (path, name), outcome)
     for name in rules.get("required") or ():
         if name not in obj:
-            outcome.add(FieldError.required(outcome.field(_text((path, name)))))
+            outcome.add(FieldError.required(outcome.field(dotted((path, name)))))
     if node.has_size_rules:
-        _check_size(rules, len(obj), _text(path), outcome)
+        _check_size(rules, len(obj), dotted(path), outcome)
 
 
 def _check_size(rules: Mapping[str, Any], size: int, text: str, outcome: _Outcome) -> None:
@@ -231,7 +229,7 @@ def _check_size(rules: Mapping[str, Any], size: int, text: str, outcome: _Outcom
         outcome.add(FieldError.too_many(outcome.field(text), size, most))
 
 
-def _check_part(node: Structural, value: Any, old: Any, path: _Path, outcome: _Outcome) -> None:
+def _check_part(node: Structural, value: Any, old: Any, path: Path, outcome: _Outcome) -> None:
     """Check a field or item, and discard its errors if it is unchanged."""
     before = len(outcome.errors)
     _check(node, value, old, path, outcome)
@@ -252,7 +250,7 @@ def _counterpart(node: Structural, item: Any, old: Any) -> Any:
     return _ABSENT
 
 
-def _check_junctors(node: Structural, value: Any, path: _Path, outcome: _Outcome) -> None:
+def _check_junctors(node: Structural, value: Any, path: Path, outcome: _Outcome) -> None:
     """Check `allOf`, `anyOf`, `oneOf` and `not`. Ratcheting applies to the whole value, not its
     parts.
     """
@@ -269,10 +267,10 @@ def _check_junctors(node: Structural, value: Any, path: _Path, outcome: _Outcome
     if node.all_of:
         _merge_all(outcome, [of(one) for one in node.all_of], path)
     if node.not_ is not None and not of(node.not_).errors:
-        outcome.unplaced(f"{_quoted(_text(path))} must not validate the schema (not)")
+        outcome.unplaced(f"{_quoted(dotted(path))} must not validate the schema (not)")
 
 
-def _merge_any(outcome: _Outcome, results: Iterable[_Outcome], path: _Path) -> None:
+def _merge_any(outcome: _Outcome, results: Iterable[_Outcome], path: Path) -> None:
     failed = []
     for result in results:
         if not result.errors:
@@ -280,30 +278,30 @@ def _merge_any(outcome: _Outcome, results: Iterable[_Outcome], path: _Path) -> N
             return
         failed.append(result)
     text = "must validate at least one schema (anyOf)"
-    outcome.unplaced(f"{_quoted(_text(path))} {text}")
+    outcome.unplaced(f"{_quoted(dotted(path))} {text}")
     outcome.merge(max(failed, key=lambda result: result.matches))
 
 
-def _merge_one(outcome: _Outcome, results: list[_Outcome], path: _Path) -> None:
+def _merge_one(outcome: _Outcome, results: list[_Outcome], path: Path) -> None:
     good = [result for result in results if not result.errors]
     if len(good) == 1:
         outcome.merge(good[0])
         return
     found = f"Found {len(good)} valid alternatives" if good else "Found none valid"
     text = "must validate one and only one schema (oneOf)"
-    outcome.unplaced(f"{_quoted(_text(path))} {text}. {found}")
+    outcome.unplaced(f"{_quoted(dotted(path))} {text}. {found}")
     if not good:
         outcome.merge(max(results, key=lambda result: result.matches))
 
 
-def _merge_all(outcome: _Outcome, results: list[_Outcome], path: _Path) -> None:
+def _merge_all(outcome: _Outcome, results: list[_Outcome], path: Path) -> None:
     for result in results:
         outcome.merge(result)
     failed = sum(bool(result.errors) for result in results)
     if failed:
         none = ". None validated" if failed == len(results) else ""
         text = "must validate all the schemas (allOf)"
-        outcome.unplaced(f"{_quoted(_text(path))} {text}{none}")
+        outcome.unplaced(f"{_quoted(dotted(path))} {text}{none}")
 
 
 def _same(left: Any, right: Any) -> bool:
@@ -319,11 +317,3 @@ def _json(value: Any) -> bytes:
 
 def _quoted(text: str) -> str:
     return _json(text).decode()
-
-
-def _text(path: _Path) -> str:
-    steps: list[str] = []
-    while path is not None:
-        path, step = path
-        steps.append(f"[{step}]" if isinstance(step, int) else f".{step}")
-    return "".join(reversed(steps)).removeprefix(".")

@@ -1,11 +1,8 @@
 """The aggregation flags of `podling apiserver`."""
 
-from collections.abc import Callable
-from typing import Any
-
 import click
 
-from podling.cli.setting_options import setting_options
+from podling.cli.setting_options import option_group, setting_options
 from podling.controlplane.apiserver.aggregation import front_proxy
 
 _HEADERS = (
@@ -26,7 +23,7 @@ _HEADERS = (
     ),
     ("extra-headers-prefix", "Prefixes of the headers with extra fields", front_proxy.EXTRA),
 )
-_OPTIONS = (
+aggregation_options = option_group(
     setting_options("aggregation"),
     click.option(
         "--proxy-client-cert-file",
@@ -65,10 +62,4 @@ _OPTIONS = (
         for name, text, sent in _HEADERS
     ),
 )
-
-
-def aggregation_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the flags for the front-proxy identity to a command."""
-    for option in reversed(_OPTIONS):
-        command = option(command)
-    return command
+"""Adds the flags for the front-proxy identity to a command."""

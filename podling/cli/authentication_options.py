@@ -1,14 +1,11 @@
 """The authentication flags of `podling apiserver`."""
 
-from collections.abc import Callable
-from typing import Any
-
 import click
 
-from podling.cli.setting_options import setting_options
+from podling.cli.setting_options import option_group, setting_options
 from podling.programs.standalone.apiserver.authentication_flags import ISSUER
 
-_OPTIONS = (
+authentication_options = option_group(
     click.option(
         "--enable-bootstrap-token-auth",
         is_flag=True,
@@ -68,10 +65,4 @@ _OPTIONS = (
     ),
     setting_options("anonymous_auth", "static_tokens", "oidc"),
 )
-
-
-def authentication_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the flags for bootstrap tokens, ServiceAccounts, static tokens and OIDC to a command."""
-    for option in reversed(_OPTIONS):
-        command = option(command)
-    return command
+"""Adds the flags for bootstrap tokens, ServiceAccounts, static tokens and OIDC to a command."""

@@ -1,10 +1,10 @@
 """The audit and encryption flags of `podling apiserver`."""
 
-from collections.abc import Callable
 from typing import Any
 
 import click
 
+from podling.cli.setting_options import option_group
 from podling.cli.value_types import WholeDuration
 from podling.programs.standalone.apiserver.security_flags import SecurityFlags
 
@@ -17,7 +17,7 @@ def _option(flag: str, metavar: str, text: str, **details: Any) -> Any:
     return click.option(f"--{flag}", help=text, **details)
 
 
-_OPTIONS = (
+security_options = option_group(
     _option(
         "audit-policy-file",
         "FILE",
@@ -62,10 +62,4 @@ _OPTIONS = (
         flag_value=True,
     ),
 )
-
-
-def security_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the flags for auditing and for encryption at rest to a command."""
-    for option in reversed(_OPTIONS):
-        command = option(command)
-    return command
+"""Adds the flags for auditing and for encryption at rest to a command."""

@@ -21,11 +21,16 @@ def setting_options(*names: str, for_up: bool = False) -> Decorator:
 
     With `for_up`, the help marks those that can change an existing cluster.
     """
+    rows = [settings.ALL[name] for name in names]
+    return option_group(*(_option(row, flag, for_up=for_up) for row in rows for flag in row.flags))
+
+
+def option_group(*options: Decorator) -> Decorator:
+    """Add the options to a command, in this order."""
 
     def decorate(command: Callable[..., Any]) -> Callable[..., Any]:
-        for row in reversed([settings.ALL[name] for name in names]):
-            for flag in reversed(row.flags):
-                command = _option(row, flag, for_up=for_up)(command)
+        for option in reversed(options):
+            command = option(command)
         return command
 
     return decorate
