@@ -1,9 +1,9 @@
 """Pod certificates, which the kubelet requests and projects into a volume."""
 
-import pytest
 from cryptography import x509
 
 from podling.tools.conformance.auth.signer import PATH_OVERRIDE, Signer
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.containers import log
 from podling.tools.conformance.workloads import IMAGE, pod
@@ -59,24 +59,17 @@ def run(
     return log(kube, namespace, name).removesuffix("done\n")
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "annotations",
-    [
-        pytest.param(
-            {},
-            marks=pytest.mark.upstream(
-                "[sig-auth] Projected PodCertificate [FeatureGate:PodCertificateRequest] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should allow server and client pods to establish an mTLS connection [MinimumKubeletVersion:1.37] [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            {PATH_OVERRIDE: "workload/custom"},
-            marks=pytest.mark.upstream(
-                "[sig-auth] Projected PodCertificate [FeatureGate:PodCertificateRequest] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should honor UserAnnotations for SPIFFE URI path [MinimumKubeletVersion:1.37] [Conformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-auth] Projected PodCertificate [FeatureGate:PodCertificateRequest] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should allow server and client pods to establish an mTLS connection [MinimumKubeletVersion:1.37] [Conformance]",
+        {},
+    ),
+    (
+        "[sig-auth] Projected PodCertificate [FeatureGate:PodCertificateRequest] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should honor UserAnnotations for SPIFFE URI path [MinimumKubeletVersion:1.37] [Conformance]",
+        {PATH_OVERRIDE: "workload/custom"},
+    ),
+    needs="R",
 )
 def test_mutual_tls(kube: Client, namespace: str, signer: Signer, annotations: Json) -> None:
     """The server answers with the identity in the client's certificate."""
@@ -89,26 +82,19 @@ def test_mutual_tls(kube: Client, namespace: str, signer: Signer, annotations: J
     assert seen == f"spiffe://cluster.local/{identity}\n"
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("source", "hours"),
-    [
-        pytest.param(
-            {},
-            24,
-            marks=pytest.mark.upstream(
-                "[sig-auth] Projected PodCertificate [FeatureGate:PodCertificateRequest] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] MaxExpirationSeconds validations should issue certificate with default life time (24h) when MaxExpirationSeconds is not set [MinimumKubeletVersion:1.37] [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            {"maxExpirationSeconds": 3600},
-            1,
-            marks=pytest.mark.upstream(
-                "[sig-auth] Projected PodCertificate [FeatureGate:PodCertificateRequest] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] MaxExpirationSeconds validations should issue certificate with specified duration (1h) when MaxExpirationSeconds is set [MinimumKubeletVersion:1.37] [Conformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-auth] Projected PodCertificate [FeatureGate:PodCertificateRequest] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] MaxExpirationSeconds validations should issue certificate with default life time (24h) when MaxExpirationSeconds is not set [MinimumKubeletVersion:1.37] [Conformance]",
+        {},
+        24,
+    ),
+    (
+        "[sig-auth] Projected PodCertificate [FeatureGate:PodCertificateRequest] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] MaxExpirationSeconds validations should issue certificate with specified duration (1h) when MaxExpirationSeconds is set [MinimumKubeletVersion:1.37] [Conformance]",
+        {"maxExpirationSeconds": 3600},
+        1,
+    ),
+    needs="R",
 )
 def test_lifetime(kube: Client, namespace: str, signer: Signer, source: Json, hours: int) -> None:
     command = ["sh", "-c", "cat /run/tls/own.pem; echo done"]

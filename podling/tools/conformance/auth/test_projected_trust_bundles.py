@@ -5,6 +5,7 @@ import re
 import pytest
 
 from podling.tools.conformance.auth.signer import Signer
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.containers import output
 from podling.tools.conformance.workloads import condition, container, holds, pod
@@ -62,42 +63,29 @@ def test_by_name(kube: Client, namespace: str, bundles: list[Json]) -> None:
     assert files(kube, namespace, [{"name": "does-not-exist", "optional": True}]) == [[]]
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("source", "count"),
-    [
-        pytest.param(
-            {"labelSelector": {}},
-            3,
-            marks=pytest.mark.upstream(
-                "[sig-auth] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should be capable to mount multiple trust bundles by signer+labels can combine all signer CTBs with an empty label selector [MinimumKubeletVersion:1.37] [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            {"labelSelector": {"matchLabels": {"alive": "true"}}},
-            2,
-            marks=pytest.mark.upstream(
-                "[sig-auth] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should be capable to mount multiple trust bundles by signer+labels can combine multiple CTBs with signer name and label selector [MinimumKubeletVersion:1.37] [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            {"labelSelector": {"matchLabels": {"alive": "unknown"}}, "optional": True},
-            0,
-            marks=pytest.mark.upstream(
-                "[sig-auth] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should be capable to mount multiple trust bundles by signer+labels should start if only signer name and explicit label selector matches nothing + optional=true [MinimumKubeletVersion:1.37] [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            {"optional": True},
-            0,
-            marks=pytest.mark.upstream(
-                "[sig-auth] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should be capable to mount multiple trust bundles by signer+labels should start if only signer name and nil label selector + optional=true [MinimumKubeletVersion:1.37] [Conformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-auth] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should be capable to mount multiple trust bundles by signer+labels can combine all signer CTBs with an empty label selector [MinimumKubeletVersion:1.37] [Conformance]",
+        {"labelSelector": {}},
+        3,
+    ),
+    (
+        "[sig-auth] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should be capable to mount multiple trust bundles by signer+labels can combine multiple CTBs with signer name and label selector [MinimumKubeletVersion:1.37] [Conformance]",
+        {"labelSelector": {"matchLabels": {"alive": "true"}}},
+        2,
+    ),
+    (
+        "[sig-auth] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should be capable to mount multiple trust bundles by signer+labels should start if only signer name and explicit label selector matches nothing + optional=true [MinimumKubeletVersion:1.37] [Conformance]",
+        {"labelSelector": {"matchLabels": {"alive": "unknown"}}, "optional": True},
+        0,
+    ),
+    (
+        "[sig-auth] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should be capable to mount multiple trust bundles by signer+labels should start if only signer name and nil label selector + optional=true [MinimumKubeletVersion:1.37] [Conformance]",
+        {"optional": True},
+        0,
+    ),
+    needs="R",
 )
 def test_by_signer(
     kube: Client, namespace: str, signer: Signer, bundles: list[Json], source: Json, count: int
@@ -106,24 +94,17 @@ def test_by_signer(
     assert found == [content(*bundles[:count])]
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "source",
-    [
-        pytest.param(
-            {"labelSelector": {"matchLabels": {"alive": "unknown"}}},
-            marks=pytest.mark.upstream(
-                "[sig-auth] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should prevent a pod from starting if: sets optional=false and no trust bundle matches query [MinimumKubeletVersion:1.37] [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            {"name": "does-not-exist"},
-            marks=pytest.mark.upstream(
-                "[sig-auth] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should prevent a pod from starting if: sets optional=false and the configured CTB does not exist [MinimumKubeletVersion:1.37] [Conformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-auth] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should prevent a pod from starting if: sets optional=false and no trust bundle matches query [MinimumKubeletVersion:1.37] [Conformance]",
+        {"labelSelector": {"matchLabels": {"alive": "unknown"}}},
+    ),
+    (
+        "[sig-auth] [FeatureGate:ClusterTrustBundle] [FeatureGate:ClusterTrustBundleProjection] should prevent a pod from starting if: sets optional=false and the configured CTB does not exist [MinimumKubeletVersion:1.37] [Conformance]",
+        {"name": "does-not-exist"},
+    ),
+    needs="R",
 )
 @pytest.mark.usefixtures("bundles")
 def test_required_and_missing(kube: Client, namespace: str, signer: Signer, source: Json) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 import pytest
 
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.containers import start
 from podling.tools.conformance.operations import check_operations
@@ -104,46 +105,33 @@ PARENT = {
 }
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("path", "body", "status"),
-    [
-        pytest.param(
-            "/apis/discovery.k8s.io/v1/namespaces/{}/endpointslices",
-            {"addressType": "IPv4", "endpoints": [{"addresses": ["1.2.3.4"]}]},
-            None,
-            marks=pytest.mark.upstream(
-                "[sig-network] EndpointSlice should support creating EndpointSlice API operations [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            f"{NETWORKING}/ingressclasses",
-            {"spec": {"controller": "example.com/a"}},
-            None,
-            marks=pytest.mark.upstream(
-                "[sig-network] IngressClass API should support creating IngressClass API operations [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            f"{NETWORKING}/namespaces/{{}}/ingresses",
-            {"spec": INGRESS},
-            status_of_ingress,
-            marks=pytest.mark.upstream(
-                "[sig-network] Ingress API should support creating Ingress API operations [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            f"{NETWORKING}/ipaddresses",
-            {"metadata": {"name": ADDRESS}, "spec": PARENT},
-            None,
-            marks=pytest.mark.upstream(
-                "[sig-network] ServiceCIDR and IPAddress API should support IPAddress API operations [Conformance]",
-                needs="A",
-            ),
-        ),
-    ],
+    (
+        "[sig-network] EndpointSlice should support creating EndpointSlice API operations [Conformance]",
+        "/apis/discovery.k8s.io/v1/namespaces/{}/endpointslices",
+        {"addressType": "IPv4", "endpoints": [{"addresses": ["1.2.3.4"]}]},
+        None,
+    ),
+    (
+        "[sig-network] IngressClass API should support creating IngressClass API operations [Conformance]",
+        f"{NETWORKING}/ingressclasses",
+        {"spec": {"controller": "example.com/a"}},
+        None,
+    ),
+    (
+        "[sig-network] Ingress API should support creating Ingress API operations [Conformance]",
+        f"{NETWORKING}/namespaces/{{}}/ingresses",
+        {"spec": INGRESS},
+        status_of_ingress,
+    ),
+    (
+        "[sig-network] ServiceCIDR and IPAddress API should support IPAddress API operations [Conformance]",
+        f"{NETWORKING}/ipaddresses",
+        {"metadata": {"name": ADDRESS}, "spec": PARENT},
+        None,
+    ),
+    needs="A",
 )
 def test_operations(
     kube: Client, namespace: str, path: str, body: Json, status: Callable[[str], Json] | None
@@ -192,26 +180,19 @@ def test_endpoints_lifecycle(kube: Client, namespace: str) -> None:
     assert [event["type"] for event in events] == ["MODIFIED", "MODIFIED", "DELETED"]
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("look", "path"),
-    [
-        pytest.param(
-            in_slices,
-            "/apis/discovery.k8s.io/v1/namespaces/{}/endpointslices",
-            marks=pytest.mark.upstream(
-                "[sig-network] EndpointSlice should create and delete EndpointSlices for a Service with a selector that matches no pods [Conformance]",
-                needs="C",
-            ),
-        ),
-        pytest.param(
-            endpoints,
-            "/api/v1/namespaces/{}/endpoints",
-            marks=pytest.mark.upstream(
-                "[sig-network] EndpointsController should create and delete Endpoints for a Service with a selector that matches no pods [Conformance]",
-                needs="C",
-            ),
-        ),
-    ],
+    (
+        "[sig-network] EndpointSlice should create and delete EndpointSlices for a Service with a selector that matches no pods [Conformance]",
+        in_slices,
+        "/apis/discovery.k8s.io/v1/namespaces/{}/endpointslices",
+    ),
+    (
+        "[sig-network] EndpointsController should create and delete Endpoints for a Service with a selector that matches no pods [Conformance]",
+        endpoints,
+        "/api/v1/namespaces/{}/endpoints",
+    ),
+    needs="C",
 )
 def test_service_without_pods(
     kube: Client, namespace: str, look: Callable[..., Found], path: str
@@ -227,24 +208,17 @@ def test_service_without_pods(
     )
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "look",
-    [
-        pytest.param(
-            endpoints,
-            marks=pytest.mark.upstream(
-                "[sig-network] EndpointsController should create Endpoints for Pods matching a Service [Conformance]",
-                needs="S",
-            ),
-        ),
-        pytest.param(
-            in_slices,
-            marks=pytest.mark.upstream(
-                "[sig-network] EndpointSlice should create Endpoints and EndpointSlices for Pods matching a Service [Conformance]",
-                needs="S",
-            ),
-        ),
-    ],
+    (
+        "[sig-network] EndpointsController should create Endpoints for Pods matching a Service [Conformance]",
+        endpoints,
+    ),
+    (
+        "[sig-network] EndpointSlice should create Endpoints and EndpointSlices for Pods matching a Service [Conformance]",
+        in_slices,
+    ),
+    needs="S",
 )
 def test_service_with_pods(kube: Client, namespace: str, look: Callable[..., Found]) -> None:
     places = []

@@ -2,6 +2,7 @@
 
 import pytest
 
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.containers import log, output, start
 from podling.tools.conformance.services import service, services
@@ -147,24 +148,17 @@ def test_short_names(kube: Client, namespace: str) -> None:
     )
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "name",
-    [
-        pytest.param(
-            "querier.headless",
-            marks=pytest.mark.upstream(
-                "[sig-network] DNS should provide DNS for pods for Hostname [Conformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            "headless",
-            marks=pytest.mark.upstream(
-                "[sig-network] DNS should provide DNS for pods for Subdomain [Conformance]",
-                needs="N",
-            ),
-        ),
-    ],
+    (
+        "[sig-network] DNS should provide DNS for pods for Hostname [Conformance]",
+        "querier.headless",
+    ),
+    (
+        "[sig-network] DNS should provide DNS for pods for Subdomain [Conformance]",
+        "headless",
+    ),
+    needs="N",
 )
 def test_name_of_a_pod(kube: Client, namespace: str, name: str) -> None:
     address, _ = serve(kube, namespace, hostname="querier", subdomain="headless")

@@ -2,6 +2,7 @@
 
 import pytest
 
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.containers import answers, ask, output, server, start
 from podling.tools.conformance.placement import nodes, on
@@ -119,24 +120,17 @@ def test_one_port_for_two_protocols(kube: Client, namespace: str) -> None:
         )
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "names",
-    [
-        pytest.param(
-            ("a", "b"),
-            marks=pytest.mark.upstream(
-                "[sig-network] EndpointSlice should support a Service with multiple endpoint IPs specified in multiple EndpointSlices [Conformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            ("a", "a"),
-            marks=pytest.mark.upstream(
-                "[sig-network] EndpointSlice should support a Service with multiple ports specified in multiple EndpointSlices [Conformance]",
-                needs="N",
-            ),
-        ),
-    ],
+    (
+        "[sig-network] EndpointSlice should support a Service with multiple endpoint IPs specified in multiple EndpointSlices [Conformance]",
+        ("a", "b"),
+    ),
+    (
+        "[sig-network] EndpointSlice should support a Service with multiple ports specified in multiple EndpointSlices [Conformance]",
+        ("a", "a"),
+    ),
+    needs="N",
 )
 def test_slices_by_hand(kube: Client, namespace: str, names: tuple[str, str]) -> None:
     addresses = serve(kube, namespace, *sorted(set(names)), ports=(8080, 8081))
@@ -168,24 +162,17 @@ def test_node_port(kube: Client, namespace: str) -> None:
         answers(kube, namespace, place, "a", "b")
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "kind",
-    [
-        pytest.param(
-            "ClusterIP",
-            marks=pytest.mark.upstream(
-                "[sig-network] Services should be able to change the type from ExternalName to ClusterIP [Conformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            "NodePort",
-            marks=pytest.mark.upstream(
-                "[sig-network] Services should be able to change the type from ExternalName to NodePort [Conformance]",
-                needs="N",
-            ),
-        ),
-    ],
+    (
+        "[sig-network] Services should be able to change the type from ExternalName to ClusterIP [Conformance]",
+        "ClusterIP",
+    ),
+    (
+        "[sig-network] Services should be able to change the type from ExternalName to NodePort [Conformance]",
+        "NodePort",
+    ),
+    needs="N",
 )
 def test_external_name_comes_home(kube: Client, namespace: str, kind: str) -> None:
     serve(kube, namespace, "a")
@@ -202,24 +189,17 @@ def test_external_name_comes_home(kube: Client, namespace: str, kind: str) -> No
         answers(kube, namespace, place, "a")
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "kind",
-    [
-        pytest.param(
-            "ClusterIP",
-            marks=pytest.mark.upstream(
-                "[sig-network] Services should be able to change the type from ClusterIP to ExternalName [Conformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            "NodePort",
-            marks=pytest.mark.upstream(
-                "[sig-network] Services should be able to change the type from NodePort to ExternalName [Conformance]",
-                needs="N",
-            ),
-        ),
-    ],
+    (
+        "[sig-network] Services should be able to change the type from ClusterIP to ExternalName [Conformance]",
+        "ClusterIP",
+    ),
+    (
+        "[sig-network] Services should be able to change the type from NodePort to ExternalName [Conformance]",
+        "NodePort",
+    ),
+    needs="N",
 )
 def test_becomes_an_external_name(kube: Client, namespace: str, kind: str) -> None:
     """The external name is that of another Service, so that it resolves in any environment."""
@@ -240,42 +220,29 @@ def test_becomes_an_external_name(kube: Client, namespace: str, kind: str) -> No
     )
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("kind", "switches"),
-    [
-        pytest.param(
-            "ClusterIP",
-            False,
-            marks=pytest.mark.upstream(
-                "[sig-network] Services should have session affinity work for service with type clusterIP [LinuxOnly] [Conformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            "NodePort",
-            False,
-            marks=pytest.mark.upstream(
-                "[sig-network] Services should have session affinity work for NodePort service [LinuxOnly] [Conformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            "ClusterIP",
-            True,
-            marks=pytest.mark.upstream(
-                "[sig-network] Services should be able to switch session affinity for service with type clusterIP [LinuxOnly] [Conformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            "NodePort",
-            True,
-            marks=pytest.mark.upstream(
-                "[sig-network] Services should be able to switch session affinity for NodePort service [LinuxOnly] [Conformance]",
-                needs="N",
-            ),
-        ),
-    ],
+    (
+        "[sig-network] Services should have session affinity work for service with type clusterIP [LinuxOnly] [Conformance]",
+        "ClusterIP",
+        False,
+    ),
+    (
+        "[sig-network] Services should have session affinity work for NodePort service [LinuxOnly] [Conformance]",
+        "NodePort",
+        False,
+    ),
+    (
+        "[sig-network] Services should be able to switch session affinity for service with type clusterIP [LinuxOnly] [Conformance]",
+        "ClusterIP",
+        True,
+    ),
+    (
+        "[sig-network] Services should be able to switch session affinity for NodePort service [LinuxOnly] [Conformance]",
+        "NodePort",
+        True,
+    ),
+    needs="N",
 )
 def test_session_affinity(kube: Client, namespace: str, kind: str, switches: bool) -> None:
     """A client keeps reaching the same pod for as long as the Service has session affinity."""
@@ -300,42 +267,29 @@ def test_session_affinity(kube: Client, namespace: str, kind: str, switches: boo
             )
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("scheme", "spec"),
-    [
-        pytest.param(
-            "http",
-            {},
-            marks=pytest.mark.upstream(
-                "[sig-network] Networking Granular Checks: Pods should function for intra-pod communication: http [Conformance] [NodeConformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            "udp",
-            {},
-            marks=pytest.mark.upstream(
-                "[sig-network] Networking Granular Checks: Pods should function for intra-pod communication: udp [Conformance] [NodeConformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            "http",
-            {"hostNetwork": True},
-            marks=pytest.mark.upstream(
-                "[sig-network] Networking Granular Checks: Pods should function for node-pod communication: http [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            "udp",
-            {"hostNetwork": True},
-            marks=pytest.mark.upstream(
-                "[sig-network] Networking Granular Checks: Pods should function for node-pod communication: udp [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="N",
-            ),
-        ),
-    ],
+    (
+        "[sig-network] Networking Granular Checks: Pods should function for intra-pod communication: http [Conformance] [NodeConformance]",
+        "http",
+        {},
+    ),
+    (
+        "[sig-network] Networking Granular Checks: Pods should function for intra-pod communication: udp [Conformance] [NodeConformance]",
+        "udp",
+        {},
+    ),
+    (
+        "[sig-network] Networking Granular Checks: Pods should function for node-pod communication: http [LinuxOnly] [Conformance] [NodeConformance]",
+        "http",
+        {"hostNetwork": True},
+    ),
+    (
+        "[sig-network] Networking Granular Checks: Pods should function for node-pod communication: udp [LinuxOnly] [Conformance] [NodeConformance]",
+        "udp",
+        {"hostNetwork": True},
+    ),
+    needs="N",
 )
 def test_pods_on_all_nodes_are_reached(
     kube: Client, namespace: str, scheme: str, spec: Json

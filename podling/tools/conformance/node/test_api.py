@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, StatusError, eventually
 from podling.tools.conformance.operations import check_operations
 from podling.tools.conformance.workloads import NOWHERE, condition, container, pod, template
@@ -157,24 +158,17 @@ def test_deleted_runtime_class(kube: Client, namespace: str) -> None:
         check_rejected(kube, namespace, name)
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "overhead",
-    [
-        pytest.param(
-            {},
-            marks=pytest.mark.upstream(
-                "[sig-node] RuntimeClass should schedule a Pod requesting a RuntimeClass without PodOverhead [Conformance] [NodeConformance]",
-                needs="S",
-            ),
-        ),
-        pytest.param(
-            {"cpu": "10m", "memory": "1Mi"},
-            marks=pytest.mark.upstream(
-                "[sig-node] RuntimeClass should schedule a Pod requesting a RuntimeClass and initialize its Overhead [Conformance] [NodeConformance]",
-                needs="S",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] RuntimeClass should schedule a Pod requesting a RuntimeClass without PodOverhead [Conformance] [NodeConformance]",
+        {},
+    ),
+    (
+        "[sig-node] RuntimeClass should schedule a Pod requesting a RuntimeClass and initialize its Overhead [Conformance] [NodeConformance]",
+        {"cpu": "10m", "memory": "1Mi"},
+    ),
+    needs="S",
 )
 def test_pod_of_a_runtime_class(kube: Client, namespace: str, overhead: Json) -> None:
     path = f"/api/v1/namespaces/{namespace}/pods"
@@ -197,50 +191,34 @@ POOL = {"name": "a", "generation": 1, "resourceSliceCount": 1}
 DRIVER, TAINT = {"driver": "a.example.com"}, {"key": "example.com/a", "effect": "NoSchedule"}
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("resource", "spec"),
-    [
-        pytest.param(
-            "deviceclasses",
-            {"selectors": [{"cel": {"expression": "true"}}]},
-            marks=pytest.mark.upstream(
-                "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 DeviceClass [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "devicetaintrules",
-            {"deviceSelector": DRIVER, "taint": TAINT},
-            marks=pytest.mark.upstream(
-                "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 DeviceTaintRule [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "resourceclaims",
-            {"devices": DEVICES},
-            marks=pytest.mark.upstream(
-                "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 ResourceClaim [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "resourceclaimtemplates",
-            {"spec": {"devices": DEVICES}},
-            marks=pytest.mark.upstream(
-                "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 ResourceClaimTemplate [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "resourceslices",
-            {**DRIVER, "pool": POOL, "allNodes": True},
-            marks=pytest.mark.upstream(
-                "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 ResourceSlice [Conformance]",
-                needs="A",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 DeviceClass [Conformance]",
+        "deviceclasses",
+        {"selectors": [{"cel": {"expression": "true"}}]},
+    ),
+    (
+        "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 DeviceTaintRule [Conformance]",
+        "devicetaintrules",
+        {"deviceSelector": DRIVER, "taint": TAINT},
+    ),
+    (
+        "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 ResourceClaim [Conformance]",
+        "resourceclaims",
+        {"devices": DEVICES},
+    ),
+    (
+        "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 ResourceClaimTemplate [Conformance]",
+        "resourceclaimtemplates",
+        {"spec": {"devices": DEVICES}},
+    ),
+    (
+        "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 ResourceSlice [Conformance]",
+        "resourceslices",
+        {**DRIVER, "pool": POOL, "allNodes": True},
+    ),
+    needs="A",
 )
 def test_devices(kube: Client, namespace: str, resource: str, spec: Json) -> None:
     within = f"namespaces/{namespace}/" if resource.startswith("resourceclaim") else ""

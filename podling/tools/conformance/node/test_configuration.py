@@ -6,6 +6,7 @@ from math import ceil
 
 import pytest
 
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, StatusError, eventually
 from podling.tools.conformance.containers import amount, finish, log, output, start
 from podling.tools.conformance.workloads import container, pod
@@ -52,24 +53,17 @@ def variables(**fields: str) -> list[Json]:
     ]
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "collection",
-    [
-        pytest.param(
-            config_maps,
-            marks=pytest.mark.upstream(
-                "[sig-node] ConfigMap should fail to create ConfigMap with empty key [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            secrets,
-            marks=pytest.mark.upstream(
-                "[sig-node] Secrets should fail to create secret due to empty secret key [Conformance]",
-                needs="A",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] ConfigMap should fail to create ConfigMap with empty key [Conformance]",
+        config_maps,
+    ),
+    (
+        "[sig-node] Secrets should fail to create secret due to empty secret key [Conformance]",
+        secrets,
+    ),
+    needs="A",
 )
 def test_empty_key(kube: Client, namespace: str, collection: Callable[[str], str]) -> None:
     with pytest.raises(StatusError) as error:
@@ -97,24 +91,17 @@ def test_config_map_lifecycle(kube: Client, namespace: str) -> None:
     assert kube.get(path, labelSelector=f"static={namespace}")["items"] == []
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "kind",
-    [
-        pytest.param(
-            "configMap",
-            marks=pytest.mark.upstream(
-                "[sig-node] ConfigMap should be consumable via environment variable [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            "secret",
-            marks=pytest.mark.upstream(
-                "[sig-node] Secrets should be consumable from pods in env vars [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] ConfigMap should be consumable via environment variable [Conformance] [NodeConformance]",
+        "configMap",
+    ),
+    (
+        "[sig-node] Secrets should be consumable from pods in env vars [Conformance] [NodeConformance]",
+        "secret",
+    ),
+    needs="P",
 )
 def test_one_key_as_variable(kube: Client, namespace: str, kind: str) -> None:
     wanted = create(kube, namespace, kind)
@@ -129,42 +116,29 @@ def test_one_key_as_variable(kube: Client, namespace: str, kind: str) -> None:
     )
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("kind", "prefixes"),
-    [
-        pytest.param(
-            "configMap",
-            ("", "p-"),
-            marks=pytest.mark.upstream(
-                "[sig-node] ConfigMap should be consumable via the environment [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            "configMap",
-            PREFIXES,
-            marks=pytest.mark.upstream(
-                "[sig-node] ConfigMap should be consumable as environment variable names with various prefixes [Conformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            "secret",
-            ("", "p-"),
-            marks=pytest.mark.upstream(
-                "[sig-node] Secrets should be consumable via the environment [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            "secret",
-            PREFIXES,
-            marks=pytest.mark.upstream(
-                "[sig-node] Secrets should be consumable as environment variable names variable names with various prefixes [Conformance]",
-                needs="P",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] ConfigMap should be consumable via the environment [Conformance] [NodeConformance]",
+        "configMap",
+        ("", "p-"),
+    ),
+    (
+        "[sig-node] ConfigMap should be consumable as environment variable names with various prefixes [Conformance]",
+        "configMap",
+        PREFIXES,
+    ),
+    (
+        "[sig-node] Secrets should be consumable via the environment [Conformance] [NodeConformance]",
+        "secret",
+        ("", "p-"),
+    ),
+    (
+        "[sig-node] Secrets should be consumable as environment variable names variable names with various prefixes [Conformance]",
+        "secret",
+        PREFIXES,
+    ),
+    needs="P",
 )
 def test_all_keys_as_variables(
     kube: Client, namespace: str, kind: str, prefixes: tuple[str, ...]
@@ -181,38 +155,25 @@ def test_all_keys_as_variables(
     )
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "fields",
-    [
-        pytest.param(
-            {"NAME": "metadata.name", "NAMESPACE": "metadata.namespace", "IP": "status.podIP"},
-            marks=pytest.mark.upstream(
-                "[sig-node] Downward API should provide pod name, namespace and IP address as env vars [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            {"UID": "metadata.uid"},
-            marks=pytest.mark.upstream(
-                "[sig-node] Downward API should provide pod UID as env vars [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            {"HOST": "status.hostIP"},
-            marks=pytest.mark.upstream(
-                "[sig-node] Downward API should provide host IP as an env var [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            {"HOSTS": "status.hostIPs"},
-            marks=pytest.mark.upstream(
-                "[sig-node] Downward API should provide hostIPs as an env var [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] Downward API should provide pod name, namespace and IP address as env vars [Conformance] [NodeConformance]",
+        {"NAME": "metadata.name", "NAMESPACE": "metadata.namespace", "IP": "status.podIP"},
+    ),
+    (
+        "[sig-node] Downward API should provide pod UID as env vars [Conformance] [NodeConformance]",
+        {"UID": "metadata.uid"},
+    ),
+    (
+        "[sig-node] Downward API should provide host IP as an env var [Conformance] [NodeConformance]",
+        {"HOST": "status.hostIP"},
+    ),
+    (
+        "[sig-node] Downward API should provide hostIPs as an env var [Conformance] [NodeConformance]",
+        {"HOSTS": "status.hostIPs"},
+    ),
+    needs="P",
 )
 def test_facts_about_the_pod(kube: Client, namespace: str, fields: dict[str, str]) -> None:
     ended = finish(kube, namespace, pod(container("env", env=variables(**fields))))
@@ -260,24 +221,17 @@ def test_variable_of_variables(kube: Client, namespace: str) -> None:
     assert found["BOTH"] == "foo-value;;bar-value"
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "fields",
-    [
-        pytest.param(
-            {"command": ["sh", "-c", 'WORD=wrong; echo "$(WORD)"']},
-            marks=pytest.mark.upstream(
-                "[sig-node] Variable Expansion should allow substituting values in a container's command [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            {"command": ["sh", "-c"], "args": ['WORD=wrong; echo "$(WORD)"']},
-            marks=pytest.mark.upstream(
-                "[sig-node] Variable Expansion should allow substituting values in a container's args [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] Variable Expansion should allow substituting values in a container's command [Conformance] [NodeConformance]",
+        {"command": ["sh", "-c", 'WORD=wrong; echo "$(WORD)"']},
+    ),
+    (
+        "[sig-node] Variable Expansion should allow substituting values in a container's args [Conformance] [NodeConformance]",
+        {"command": ["sh", "-c"], "args": ['WORD=wrong; echo "$(WORD)"']},
+    ),
+    needs="P",
 )
 def test_variable_in_a_command(kube: Client, namespace: str, fields: Json) -> None:
     said = output(
@@ -316,24 +270,17 @@ def test_variable_in_a_sub_path(kube: Client, namespace: str) -> None:
     assert log(kube, namespace, ended["metadata"]["name"]) == "word\n"
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "sub_path",
-    [
-        pytest.param(
-            "..",
-            marks=pytest.mark.upstream(
-                "[sig-node] Variable Expansion should fail substituting values in a volume subpath with backticks [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "/tmp",
-            marks=pytest.mark.upstream(
-                "[sig-node] Variable Expansion should fail substituting values in a volume subpath with absolute path [Conformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] Variable Expansion should fail substituting values in a volume subpath with backticks [Conformance]",
+        "..",
+    ),
+    (
+        "[sig-node] Variable Expansion should fail substituting values in a volume subpath with absolute path [Conformance]",
+        "/tmp",
+    ),
+    needs="R",
 )
 def test_variable_that_leads_out_of_the_volume(kube: Client, namespace: str, sub_path: str) -> None:
     path = f"/api/v1/namespaces/{namespace}/pods"

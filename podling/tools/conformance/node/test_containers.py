@@ -5,6 +5,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.containers import AGNHOST, finish, log, server, start
 from podling.tools.conformance.workloads import condition, container, pod
@@ -117,42 +118,29 @@ def test_restart_policies(kube: Client, namespace: str) -> None:
     eventually(look, "each has ended as its policy says", within=90)
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("fields", "wanted"),
-    [
-        pytest.param(
-            {},
-            "Paused",
-            marks=pytest.mark.upstream(
-                "[sig-node] Containers should use the image defaults if command and args are blank [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            {"args": ["entrypoint-tester", "own"]},
-            "agnhost entrypoint-tester own]",
-            marks=pytest.mark.upstream(
-                "[sig-node] Containers should be able to override the image's default arguments (container cmd) [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            {"command": ["echo", "own command"]},
-            "own command",
-            marks=pytest.mark.upstream(
-                "[sig-node] Containers should be able to override the image's default command (container entrypoint) [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            {"command": ["echo", "own"], "args": ["arguments"]},
-            "own arguments",
-            marks=pytest.mark.upstream(
-                "[sig-node] Containers should be able to override the image's default command and arguments [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] Containers should use the image defaults if command and args are blank [Conformance] [NodeConformance]",
+        {},
+        "Paused",
+    ),
+    (
+        "[sig-node] Containers should be able to override the image's default arguments (container cmd) [Conformance] [NodeConformance]",
+        {"args": ["entrypoint-tester", "own"]},
+        "agnhost entrypoint-tester own]",
+    ),
+    (
+        "[sig-node] Containers should be able to override the image's default command (container entrypoint) [Conformance] [NodeConformance]",
+        {"command": ["echo", "own command"]},
+        "own command",
+    ),
+    (
+        "[sig-node] Containers should be able to override the image's default command and arguments [Conformance] [NodeConformance]",
+        {"command": ["echo", "own"], "args": ["arguments"]},
+        "own arguments",
+    ),
+    needs="R",
 )
 def test_command_of_the_image(kube: Client, namespace: str, fields: Json, wanted: str) -> None:
     spec = pod({"name": "main", "image": AGNHOST, **fields}, restartPolicy="Never")
@@ -160,26 +148,19 @@ def test_command_of_the_image(kube: Client, namespace: str, fields: Json, wanted
     eventually(lambda: log(kube, namespace, "a").strip().endswith(wanted), f"it says {wanted!r}")
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("policy", "phase"),
-    [
-        pytest.param(
-            "Never",
-            "Succeeded",
-            marks=pytest.mark.upstream(
-                "[sig-node] InitContainer should invoke init containers on a RestartNever pod [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            "Always",
-            "Running",
-            marks=pytest.mark.upstream(
-                "[sig-node] InitContainer should invoke init containers on a RestartAlways pod [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] InitContainer should invoke init containers on a RestartNever pod [Conformance] [NodeConformance]",
+        "Never",
+        "Succeeded",
+    ),
+    (
+        "[sig-node] InitContainer should invoke init containers on a RestartAlways pod [Conformance] [NodeConformance]",
+        "Always",
+        "Running",
+    ),
+    needs="P",
 )
 def test_init_containers(kube: Client, namespace: str, policy: str, phase: str) -> None:
     before = [container("true") | {"name": name} for name in ("first", "second")]
@@ -198,32 +179,25 @@ def test_init_containers(kube: Client, namespace: str, policy: str, phase: str) 
     assert ends == [("first", 0), ("second", 0)]
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("policy", "commands", "phase", "restarts", "left"),
-    [
-        pytest.param(
-            "Never",
-            ("true", "false"),
-            "Failed",
-            0,
-            "[second]",
-            marks=pytest.mark.upstream(
-                "[sig-node] InitContainer should not start app containers and fail the pod if init containers fail on a RestartNever pod [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            "Always",
-            ("false", "true"),
-            "Pending",
-            2,
-            "[first second]",
-            marks=pytest.mark.upstream(
-                "[sig-node] InitContainer should not start app containers if init containers fail on a RestartAlways pod [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] InitContainer should not start app containers and fail the pod if init containers fail on a RestartNever pod [Conformance] [NodeConformance]",
+        "Never",
+        ("true", "false"),
+        "Failed",
+        0,
+        "[second]",
+    ),
+    (
+        "[sig-node] InitContainer should not start app containers if init containers fail on a RestartAlways pod [Conformance] [NodeConformance]",
+        "Always",
+        ("false", "true"),
+        "Pending",
+        2,
+        "[first second]",
+    ),
+    needs="P",
 )
 def test_init_container_fails(
     kube: Client,
@@ -403,49 +377,34 @@ def test_log_over_websocket(kube: Client, namespace: str) -> None:
     assert b"".join(messages) == b"container is alive\n"
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("hook", "how"),
-    [
-        pytest.param(
-            "postStart",
-            "exec",
-            marks=pytest.mark.upstream(
-                "[sig-node] Container Lifecycle Hook when create a pod with lifecycle hook should execute poststart exec hook properly [Conformance] [NodeConformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            "postStart",
-            "httpGet",
-            marks=pytest.mark.upstream(
-                "[sig-node] Container Lifecycle Hook when create a pod with lifecycle hook should execute poststart http hook properly [Conformance] [NodeConformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            "preStop",
-            "exec",
-            marks=pytest.mark.upstream(
-                "[sig-node] Container Lifecycle Hook when create a pod with lifecycle hook should execute prestop exec hook properly [Conformance] [NodeConformance]",
-                needs="N",
-            ),
-        ),
-        pytest.param(
-            "preStop",
-            "exec",
-            marks=pytest.mark.upstream(
-                "[sig-node] PreStop should call prestop when killing a pod [Conformance]", needs="N"
-            ),
-        ),
-        pytest.param(
-            "preStop",
-            "httpGet",
-            marks=pytest.mark.upstream(
-                "[sig-node] Container Lifecycle Hook when create a pod with lifecycle hook should execute prestop http hook properly [Conformance] [NodeConformance]",
-                needs="N",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] Container Lifecycle Hook when create a pod with lifecycle hook should execute poststart exec hook properly [Conformance] [NodeConformance]",
+        "postStart",
+        "exec",
+    ),
+    (
+        "[sig-node] Container Lifecycle Hook when create a pod with lifecycle hook should execute poststart http hook properly [Conformance] [NodeConformance]",
+        "postStart",
+        "httpGet",
+    ),
+    (
+        "[sig-node] Container Lifecycle Hook when create a pod with lifecycle hook should execute prestop exec hook properly [Conformance] [NodeConformance]",
+        "preStop",
+        "exec",
+    ),
+    (
+        "[sig-node] PreStop should call prestop when killing a pod [Conformance]",
+        "preStop",
+        "exec",
+    ),
+    (
+        "[sig-node] Container Lifecycle Hook when create a pod with lifecycle hook should execute prestop http hook properly [Conformance] [NodeConformance]",
+        "preStop",
+        "httpGet",
+    ),
+    needs="N",
 )
 def test_hooks(kube: Client, namespace: str, hook: str, how: str) -> None:
     """The lifecycle hook sends a request that another pod receives."""

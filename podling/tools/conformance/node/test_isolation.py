@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.containers import AGNHOST, amount, finish, log, output, start
 from podling.tools.conformance.workloads import condition, container, pod
@@ -13,37 +14,27 @@ Kubectl = Callable[..., str]
 IDS = {"runAsUser": 1001, "runAsGroup": 2002}
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("for_container", "for_pod", "wanted"),
-    [
-        pytest.param(
-            IDS,
-            {},
-            "1001 2002",
-            marks=pytest.mark.upstream(
-                "[sig-node] Security Context should support container.SecurityContext.RunAsUser And container.SecurityContext.RunAsGroup [LinuxOnly] [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            {"runAsUser": 65534},
-            {},
-            "65534",
-            marks=pytest.mark.upstream(
-                "[sig-node] Security Context When creating a container with runAsUser should run the container with uid 65534 [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            {},
-            IDS,
-            "1001 2002",
-            marks=pytest.mark.upstream(
-                "[sig-node] Security Context should support pod.Spec.SecurityContext.RunAsUser And pod.Spec.SecurityContext.RunAsGroup [LinuxOnly] [Conformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] Security Context should support container.SecurityContext.RunAsUser And container.SecurityContext.RunAsGroup [LinuxOnly] [Conformance]",
+        IDS,
+        {},
+        "1001 2002",
+    ),
+    (
+        "[sig-node] Security Context When creating a container with runAsUser should run the container with uid 65534 [LinuxOnly] [Conformance] [NodeConformance]",
+        {"runAsUser": 65534},
+        {},
+        "65534",
+    ),
+    (
+        "[sig-node] Security Context should support pod.Spec.SecurityContext.RunAsUser And pod.Spec.SecurityContext.RunAsGroup [LinuxOnly] [Conformance]",
+        {},
+        IDS,
+        "1001 2002",
+    ),
+    needs="R",
 )
 def test_user(
     kube: Client, namespace: str, for_container: Json, for_pod: Json, wanted: str
@@ -80,26 +71,19 @@ def test_no_escalation(kube: Client, namespace: str) -> None:
     assert (found["NoNewPrivs"], set(found["Uid"].split())) == ("1", {"1000"})
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("read_only", "wanted"),
-    [
-        pytest.param(
-            False,
-            "written",
-            marks=pytest.mark.upstream(
-                "[sig-node] Security Context When creating a pod with readOnlyRootFilesystem should run the container with writable rootfs when readOnlyRootFilesystem=false [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            True,
-            "refused",
-            marks=pytest.mark.upstream(
-                "[sig-node] Kubelet when scheduling a read only busybox container should not write to root filesystem [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] Security Context When creating a pod with readOnlyRootFilesystem should run the container with writable rootfs when readOnlyRootFilesystem=false [Conformance] [NodeConformance]",
+        False,
+        "written",
+    ),
+    (
+        "[sig-node] Kubelet when scheduling a read only busybox container should not write to root filesystem [LinuxOnly] [Conformance] [NodeConformance]",
+        True,
+        "refused",
+    ),
+    needs="R",
 )
 def test_root_filesystem(kube: Client, namespace: str, read_only: bool, wanted: str) -> None:
     command = f"if touch /{namespace} 2> /dev/null; then rm /{namespace}; echo written; else echo refused; fi"
@@ -216,32 +200,25 @@ def check_resized(kube: Client, kubectl: Kubectl, path: str, **wanted: Json) -> 
 CPU, MEMORY = {"requests": {"cpu": "20m"}}, {"requests": {"memory": "20Mi"}}
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("before", "after"),
-    [
-        pytest.param(
-            {"a": CPU, "b": MEMORY, "c": resources("20m 20Mi"), "d": CPU, "e": MEMORY},
-            {
-                "a": {"requests": {"cpu": "25m"}, "limits": {"cpu": "35m"}},
-                "b": {"requests": {"memory": "15Mi"}, "limits": {"memory": "35Mi"}},
-                "c": resources("20m 15Mi"),
-                "d": resources("15m 20Mi"),
-                "e": resources("20m 25Mi"),
-            },
-            marks=pytest.mark.upstream(
-                "[sig-node] Pod InPlace Resize Container burstable pods - extended 6 containers - various operations performed (including adding limits and requests) [MinimumKubeletVersion:1.34] [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            {"a": {"requests": {"cpu": "2m"}, "limits": {"cpu": "10m"}}},
-            {"a": {"requests": {"cpu": "1m"}, "limits": {"cpu": "5m"}}},
-            marks=pytest.mark.upstream(
-                "[sig-node] Pod InPlace Resize Container burstable pods - extended resize with equivalents [MinimumKubeletVersion:1.34] [Conformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] Pod InPlace Resize Container burstable pods - extended 6 containers - various operations performed (including adding limits and requests) [MinimumKubeletVersion:1.34] [Conformance]",
+        {"a": CPU, "b": MEMORY, "c": resources("20m 20Mi"), "d": CPU, "e": MEMORY},
+        {
+            "a": {"requests": {"cpu": "25m"}, "limits": {"cpu": "35m"}},
+            "b": {"requests": {"memory": "15Mi"}, "limits": {"memory": "35Mi"}},
+            "c": resources("20m 15Mi"),
+            "d": resources("15m 20Mi"),
+            "e": resources("20m 25Mi"),
+        },
+    ),
+    (
+        "[sig-node] Pod InPlace Resize Container burstable pods - extended resize with equivalents [MinimumKubeletVersion:1.34] [Conformance]",
+        {"a": {"requests": {"cpu": "2m"}, "limits": {"cpu": "10m"}}},
+        {"a": {"requests": {"cpu": "1m"}, "limits": {"cpu": "5m"}}},
+    ),
+    needs="R",
 )
 def test_resize(kube: Client, kubectl: Kubectl, namespace: str, before: Json, after: Json) -> None:
     path = f"/api/v1/namespaces/{namespace}/pods/a"

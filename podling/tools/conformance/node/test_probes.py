@@ -4,6 +4,7 @@ from datetime import datetime
 
 import pytest
 
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.containers import WHO, start
 from podling.tools.conformance.workloads import condition, container, holds, is_ready, pod
@@ -70,79 +71,56 @@ def probed(command: str, first: str, then: str) -> Json:
     return pod(container(COMMANDS[command], env=WHO, startupProbe=startup, livenessProbe=liveness))
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("command", "probe"),
-    [
-        pytest.param(
-            "web",
-            "http",
-            marks=pytest.mark.upstream(
-                "[sig-node] Probing container should *not* be restarted with a /healthz http liveness probe [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            "grpc",
-            "grpc",
-            marks=pytest.mark.upstream(
-                "[sig-node] Probing container should *not* be restarted with a GRPC liveness probe [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            "failing web",
-            "tcp",
-            marks=pytest.mark.upstream(
-                "[sig-node] Probing container should *not* be restarted with a tcp:8080 liveness probe [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            "file",
-            "cat",
-            marks=pytest.mark.upstream(
-                '[sig-node] Probing container should *not* be restarted with a exec "cat /tmp/health" liveness probe [Conformance] [NodeConformance]',
-                needs="P",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] Probing container should *not* be restarted with a /healthz http liveness probe [Conformance] [NodeConformance]",
+        "web",
+        "http",
+    ),
+    (
+        "[sig-node] Probing container should *not* be restarted with a GRPC liveness probe [Conformance] [NodeConformance]",
+        "grpc",
+        "grpc",
+    ),
+    (
+        "[sig-node] Probing container should *not* be restarted with a tcp:8080 liveness probe [Conformance] [NodeConformance]",
+        "failing web",
+        "tcp",
+    ),
+    (
+        '[sig-node] Probing container should *not* be restarted with a exec "cat /tmp/health" liveness probe [Conformance] [NodeConformance]',
+        "file",
+        "cat",
+    ),
+    needs="P",
 )
 def test_well(kube: Client, namespace: str, command: str, probe: str) -> None:
     start(kube, namespace, "a", probed(command, probe, probe))
     holds(lambda: restarts(kube, namespace) == 0, "never restarted", 12)
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("command", "first", "then"),
-    [
-        pytest.param(
-            "failing web",
-            "http",
-            "http",
-            marks=pytest.mark.upstream(
-                "[sig-node] Probing container should be restarted with a /healthz http liveness probe [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            "grpc",
-            "grpc",
-            "wrong grpc",
-            marks=pytest.mark.upstream(
-                "[sig-node] Probing container should be restarted with a GRPC liveness probe [Conformance] [NodeConformance]",
-                needs="P",
-            ),
-        ),
-        pytest.param(
-            "failing file",
-            "cat",
-            "cat",
-            marks=pytest.mark.upstream(
-                '[sig-node] Probing container should be restarted with a exec "cat /tmp/health" liveness probe [Conformance] [NodeConformance]',
-                needs="P",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] Probing container should be restarted with a /healthz http liveness probe [Conformance] [NodeConformance]",
+        "failing web",
+        "http",
+        "http",
+    ),
+    (
+        "[sig-node] Probing container should be restarted with a GRPC liveness probe [Conformance] [NodeConformance]",
+        "grpc",
+        "grpc",
+        "wrong grpc",
+    ),
+    (
+        '[sig-node] Probing container should be restarted with a exec "cat /tmp/health" liveness probe [Conformance] [NodeConformance]',
+        "failing file",
+        "cat",
+        "cat",
+    ),
+    needs="P",
 )
 def test_unwell(kube: Client, namespace: str, command: str, first: str, then: str) -> None:
     start(kube, namespace, "a", probed(command, first, then))

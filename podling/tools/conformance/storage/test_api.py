@@ -6,6 +6,7 @@ import uuid
 
 import pytest
 
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, StatusError, eventually
 from podling.tools.conformance.operations import check_operations
 from podling.tools.conformance.workloads import NOWHERE, container, pod
@@ -53,50 +54,34 @@ ATTACHMENT = {
 }
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("resource", "body"),
-    [
-        pytest.param(
-            "csidrivers",
-            {"spec": {"volumeLifecycleModes": ["Ephemeral"]}},
-            marks=pytest.mark.upstream(
-                "[sig-storage] CSIInlineVolumes should run through the lifecycle of a CSIDriver [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "csinodes",
-            {"spec": {"drivers": []}},
-            marks=pytest.mark.upstream(
-                "[sig-storage] CSINodes CSI Conformance should run through the lifecycle of a csinode [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "storageclasses",
-            {"provisioner": "example.com/none"},
-            marks=pytest.mark.upstream(
-                "[sig-storage] StorageClasses CSI Conformance should run through the lifecycle of a StorageClass [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "volumeattachments",
-            {"spec": ATTACHMENT},
-            marks=pytest.mark.upstream(
-                "[sig-storage] VolumeAttachment Conformance should run through the lifecycle of a VolumeAttachment [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "volumeattributesclasses",
-            {"driverName": "example.com", "parameters": {"iops": "2"}},
-            marks=pytest.mark.upstream(
-                "[sig-storage] VolumeAttributesClass [FeatureGate:VolumeAttributesClass] should run through the lifecycle of a VolumeAttributesClass [Conformance]",
-                needs="A",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] CSIInlineVolumes should run through the lifecycle of a CSIDriver [Conformance]",
+        "csidrivers",
+        {"spec": {"volumeLifecycleModes": ["Ephemeral"]}},
+    ),
+    (
+        "[sig-storage] CSINodes CSI Conformance should run through the lifecycle of a csinode [Conformance]",
+        "csinodes",
+        {"spec": {"drivers": []}},
+    ),
+    (
+        "[sig-storage] StorageClasses CSI Conformance should run through the lifecycle of a StorageClass [Conformance]",
+        "storageclasses",
+        {"provisioner": "example.com/none"},
+    ),
+    (
+        "[sig-storage] VolumeAttachment Conformance should run through the lifecycle of a VolumeAttachment [Conformance]",
+        "volumeattachments",
+        {"spec": ATTACHMENT},
+    ),
+    (
+        "[sig-storage] VolumeAttributesClass [FeatureGate:VolumeAttributesClass] should run through the lifecycle of a VolumeAttributesClass [Conformance]",
+        "volumeattributesclasses",
+        {"driverName": "example.com", "parameters": {"iops": "2"}},
+    ),
+    needs="A",
 )
 def test_lifecycles(kube: Client, resource: str, body: Json) -> None:
     check_lifecycle(kube, f"{STORAGE}/{resource}", body)
@@ -217,24 +202,17 @@ def test_volume_and_claim(kube: Client, namespace: str) -> None:
             eventually(lambda path=path: not kube.exists(path), f"{path} is gone")
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "resource",
-    [
-        pytest.param(
-            "configmaps",
-            marks=pytest.mark.upstream(
-                "[sig-storage] ConfigMap should be immutable if `immutable` field is set [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "secrets",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Secrets should be immutable if `immutable` field is set [Conformance]",
-                needs="A",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] ConfigMap should be immutable if `immutable` field is set [Conformance]",
+        "configmaps",
+    ),
+    (
+        "[sig-storage] Secrets should be immutable if `immutable` field is set [Conformance]",
+        "secrets",
+    ),
+    needs="A",
 )
 def test_immutable(kube: Client, namespace: str, resource: str) -> None:
     path = f"/api/v1/namespaces/{namespace}/{resource}/a"

@@ -2,6 +2,7 @@
 
 import pytest
 
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.containers import log, output, start
 from podling.tools.conformance.workloads import container, pod
@@ -49,186 +50,119 @@ def reading(command: str, *volumes: Json) -> Json:
     return container(command, volumeMounts=mounts)
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("kind", "case"),
-    [
-        pytest.param(
-            "configMap",
-            "plain",
-            marks=pytest.mark.upstream(
-                "[sig-storage] ConfigMap should be consumable from pods in volume [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap",
-            "mode",
-            marks=pytest.mark.upstream(
-                "[sig-storage] ConfigMap should be consumable from pods in volume with defaultMode set [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap",
-            "mapped",
-            marks=pytest.mark.upstream(
-                "[sig-storage] ConfigMap should be consumable from pods in volume with mappings [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap",
-            "mapped, mode",
-            marks=pytest.mark.upstream(
-                "[sig-storage] ConfigMap should be consumable from pods in volume with mappings and Item mode set [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap",
-            "mapped, user",
-            marks=pytest.mark.upstream(
-                "[sig-storage] ConfigMap should be consumable from pods in volume with mappings as non-root [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap",
-            "user",
-            marks=pytest.mark.upstream(
-                "[sig-storage] ConfigMap should be consumable from pods in volume as non-root [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap in projected",
-            "plain",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected configMap should be consumable from pods in volume [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap in projected",
-            "mode",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected configMap should be consumable from pods in volume with defaultMode set [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap in projected",
-            "mapped",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected configMap should be consumable from pods in volume with mappings [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap in projected",
-            "mapped, mode",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected configMap should be consumable from pods in volume with mappings and Item mode set [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap in projected",
-            "user",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected configMap should be consumable from pods in volume as non-root [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap in projected",
-            "mapped, user",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected configMap should be consumable from pods in volume with mappings as non-root [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret",
-            "plain",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Secrets should be consumable from pods in volume [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret",
-            "mode",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Secrets should be consumable from pods in volume with defaultMode set [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret",
-            "mapped",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Secrets should be consumable from pods in volume with mappings [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret",
-            "mapped, mode",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Secrets should be consumable from pods in volume with mappings and Item Mode set [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret",
-            "user, group, mode",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Secrets should be consumable from pods in volume as non-root with defaultMode and fsGroup set [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret in projected",
-            "plain",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected secret should be consumable from pods in volume [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret in projected",
-            "mode",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected secret should be consumable from pods in volume with defaultMode set [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret in projected",
-            "mapped",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected secret should be consumable from pods in volume with mappings [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret in projected",
-            "mapped, mode",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected secret should be consumable from pods in volume with mappings and Item Mode set [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret in projected",
-            "user, group, mode",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected secret should be consumable from pods in volume as non-root with defaultMode and fsGroup set [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] ConfigMap should be consumable from pods in volume [Conformance] [NodeConformance]",
+        "configMap",
+        "plain",
+    ),
+    (
+        "[sig-storage] ConfigMap should be consumable from pods in volume with defaultMode set [LinuxOnly] [Conformance] [NodeConformance]",
+        "configMap",
+        "mode",
+    ),
+    (
+        "[sig-storage] ConfigMap should be consumable from pods in volume with mappings [Conformance] [NodeConformance]",
+        "configMap",
+        "mapped",
+    ),
+    (
+        "[sig-storage] ConfigMap should be consumable from pods in volume with mappings and Item mode set [LinuxOnly] [Conformance] [NodeConformance]",
+        "configMap",
+        "mapped, mode",
+    ),
+    (
+        "[sig-storage] ConfigMap should be consumable from pods in volume with mappings as non-root [Conformance] [NodeConformance]",
+        "configMap",
+        "mapped, user",
+    ),
+    (
+        "[sig-storage] ConfigMap should be consumable from pods in volume as non-root [Conformance] [NodeConformance]",
+        "configMap",
+        "user",
+    ),
+    (
+        "[sig-storage] Projected configMap should be consumable from pods in volume [Conformance] [NodeConformance]",
+        "configMap in projected",
+        "plain",
+    ),
+    (
+        "[sig-storage] Projected configMap should be consumable from pods in volume with defaultMode set [LinuxOnly] [Conformance] [NodeConformance]",
+        "configMap in projected",
+        "mode",
+    ),
+    (
+        "[sig-storage] Projected configMap should be consumable from pods in volume with mappings [Conformance] [NodeConformance]",
+        "configMap in projected",
+        "mapped",
+    ),
+    (
+        "[sig-storage] Projected configMap should be consumable from pods in volume with mappings and Item mode set [LinuxOnly] [Conformance] [NodeConformance]",
+        "configMap in projected",
+        "mapped, mode",
+    ),
+    (
+        "[sig-storage] Projected configMap should be consumable from pods in volume as non-root [Conformance] [NodeConformance]",
+        "configMap in projected",
+        "user",
+    ),
+    (
+        "[sig-storage] Projected configMap should be consumable from pods in volume with mappings as non-root [Conformance] [NodeConformance]",
+        "configMap in projected",
+        "mapped, user",
+    ),
+    (
+        "[sig-storage] Secrets should be consumable from pods in volume [Conformance] [NodeConformance]",
+        "secret",
+        "plain",
+    ),
+    (
+        "[sig-storage] Secrets should be consumable from pods in volume with defaultMode set [LinuxOnly] [Conformance] [NodeConformance]",
+        "secret",
+        "mode",
+    ),
+    (
+        "[sig-storage] Secrets should be consumable from pods in volume with mappings [Conformance] [NodeConformance]",
+        "secret",
+        "mapped",
+    ),
+    (
+        "[sig-storage] Secrets should be consumable from pods in volume with mappings and Item Mode set [LinuxOnly] [Conformance] [NodeConformance]",
+        "secret",
+        "mapped, mode",
+    ),
+    (
+        "[sig-storage] Secrets should be consumable from pods in volume as non-root with defaultMode and fsGroup set [LinuxOnly] [Conformance] [NodeConformance]",
+        "secret",
+        "user, group, mode",
+    ),
+    (
+        "[sig-storage] Projected secret should be consumable from pods in volume [Conformance] [NodeConformance]",
+        "secret in projected",
+        "plain",
+    ),
+    (
+        "[sig-storage] Projected secret should be consumable from pods in volume with defaultMode set [LinuxOnly] [Conformance] [NodeConformance]",
+        "secret in projected",
+        "mode",
+    ),
+    (
+        "[sig-storage] Projected secret should be consumable from pods in volume with mappings [Conformance] [NodeConformance]",
+        "secret in projected",
+        "mapped",
+    ),
+    (
+        "[sig-storage] Projected secret should be consumable from pods in volume with mappings and Item Mode set [LinuxOnly] [Conformance] [NodeConformance]",
+        "secret in projected",
+        "mapped, mode",
+    ),
+    (
+        "[sig-storage] Projected secret should be consumable from pods in volume as non-root with defaultMode and fsGroup set [LinuxOnly] [Conformance] [NodeConformance]",
+        "secret in projected",
+        "user, group, mode",
+    ),
+    needs="R",
 )
 def test_file(kube: Client, namespace: str, kind: str, case: str) -> None:
     create(kube, namespace, kind)
@@ -244,38 +178,25 @@ def test_file(kube: Client, namespace: str, kind: str, case: str) -> None:
     assert int(user) == security.get("runAsUser", int(user))
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "kind",
-    [
-        pytest.param(
-            "configMap",
-            marks=pytest.mark.upstream(
-                "[sig-storage] ConfigMap should be consumable in multiple volumes in the same pod [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap in projected",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected configMap should be consumable in multiple volumes in the same pod [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Secrets should be consumable in multiple volumes in a pod [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret in projected",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected secret should be consumable in multiple volumes in a pod [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] ConfigMap should be consumable in multiple volumes in the same pod [Conformance] [NodeConformance]",
+        "configMap",
+    ),
+    (
+        "[sig-storage] Projected configMap should be consumable in multiple volumes in the same pod [Conformance] [NodeConformance]",
+        "configMap in projected",
+    ),
+    (
+        "[sig-storage] Secrets should be consumable in multiple volumes in a pod [Conformance] [NodeConformance]",
+        "secret",
+    ),
+    (
+        "[sig-storage] Projected secret should be consumable in multiple volumes in a pod [Conformance] [NodeConformance]",
+        "secret in projected",
+    ),
+    needs="R",
 )
 def test_two_volumes_of_the_same(kube: Client, namespace: str, kind: str) -> None:
     create(kube, namespace, kind)
@@ -289,24 +210,17 @@ def test_two_volumes_of_the_same(kube: Client, namespace: str, kind: str) -> Non
     assert said == "valuevalue"
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "kind",
-    [
-        pytest.param(
-            "configMap in projected",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected configMap updates should be reflected in volume [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap",
-            marks=pytest.mark.upstream(
-                "[sig-storage] ConfigMap updates should be reflected in volume [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] Projected configMap updates should be reflected in volume [Conformance] [NodeConformance]",
+        "configMap in projected",
+    ),
+    (
+        "[sig-storage] ConfigMap updates should be reflected in volume [Conformance] [NodeConformance]",
+        "configMap",
+    ),
+    needs="R",
 )
 def test_update(kube: Client, namespace: str, kind: str) -> None:
     path = create(kube, namespace, kind)
@@ -321,38 +235,25 @@ def test_update(kube: Client, namespace: str, kind: str) -> None:
         )
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "kind",
-    [
-        pytest.param(
-            "configMap",
-            marks=pytest.mark.upstream(
-                "[sig-storage] ConfigMap optional updates should be reflected in volume [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap in projected",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected configMap optional updates should be reflected in volume [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Secrets optional updates should be reflected in volume [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret in projected",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected secret optional updates should be reflected in volume [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] ConfigMap optional updates should be reflected in volume [Conformance] [NodeConformance]",
+        "configMap",
+    ),
+    (
+        "[sig-storage] Projected configMap optional updates should be reflected in volume [Conformance] [NodeConformance]",
+        "configMap in projected",
+    ),
+    (
+        "[sig-storage] Secrets optional updates should be reflected in volume [Conformance] [NodeConformance]",
+        "secret",
+    ),
+    (
+        "[sig-storage] Projected secret optional updates should be reflected in volume [Conformance] [NodeConformance]",
+        "secret in projected",
+    ),
+    needs="R",
 )
 def test_optional(kube: Client, namespace: str, kind: str) -> None:
     """While the pod runs, one optional source is deleted, one is changed and one is created."""

@@ -2,8 +2,7 @@
 
 from math import ceil
 
-import pytest
-
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.containers import amount, finish, log, output, start
 from podling.tools.conformance.workloads import container, pod
@@ -34,82 +33,57 @@ def reading(command: str = "cat /v/fact", **fields: object) -> Json:
     return container(command, volumeMounts=[{"name": "v", "mountPath": "/v"}], **fields)
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("projected", "name", "wanted"),
-    [
-        pytest.param(
-            False,
-            "limits.cpu",
-            2,
-            marks=pytest.mark.upstream(
-                "[sig-storage] Downward API volume should provide container's cpu limit [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            False,
-            "requests.cpu",
-            1,
-            marks=pytest.mark.upstream(
-                "[sig-storage] Downward API volume should provide container's cpu request [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            False,
-            "limits.memory",
-            64 << 20,
-            marks=pytest.mark.upstream(
-                "[sig-storage] Downward API volume should provide container's memory limit [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            False,
-            "requests.memory",
-            32 << 20,
-            marks=pytest.mark.upstream(
-                "[sig-storage] Downward API volume should provide container's memory request [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            True,
-            "limits.cpu",
-            2,
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected downwardAPI should provide container's cpu limit [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            True,
-            "requests.cpu",
-            1,
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected downwardAPI should provide container's cpu request [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            True,
-            "limits.memory",
-            64 << 20,
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected downwardAPI should provide container's memory limit [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            True,
-            "requests.memory",
-            32 << 20,
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected downwardAPI should provide container's memory request [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] Downward API volume should provide container's cpu limit [Conformance] [NodeConformance]",
+        False,
+        "limits.cpu",
+        2,
+    ),
+    (
+        "[sig-storage] Downward API volume should provide container's cpu request [Conformance] [NodeConformance]",
+        False,
+        "requests.cpu",
+        1,
+    ),
+    (
+        "[sig-storage] Downward API volume should provide container's memory limit [Conformance] [NodeConformance]",
+        False,
+        "limits.memory",
+        64 << 20,
+    ),
+    (
+        "[sig-storage] Downward API volume should provide container's memory request [Conformance] [NodeConformance]",
+        False,
+        "requests.memory",
+        32 << 20,
+    ),
+    (
+        "[sig-storage] Projected downwardAPI should provide container's cpu limit [Conformance] [NodeConformance]",
+        True,
+        "limits.cpu",
+        2,
+    ),
+    (
+        "[sig-storage] Projected downwardAPI should provide container's cpu request [Conformance] [NodeConformance]",
+        True,
+        "requests.cpu",
+        1,
+    ),
+    (
+        "[sig-storage] Projected downwardAPI should provide container's memory limit [Conformance] [NodeConformance]",
+        True,
+        "limits.memory",
+        64 << 20,
+    ),
+    (
+        "[sig-storage] Projected downwardAPI should provide container's memory request [Conformance] [NodeConformance]",
+        True,
+        "requests.memory",
+        32 << 20,
+    ),
+    needs="R",
 )
 def test_resource(kube: Client, namespace: str, projected: bool, name: str, wanted: int) -> None:
     volumes = volume(projected, resource(name))
@@ -118,42 +92,29 @@ def test_resource(kube: Client, namespace: str, projected: bool, name: str, want
     )
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("projected", "name"),
-    [
-        pytest.param(
-            False,
-            "cpu",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Downward API volume should provide node allocatable (cpu) as default cpu limit if the limit is not set [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            False,
-            "memory",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Downward API volume should provide node allocatable (memory) as default memory limit if the limit is not set [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            True,
-            "cpu",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected downwardAPI should provide node allocatable (cpu) as default cpu limit if the limit is not set [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            True,
-            "memory",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected downwardAPI should provide node allocatable (memory) as default memory limit if the limit is not set [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] Downward API volume should provide node allocatable (cpu) as default cpu limit if the limit is not set [Conformance] [NodeConformance]",
+        False,
+        "cpu",
+    ),
+    (
+        "[sig-storage] Downward API volume should provide node allocatable (memory) as default memory limit if the limit is not set [Conformance] [NodeConformance]",
+        False,
+        "memory",
+    ),
+    (
+        "[sig-storage] Projected downwardAPI should provide node allocatable (cpu) as default cpu limit if the limit is not set [Conformance] [NodeConformance]",
+        True,
+        "cpu",
+    ),
+    (
+        "[sig-storage] Projected downwardAPI should provide node allocatable (memory) as default memory limit if the limit is not set [Conformance] [NodeConformance]",
+        True,
+        "memory",
+    ),
+    needs="R",
 )
 def test_without_a_limit_the_node_is_the_limit(
     kube: Client, namespace: str, projected: bool, name: str
@@ -165,70 +126,51 @@ def test_without_a_limit_the_node_is_the_limit(
     assert log(kube, namespace, ended["metadata"]["name"]).strip() == str(ceil(amount(has)))
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("projected", "for_volume", "for_item", "mode"),
-    [
-        pytest.param(
-            False,
-            {},
-            {},
-            "644",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Downward API volume should provide podname only [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            False,
-            {"defaultMode": 0o400},
-            {},
-            "400",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Downward API volume should set DefaultMode on files [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            False,
-            {},
-            {"mode": 0o400},
-            "400",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Downward API volume should set mode on item file [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            True,
-            {},
-            {},
-            "644",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected downwardAPI should provide podname only [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            True,
-            {"defaultMode": 0o400},
-            {},
-            "400",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected downwardAPI should set DefaultMode on files [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            True,
-            {},
-            {"mode": 0o400},
-            "400",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected downwardAPI should set mode on item file [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] Downward API volume should provide podname only [Conformance] [NodeConformance]",
+        False,
+        {},
+        {},
+        "644",
+    ),
+    (
+        "[sig-storage] Downward API volume should set DefaultMode on files [LinuxOnly] [Conformance] [NodeConformance]",
+        False,
+        {"defaultMode": 0o400},
+        {},
+        "400",
+    ),
+    (
+        "[sig-storage] Downward API volume should set mode on item file [LinuxOnly] [Conformance] [NodeConformance]",
+        False,
+        {},
+        {"mode": 0o400},
+        "400",
+    ),
+    (
+        "[sig-storage] Projected downwardAPI should provide podname only [Conformance] [NodeConformance]",
+        True,
+        {},
+        {},
+        "644",
+    ),
+    (
+        "[sig-storage] Projected downwardAPI should set DefaultMode on files [LinuxOnly] [Conformance] [NodeConformance]",
+        True,
+        {"defaultMode": 0o400},
+        {},
+        "400",
+    ),
+    (
+        "[sig-storage] Projected downwardAPI should set mode on item file [LinuxOnly] [Conformance] [NodeConformance]",
+        True,
+        {},
+        {"mode": 0o400},
+        "400",
+    ),
+    needs="R",
 )
 def test_name(
     kube: Client, namespace: str, projected: bool, for_volume: Json, for_item: Json, mode: str
@@ -241,42 +183,29 @@ def test_name(
     assert log(kube, namespace, name).split() == [name, mode]
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("projected", "part"),
-    [
-        pytest.param(
-            False,
-            "labels",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Downward API volume should update labels on modification [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            False,
-            "annotations",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Downward API volume should update annotations on modification [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            True,
-            "labels",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected downwardAPI should update labels on modification [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            True,
-            "annotations",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Projected downwardAPI should update annotations on modification [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] Downward API volume should update labels on modification [Conformance] [NodeConformance]",
+        False,
+        "labels",
+    ),
+    (
+        "[sig-storage] Downward API volume should update annotations on modification [Conformance] [NodeConformance]",
+        False,
+        "annotations",
+    ),
+    (
+        "[sig-storage] Projected downwardAPI should update labels on modification [Conformance] [NodeConformance]",
+        True,
+        "labels",
+    ),
+    (
+        "[sig-storage] Projected downwardAPI should update annotations on modification [Conformance] [NodeConformance]",
+        True,
+        "annotations",
+    ),
+    needs="R",
 )
 def test_update(kube: Client, namespace: str, projected: bool, part: str) -> None:
     loop = reading("while :; do cat /v/fact; echo; sleep 1; done")

@@ -2,6 +2,7 @@
 
 import pytest
 
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.containers import output
 from podling.tools.conformance.workloads import container, is_ready, pod
@@ -23,118 +24,81 @@ def check_says(
     assert medium == "default" or said[-1] == "tmpfs"
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("user", "mode", "medium"),
-    [
-        pytest.param(
-            0,
-            "0644",
-            "default",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes should support (root,0644,default) [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            0,
-            "0644",
-            "tmpfs",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes should support (root,0644,tmpfs) [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            0,
-            "0666",
-            "default",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes should support (root,0666,default) [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            0,
-            "0666",
-            "tmpfs",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes should support (root,0666,tmpfs) [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            0,
-            "0777",
-            "default",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes should support (root,0777,default) [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            0,
-            "0777",
-            "tmpfs",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes should support (root,0777,tmpfs) [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            1001,
-            "0644",
-            "default",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes should support (non-root,0644,default) [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            1001,
-            "0644",
-            "tmpfs",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes should support (non-root,0644,tmpfs) [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            1001,
-            "0666",
-            "default",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes should support (non-root,0666,default) [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            1001,
-            "0666",
-            "tmpfs",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes should support (non-root,0666,tmpfs) [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            1001,
-            "0777",
-            "tmpfs",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes should support (non-root,0777,tmpfs) [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            1001,
-            "0777",
-            "default",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes should support (non-root,0777,default) [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] EmptyDir volumes should support (root,0644,default) [LinuxOnly] [Conformance] [NodeConformance]",
+        0,
+        "0644",
+        "default",
+    ),
+    (
+        "[sig-storage] EmptyDir volumes should support (root,0644,tmpfs) [LinuxOnly] [Conformance] [NodeConformance]",
+        0,
+        "0644",
+        "tmpfs",
+    ),
+    (
+        "[sig-storage] EmptyDir volumes should support (root,0666,default) [LinuxOnly] [Conformance] [NodeConformance]",
+        0,
+        "0666",
+        "default",
+    ),
+    (
+        "[sig-storage] EmptyDir volumes should support (root,0666,tmpfs) [LinuxOnly] [Conformance] [NodeConformance]",
+        0,
+        "0666",
+        "tmpfs",
+    ),
+    (
+        "[sig-storage] EmptyDir volumes should support (root,0777,default) [LinuxOnly] [Conformance] [NodeConformance]",
+        0,
+        "0777",
+        "default",
+    ),
+    (
+        "[sig-storage] EmptyDir volumes should support (root,0777,tmpfs) [LinuxOnly] [Conformance] [NodeConformance]",
+        0,
+        "0777",
+        "tmpfs",
+    ),
+    (
+        "[sig-storage] EmptyDir volumes should support (non-root,0644,default) [LinuxOnly] [Conformance] [NodeConformance]",
+        1001,
+        "0644",
+        "default",
+    ),
+    (
+        "[sig-storage] EmptyDir volumes should support (non-root,0644,tmpfs) [LinuxOnly] [Conformance] [NodeConformance]",
+        1001,
+        "0644",
+        "tmpfs",
+    ),
+    (
+        "[sig-storage] EmptyDir volumes should support (non-root,0666,default) [LinuxOnly] [Conformance] [NodeConformance]",
+        1001,
+        "0666",
+        "default",
+    ),
+    (
+        "[sig-storage] EmptyDir volumes should support (non-root,0666,tmpfs) [LinuxOnly] [Conformance] [NodeConformance]",
+        1001,
+        "0666",
+        "tmpfs",
+    ),
+    (
+        "[sig-storage] EmptyDir volumes should support (non-root,0777,tmpfs) [LinuxOnly] [Conformance] [NodeConformance]",
+        1001,
+        "0777",
+        "tmpfs",
+    ),
+    (
+        "[sig-storage] EmptyDir volumes should support (non-root,0777,default) [LinuxOnly] [Conformance] [NodeConformance]",
+        1001,
+        "0777",
+        "default",
+    ),
+    needs="R",
 )
 def test_file_in_an_empty_volume(
     kube: Client, namespace: str, user: int, mode: str, medium: str
@@ -151,24 +115,17 @@ def test_file_in_an_empty_volume(
     )
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "medium",
-    [
-        pytest.param(
-            "default",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes volume on default medium should have the correct mode [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "tmpfs",
-            marks=pytest.mark.upstream(
-                "[sig-storage] EmptyDir volumes volume on tmpfs should have the correct mode [LinuxOnly] [Conformance] [NodeConformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] EmptyDir volumes volume on default medium should have the correct mode [LinuxOnly] [Conformance] [NodeConformance]",
+        "default",
+    ),
+    (
+        "[sig-storage] EmptyDir volumes volume on tmpfs should have the correct mode [LinuxOnly] [Conformance] [NodeConformance]",
+        "tmpfs",
+    ),
+    needs="R",
 )
 def test_mode_of_an_empty_volume(kube: Client, namespace: str, medium: str) -> None:
     # Only the permissions count: a tmpfs also has the sticky bit.
@@ -249,50 +206,34 @@ def test_fifty_config_maps_in_five_pods(kube: Client, namespace: str) -> None:
     )
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("source", "path"),
-    [
-        pytest.param(
-            "configMap",
-            "/file",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Subpath Atomic writer volumes should support subpaths with configmap pod [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "configMap",
-            "/etc/resolv.conf",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Subpath Atomic writer volumes should support subpaths with configmap pod with mountPath of existing file [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "projected",
-            "/file",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Subpath Atomic writer volumes should support subpaths with projected pod [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "secret",
-            "/file",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Subpath Atomic writer volumes should support subpaths with secret pod [Conformance]",
-                needs="R",
-            ),
-        ),
-        pytest.param(
-            "downwardAPI",
-            "/file",
-            marks=pytest.mark.upstream(
-                "[sig-storage] Subpath Atomic writer volumes should support subpaths with downward pod [Conformance]",
-                needs="R",
-            ),
-        ),
-    ],
+    (
+        "[sig-storage] Subpath Atomic writer volumes should support subpaths with configmap pod [Conformance]",
+        "configMap",
+        "/file",
+    ),
+    (
+        "[sig-storage] Subpath Atomic writer volumes should support subpaths with configmap pod with mountPath of existing file [Conformance]",
+        "configMap",
+        "/etc/resolv.conf",
+    ),
+    (
+        "[sig-storage] Subpath Atomic writer volumes should support subpaths with projected pod [Conformance]",
+        "projected",
+        "/file",
+    ),
+    (
+        "[sig-storage] Subpath Atomic writer volumes should support subpaths with secret pod [Conformance]",
+        "secret",
+        "/file",
+    ),
+    (
+        "[sig-storage] Subpath Atomic writer volumes should support subpaths with downward pod [Conformance]",
+        "downwardAPI",
+        "/file",
+    ),
+    needs="R",
 )
 def test_single_file(kube: Client, namespace: str, source: str, path: str) -> None:
     kube.create(
