@@ -140,6 +140,10 @@ class Client:
     def delete(self, path: str, body: Json | None = None, **query: Any) -> Json:
         return self._json("DELETE", path, body, query=query)
 
+    def names(self, path: str, **query: Any) -> list[str]:
+        """Return the names of a collection's objects, in the server's order."""
+        return [found["metadata"]["name"] for found in self.get(path, **query)["items"]]
+
     def exists(self, path: str) -> bool:
         """Return whether a GET finds the object. Errors other than 404 are raised."""
         try:

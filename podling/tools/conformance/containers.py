@@ -59,6 +59,10 @@ for _ in range(int(times)):
 """
 
 
+def pods(namespace: str) -> str:
+    return f"/api/v1/namespaces/{namespace}/pods"
+
+
 def server(*ports: int, **fields: object) -> Json:
     """Return a container that responds on each port, over HTTP and UDP, with its pod and the
     request.
@@ -73,9 +77,17 @@ def server(*ports: int, **fields: object) -> Json:
     }
 
 
+def create_data(kube: Client, namespace: str, resource: str, name: str, data: Json) -> str:
+    """Store text for pods to read in one of `configmaps` or `secrets`, and return its API path."""
+    path = f"/api/v1/namespaces/{namespace}/{resource}"
+    field = "stringData" if resource == "secrets" else "data"
+    kube.create(path, {"metadata": {"name": name}, field: data})
+    return f"{path}/{name}"
+
+
 def start(kube: Client, namespace: str, name: str, spec: Json, **metadata: object) -> Json:
     """Create a pod, wait until it is ready, and return it."""
-    path = f"/api/v1/namespaces/{namespace}/pods"
+    path = pods(namespace)
     kube.create(path, {"metadata": {"name": name, **metadata}, "spec": spec})
 
     def look() -> Json:
@@ -98,7 +110,7 @@ def finish(
     kube: Client, namespace: str, spec: Json, phase: str = "Succeeded", **metadata: object
 ) -> Json:
     """Run a pod once, wait until it reaches `phase`, and return it."""
-    path = f"/api/v1/namespaces/{namespace}/pods"
+    path = pods(namespace)
     body = {
         "metadata": {"generateName": "once-", **metadata},
         "spec": {"restartPolicy": "Never", **spec},

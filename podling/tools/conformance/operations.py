@@ -75,6 +75,10 @@ def check_operations(
     assert versions == sorted(versions)
 
 
+def labelled(word: str) -> Json:
+    return {"metadata": {"labels": {"word": word}}}
+
+
 def merge(found: Json, change: Json) -> None:
     """Apply a merge patch to `found` locally, in place."""
     for key, value in change.items():

@@ -15,6 +15,14 @@ NOWHERE = {"nodeSelector": {"conformance.test/node": "none"}}
 """Pod spec fields that match no node, so the pod stays pending and never becomes available."""
 
 
+def replica_sets(namespace: str) -> str:
+    return f"/apis/apps/v1/namespaces/{namespace}/replicasets"
+
+
+def controllers(namespace: str) -> str:
+    return f"/api/v1/namespaces/{namespace}/replicationcontrollers"
+
+
 def container(command: str = "sleep 3600", **fields: object) -> Json:
     return {"name": "main", "image": IMAGE, "command": ["sh", "-c", command], **fields}
 
@@ -41,6 +49,14 @@ def workload(
     return {
         "metadata": {"name": name, "labels": labels},
         "spec": {"selector": selector, "template": template(labels, spec), **fields},
+    }
+
+
+def replication_controller(name: str, replicas: int, spec: Json | None = None) -> Json:
+    """Return a ReplicationController whose selector defaults to its template's labels."""
+    return {
+        "metadata": {"name": name},
+        "spec": {"replicas": replicas, "template": template({"app": name}, spec)},
     }
 
 

@@ -144,9 +144,7 @@ def test_extension_server(kube: Client, namespace: str, extension: str) -> None:
         assert (
             kube.patch(path, {"spec": {"versionPriority": 400}})["spec"]["versionPriority"] == 400
         )
-        assert path.rsplit("/", 1)[1] in [
-            found["metadata"]["name"] for found in kube.get(SERVICES)["items"]
-        ]
+        assert path.rsplit("/", 1)[1] in kube.names(SERVICES)
     finally:
         kube.delete(path)
     eventually(lambda: not kube.exists(f"/apis/{group}/v1alpha1"), "the group is no longer served")

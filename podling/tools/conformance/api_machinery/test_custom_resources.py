@@ -242,9 +242,7 @@ def test_custom_resources_are_selected_by_their_fields(kube: Client, namespace: 
         v1, v2 = things.path("v1", namespace), things.path("v2", namespace)
 
         def names(path: str, selector: str) -> set[str]:
-            return {
-                one["metadata"]["name"] for one in kube.get(path, fieldSelector=selector)["items"]
-            }
+            return set(kube.names(path, fieldSelector=selector))
 
         # What each selector shows at first, by a plain watch and by one that follows a list.
         selections = {

@@ -5,27 +5,20 @@ import pytest
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.workloads import (
     controller,
+    controllers,
     holds,
     pod,
     pods,
     ready_pods,
+    replication_controller,
     settled,
-    template,
     workload,
 )
 
 
-def controllers(namespace: str) -> str:
-    return f"/api/v1/namespaces/{namespace}/replicationcontrollers"
-
-
 def create_controller(kube: Client, namespace: str, name: str, replicas: int) -> Json:
     """Create a ReplicationController and wait until it has created all its pods."""
-    body = {
-        "metadata": {"name": name},
-        "spec": {"replicas": replicas, "template": template({"app": name})},
-    }
-    kube.create(controllers(namespace), body)
+    kube.create(controllers(namespace), replication_controller(name, replicas))
     return settled(kube, f"{controllers(namespace)}/{name}", replicas=replicas)
 
 

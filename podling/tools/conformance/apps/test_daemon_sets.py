@@ -197,9 +197,7 @@ def test_list_and_delete_collection(kube: Client, namespace: str) -> None:
     kube.create(apps(namespace), workload("agent", labels={"app": namespace}))
     covers(kube, namespace, every_node(kube))
     everywhere = "/apis/apps/v1/daemonsets"
-    assert [found["metadata"]["name"] for found in kube.get(everywhere, **ours)["items"]] == [
-        "agent"
-    ]
+    assert kube.names(everywhere, **ours) == ["agent"]
     kube.delete(apps(namespace), {"gracePeriodSeconds": 1}, **ours)
     assert kube.get(everywhere, **ours)["items"] == []
 

@@ -14,6 +14,7 @@ from podling.tools.conformance.workloads import (
     controller,
     history,
     pod,
+    replica_sets,
     settled,
     workload,
 )
@@ -24,10 +25,6 @@ OTHER = pod(container(image=OTHER_IMAGE))
 
 def deployments(namespace: str) -> str:
     return f"/apis/apps/v1/namespaces/{namespace}/deployments"
-
-
-def replica_sets(namespace: str) -> str:
-    return f"/apis/apps/v1/namespaces/{namespace}/replicasets"
 
 
 def complete(kube: Client, namespace: str, replicas: int, name: str = "web") -> Json:

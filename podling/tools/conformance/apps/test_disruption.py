@@ -22,9 +22,7 @@ def budget(name: str, labels: Json | None = None, **spec: object) -> Json:
 
 
 def names(kube: Client, path: str, selector: str) -> list[str]:
-    return sorted(
-        found["metadata"]["name"] for found in kube.get(path, labelSelector=selector)["items"]
-    )
+    return sorted(kube.names(path, labelSelector=selector))
 
 
 def evict(kube: Client, namespace: str, name: str) -> None:

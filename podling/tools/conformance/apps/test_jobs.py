@@ -135,9 +135,7 @@ def test_lifecycle_from_suspended(kube: Client, namespace: str) -> None:
         found["metadata"].setdefault("annotations", {})["step"] = "updated"
 
     assert kube.update_on_conflict(path, resume)["metadata"]["annotations"]["step"] == "updated"
-    assert [
-        found["metadata"]["name"] for found in kube.get("/apis/batch/v1/jobs", **ours)["items"]
-    ] == ["work"]
+    assert kube.names("/apis/batch/v1/jobs", **ours) == ["work"]
     assert finished(kube, namespace, "Complete", "CompletionsReached")["succeeded"] == 4
 
     kube.delete(jobs(namespace), {"propagationPolicy": "Background"}, **ours)

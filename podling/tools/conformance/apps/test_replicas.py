@@ -9,12 +9,14 @@ from podling.tools.conformance.workloads import (
     condition,
     container,
     controller,
+    controllers,
     history,
     pod,
     pods,
     ready_pods,
+    replica_sets,
+    replication_controller,
     settled,
-    template,
     workload,
 )
 
@@ -26,22 +28,6 @@ TELLS_ITS_NAME = container(
         for name, field in (("NAME", "metadata.name"), ("IP", "status.podIP"))
     ],
 )
-
-
-def replica_sets(namespace: str) -> str:
-    return f"/apis/apps/v1/namespaces/{namespace}/replicasets"
-
-
-def controllers(namespace: str) -> str:
-    return f"/api/v1/namespaces/{namespace}/replicationcontrollers"
-
-
-def replication_controller(name: str, replicas: int, spec: Json | None = None) -> Json:
-    """Return a ReplicationController whose selector defaults to its template's labels."""
-    return {
-        "metadata": {"name": name},
-        "spec": {"replicas": replicas, "template": template({"app": name}, spec)},
-    }
 
 
 def check_each_tells_its_name(kube: Client, namespace: str, count: int) -> None:
@@ -101,7 +87,7 @@ def test_list_and_delete_collection(kube: Client, namespace: str) -> None:
     kube.create(replica_sets(namespace), workload("web", labels={"app": namespace}, replicas=3))
     settled(kube, f"{replica_sets(namespace)}/web", readyReplicas=3)
     everywhere = "/apis/apps/v1/replicasets"
-    assert [found["metadata"]["name"] for found in kube.get(everywhere, **ours)["items"]] == ["web"]
+    assert kube.names(everywhere, **ours) == ["web"]
     kube.delete(replica_sets(namespace), {"gracePeriodSeconds": 1}, **ours)
     assert kube.get(everywhere, **ours)["items"] == []
 

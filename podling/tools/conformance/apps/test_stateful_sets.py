@@ -234,7 +234,7 @@ def test_list_patch_and_delete_collection(kube: Client, namespace: str) -> None:
         "main",
     ]
     everywhere = "/apis/apps/v1/statefulsets"
-    assert [one["metadata"]["name"] for one in kube.get(everywhere, **ours)["items"]] == ["web"]
+    assert kube.names(everywhere, **ours) == ["web"]
     kube.delete(stateful_sets(namespace), {"gracePeriodSeconds": 1}, **ours)
     assert kube.get(everywhere, **ours)["items"] == []
 

@@ -32,18 +32,14 @@ def event(namespace: str, name: str) -> Json:
     }
 
 
-def names(kube: Client, path: str, **selected: str) -> list[str]:
-    return [found["metadata"]["name"] for found in kube.get(path, **selected)["items"]]
-
-
 def check_collection(kube: Client, namespace: str, path: str, *bodies: Json) -> None:
     """Check that the events are listed by their label and deleted by it."""
     mine = {"labelSelector": f"of={namespace}"}
     for body in bodies:
         kube.create(path, body)
-    assert names(kube, path, **mine) == [body["metadata"]["name"] for body in bodies]
+    assert kube.names(path, **mine) == [body["metadata"]["name"] for body in bodies]
     kube.delete(path, **mine)
-    assert names(kube, path, **mine) == []
+    assert kube.names(path, **mine) == []
 
 
 def check_series(kube: Client, path: str) -> None:
@@ -71,12 +67,12 @@ def check_series(kube: Client, path: str) -> None:
 def test_core_lifecycle(kube: Client, namespace: str) -> None:
     path, mine = f"/api/v1/namespaces/{namespace}/events", {"labelSelector": f"of={namespace}"}
     kube.create(path, core(namespace, "a"))
-    assert names(kube, "/api/v1/events", **mine) == ["a"]
+    assert kube.names("/api/v1/events", **mine) == ["a"]
     kube.patch(f"{path}/a", {"message": "second"}, "strategic")
     assert kube.get(f"{path}/a")["message"] == "second"
     check_series(kube, f"{path}/a")
     kube.delete(f"{path}/a")
-    assert names(kube, "/api/v1/events", **mine) == []
+    assert kube.names("/api/v1/events", **mine) == []
 
 
 @pytest.mark.upstream(
@@ -97,14 +93,14 @@ def test_lifecycle(kube: Client, namespace: str) -> None:
     api, mine = "/apis/events.k8s.io/v1", {"labelSelector": f"of={namespace}"}
     path = f"{api}/namespaces/{namespace}/events"
     kube.create(path, event(namespace, "a"))
-    assert names(kube, f"{api}/events", **mine) == names(kube, path, **mine) == ["a"]
-    assert names(kube, path, fieldSelector="reportingController=test-controller") == ["a"]
-    assert names(
-        kube, f"/api/v1/namespaces/{namespace}/events", fieldSelector="source=test-controller"
+    assert kube.names(f"{api}/events", **mine) == kube.names(path, **mine) == ["a"]
+    assert kube.names(path, fieldSelector="reportingController=test-controller") == ["a"]
+    assert kube.names(
+        f"/api/v1/namespaces/{namespace}/events", fieldSelector="source=test-controller"
     ) == ["a"]
     check_series(kube, f"{path}/a")
     kube.delete(f"{path}/a")
-    assert names(kube, f"{api}/events", **mine) == names(kube, path, **mine) == []
+    assert kube.names(f"{api}/events", **mine) == kube.names(path, **mine) == []
 
 
 @pytest.mark.upstream(

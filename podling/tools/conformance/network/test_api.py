@@ -11,7 +11,7 @@ import pytest
 from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
 from podling.tools.conformance.containers import start
-from podling.tools.conformance.operations import check_operations
+from podling.tools.conformance.operations import check_operations, labelled
 from podling.tools.conformance.services import (
     Found,
     endpoints,
@@ -23,10 +23,6 @@ from podling.tools.conformance.services import (
 from podling.tools.conformance.workloads import condition, container, history, pod
 
 NETWORKING = "/apis/networking.k8s.io/v1"
-
-
-def labelled(word: str) -> Json:
-    return {"metadata": {"labels": {"word": word}}}
 
 
 @pytest.mark.upstream(
@@ -148,7 +144,7 @@ def test_service_cidr(kube: Client) -> None:
     found = kube.get(f"{path}/kubernetes")
     status = kube.get(f"{path}/kubernetes/status")
     assert (status["kind"], status["metadata"]["uid"]) == ("ServiceCIDR", found["metadata"]["uid"])
-    assert "kubernetes" in [one["metadata"]["name"] for one in kube.get(path)["items"]]
+    assert "kubernetes" in kube.names(path)
     with kube.watch(path) as events:
         assert next(events)["type"] == "ADDED"
     address = kube.get("/api/v1/namespaces/default/services/kubernetes")["spec"]["clusterIP"]
@@ -304,5 +300,4 @@ def test_services_deleted(kube: Client, namespace: str) -> None:
         body["metadata"]["labels"] = {"fate": fate}
         kube.create(services(namespace), body)
     kube.delete(services(namespace), labelSelector="fate=delete")
-    left = kube.get(services(namespace))["items"]
-    assert [found["metadata"]["name"] for found in left] == ["c"]
+    assert kube.names(services(namespace)) == ["c"]

@@ -8,18 +8,10 @@ import pytest
 
 from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, StatusError, eventually
-from podling.tools.conformance.operations import check_operations
+from podling.tools.conformance.operations import check_operations, labelled
 from podling.tools.conformance.workloads import NOWHERE, condition, container, pod, template
 
 RUNTIME_CLASSES = "/apis/node.k8s.io/v1/runtimeclasses"
-
-
-def labelled(word: str) -> Json:
-    return {"metadata": {"labels": {"word": word}}}
-
-
-def names(kube: Client, path: str, **selected: str) -> list[str]:
-    return [found["metadata"]["name"] for found in kube.get(path, **selected)["items"]]
 
 
 @pytest.mark.upstream("[sig-node] Lease lease API should be available [Conformance]", needs="A")
@@ -47,9 +39,9 @@ def test_leases(kube: Client, namespace: str) -> None:
     assert kube.get(f"{path}/first")["spec"] == {**spec, "holderIdentity": "c"}
 
     kube.create(path, {"metadata": {"name": "second", "labels": {"second": "yes"}}, "spec": spec})
-    assert names(kube, path) == ["first", "second"]
+    assert kube.names(path) == ["first", "second"]
     kube.delete(path, labelSelector="second=yes")
-    assert names(kube, path) == ["first"]
+    assert kube.names(path) == ["first"]
     kube.delete(f"{path}/first")
     assert not kube.exists(f"{path}/first")
 
@@ -69,7 +61,7 @@ def test_node(kube: Client) -> None:
     assert kube.get(path)["metadata"]["uid"] == made["metadata"]["uid"]
     patched = kube.patch(path, {"metadata": {"labels": {name: "patched"}}}, "strategic")
     assert int(patched["metadata"]["resourceVersion"]) > int(made["metadata"]["resourceVersion"])
-    assert names(kube, "/api/v1/nodes", labelSelector=f"{name}=patched") == [name]
+    assert kube.names("/api/v1/nodes", labelSelector=f"{name}=patched") == [name]
     updated = kube.update_on_conflict(
         path, lambda found: found["metadata"]["labels"].update({name: "updated"})
     )
@@ -92,11 +84,9 @@ def test_pod_template(kube: Client, namespace: str) -> None:
     )
     kube.patch(f"{path}/a", labelled("patched"), "strategic")
     assert kube.get(f"{path}/a")["metadata"]["labels"] == {"of": namespace, "word": "patched"}
-    assert names(kube, "/api/v1/podtemplates", labelSelector=f"of={namespace},word=patched") == [
-        "a"
-    ]
+    assert kube.names("/api/v1/podtemplates", labelSelector=f"of={namespace},word=patched") == ["a"]
     kube.delete(f"{path}/a")
-    assert names(kube, "/api/v1/podtemplates", labelSelector=f"of={namespace}") == []
+    assert kube.names("/api/v1/podtemplates", labelSelector=f"of={namespace}") == []
 
 
 @pytest.mark.upstream(
@@ -110,9 +100,9 @@ def test_pod_templates_deleted(kube: Client, namespace: str) -> None:
             path,
             {"metadata": {"name": name, "labels": labels}, "template": template({"app": name})},
         )
-    assert names(kube, path, labelSelector="set=true") == ["a", "b"]
+    assert kube.names(path, labelSelector="set=true") == ["a", "b"]
     kube.delete(path, labelSelector="set=true")
-    assert names(kube, path) == ["c"]
+    assert kube.names(path) == ["c"]
 
 
 @contextlib.contextmanager

@@ -7,15 +7,11 @@ import pytest
 
 from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
-from podling.tools.conformance.containers import AGNHOST, finish, log, server, start
+from podling.tools.conformance.containers import AGNHOST, finish, log, pods, server, start
 from podling.tools.conformance.workloads import condition, container, pod
 
 TIDY = container("trap exit TERM; sleep 3600 & wait")
 """A container that exits immediately on SIGTERM, even as PID 1 of its own namespace."""
-
-
-def pods(namespace: str) -> str:
-    return f"/api/v1/namespaces/{namespace}/pods"
 
 
 def status(found: Json, kind: str = "containerStatuses") -> Json:

@@ -5,7 +5,7 @@ import ipaddress
 import pytest
 
 from podling.tools.conformance.client import Client, eventually
-from podling.tools.conformance.containers import output, start
+from podling.tools.conformance.containers import output, pods, start
 from podling.tools.conformance.workloads import (
     IMAGE,
     OTHER_IMAGE,
@@ -18,10 +18,6 @@ from podling.tools.conformance.workloads import (
 
 STUBBORN = container("trap '' TERM; while :; do sleep 1; done")
 """A container that ignores SIGTERM, so that its pod can be inspected while it is being deleted."""
-
-
-def pods(namespace: str) -> str:
-    return f"/api/v1/namespaces/{namespace}/pods"
 
 
 @pytest.mark.upstream(

@@ -6,13 +6,9 @@ Everything else on the node is evicted too, so these tests are marked `serial`.
 import pytest
 
 from podling.tools.conformance.client import Client, Json, eventually
-from podling.tools.conformance.containers import start
+from podling.tools.conformance.containers import pods, start
 from podling.tools.conformance.placement import on
 from podling.tools.conformance.workloads import holds, pod
-
-
-def pods(namespace: str) -> str:
-    return f"/api/v1/namespaces/{namespace}/pods"
 
 
 def taint(kube: Client, node: str, *taints: Json) -> None:

@@ -4,7 +4,7 @@ import pytest
 
 from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
-from podling.tools.conformance.containers import log, output, start
+from podling.tools.conformance.containers import create_data, log, output, start
 from podling.tools.conformance.workloads import container, pod
 
 KEY = {"key": "data-1", "path": "path/to/data"}
@@ -23,12 +23,8 @@ CASES: dict[str, tuple[Json, Json, str]] = {
 
 def create(kube: Client, namespace: str, kind: str, name: str = "a", value: str = "value") -> str:
     """Create a ConfigMap or a Secret and return its API path."""
-    secret = kind.startswith("secret")
-    path = f"/api/v1/namespaces/{namespace}/{'secrets' if secret else 'configmaps'}"
-    kube.create(
-        path, {"metadata": {"name": name}, "stringData" if secret else "data": {"data-1": value}}
-    )
-    return f"{path}/{name}"
+    resource = "secrets" if kind.startswith("secret") else "configmaps"
+    return create_data(kube, namespace, resource, name, {"data-1": value})
 
 
 def change(kube: Client, path: str, value: str) -> None:

@@ -4,7 +4,7 @@ import pytest
 
 from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, eventually
-from podling.tools.conformance.containers import output
+from podling.tools.conformance.containers import create_data, output
 from podling.tools.conformance.workloads import container, is_ready, pod
 
 MEDIA = {"default": {}, "tmpfs": {"medium": "Memory"}}
@@ -154,14 +154,8 @@ def test_shared_by_containers(kube: Client, namespace: str) -> None:
     "[sig-storage] EmptyDir wrapper volumes should not conflict [Conformance]", needs="R"
 )
 def test_secret_beside_config_map(kube: Client, namespace: str) -> None:
-    kube.create(
-        f"/api/v1/namespaces/{namespace}/secrets",
-        {"metadata": {"name": "a"}, "stringData": {"a": "one "}},
-    )
-    kube.create(
-        f"/api/v1/namespaces/{namespace}/configmaps",
-        {"metadata": {"name": "a"}, "data": {"b": "two"}},
-    )
+    create_data(kube, namespace, "secrets", "a", {"a": "one "})
+    create_data(kube, namespace, "configmaps", "a", {"b": "two"})
     volumes = [
         {"name": "s", "secret": {"secretName": "a"}},
         {"name": "c", "configMap": {"name": "a"}},
@@ -185,10 +179,7 @@ def test_secret_beside_config_map(kube: Client, namespace: str) -> None:
 def test_fifty_config_maps_in_five_pods(kube: Client, namespace: str) -> None:
     names = [f"map-{number}" for number in range(50)]
     for name in names:
-        kube.create(
-            f"/api/v1/namespaces/{namespace}/configmaps",
-            {"metadata": {"name": name}, "data": {"name": name}},
-        )
+        create_data(kube, namespace, "configmaps", name, {"name": name})
     volumes = [{"name": name, "configMap": {"name": name}} for name in names]
     mounts = [{"name": name, "mountPath": f"/etc/config/{name}"} for name in names]
     all_there = {
@@ -236,14 +227,8 @@ def test_fifty_config_maps_in_five_pods(kube: Client, namespace: str) -> None:
     needs="R",
 )
 def test_single_file(kube: Client, namespace: str, source: str, path: str) -> None:
-    kube.create(
-        f"/api/v1/namespaces/{namespace}/secrets",
-        {"metadata": {"name": "a"}, "stringData": {"file": namespace}},
-    )
-    kube.create(
-        f"/api/v1/namespaces/{namespace}/configmaps",
-        {"metadata": {"name": "a"}, "data": {"file": namespace}},
-    )
+    create_data(kube, namespace, "secrets", "a", {"file": namespace})
+    create_data(kube, namespace, "configmaps", "a", {"file": namespace})
     fact = {"items": [{"path": "file", "fieldRef": {"fieldPath": "metadata.namespace"}}]}
     sources: Json = {
         "configMap": {"name": "a"},
