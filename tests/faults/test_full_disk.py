@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from podling.controlplane.store.requests import PutRequest
-from podling.tools.simulate.checkers.histories import RecordingClient
 from tests.faults.etcd_client import classify
 from tests.faults.members import Member, Members, loopback_places
 from tests.faults.rig import READY_SECONDS, Rig, holds
+from tests.podling.tools.simulate.recording_client import RecordingClient
 
 DISK_BYTES = 24 * 2**20
 

@@ -8,11 +8,11 @@ import grpc.aio
 import pytest
 
 from podling.controlplane.store.requests import PutRequest, RangeRequest
-from podling.tools.simulate.checkers.histories import RecordingClient
 from tests.faults.etcd_client import EtcdClient, classify
 from tests.faults.members import Member, Members
 from tests.faults.namespaces import Networks, why_not
 from tests.faults.rig import READY_SECONDS, Rig, holds
+from tests.podling.tools.simulate.recording_client import RecordingClient
 
 pytestmark = [
     pytest.mark.e2e,

@@ -28,8 +28,9 @@ from podling.controlplane.store.requests import (
     TxnRequest,
     WatchCreateRequest,
 )
-from podling.tools.simulate.checkers.histories import Recorder, RecordingClient
+from podling.tools.simulate.checkers.histories import Recorder
 from tests.faults.etcd_client import EtcdClient, classify
+from tests.podling.tools.simulate.recording_client import RecordingClient
 from tests.waiting import until
 
 KEYS = [b"k/%d" % number for number in range(8)]

@@ -1,9 +1,9 @@
 """Histories of client operations, with the times of their invocation and response.
 
     recorder = Recorder(clock)
-    reader = RecordingClient("reader-1", recorder, execute, classify)
-    await reader.do(RangeRequest(b"a"))
-    verdict = check(recorder.history(), StoreModel())
+    number = recorder.invoke("reader-1", request)
+    recorder.returned(number, await execute(request))
+    verdict = check(recorder.history(), model)
 
 An operation that is not known to have ended has an unknown outcome: it may take effect at any time
 after its invocation, even long after the client gave up, or never. A client that is canceled or
@@ -16,7 +16,7 @@ recorded.
 """
 
 import math
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Any
@@ -122,42 +122,3 @@ class Recorder:
     def _tick(self) -> float:
         self._now = max(self._clock(), math.nextafter(self._now, math.inf))
         return self._now
-
-
-class RecordingClient:
-    """Executes requests and records them in a history.
-
-    A client may run several operations concurrently, because the checkers only look at the times.
-    """
-
-    def __init__(
-        self,
-        name: str,
-        recorder: Recorder,
-        execute: Callable[[Any], Awaitable[Any]],
-        classify: Callable[[Exception], Outcome | None],
-    ) -> None:
-        """`classify` maps an error of `execute` to FAILED or UNKNOWN.
-
-        It returns None for an error that comes from a mistake in the test and not from the system
-        under test. Such an error is raised.
-        """
-        self.name = name
-        self._recorder = recorder
-        self._execute = execute
-        self._classify = classify
-
-    async def do(self, request: Any) -> Any:
-        """Execute and record `request`. Return the response, or None if there was none."""
-        number = self._recorder.invoke(self.name, request)
-        try:
-            response = await self._execute(request)
-        except Exception as error:
-            outcome = self._classify(error)
-            if outcome is None or outcome is Outcome.OK:
-                raise
-            note = self._recorder.failed if outcome is Outcome.FAILED else self._recorder.unknown
-            note(number, str(error) or type(error).__name__)
-            return None
-        self._recorder.returned(number, response)
-        return response

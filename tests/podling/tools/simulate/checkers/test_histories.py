@@ -7,7 +7,8 @@ import pytest
 
 from podling.aiokit.tasks import TaskSet
 from podling.tools.chaos.verdict import Access
-from podling.tools.simulate.checkers.histories import Operation, Outcome, Recorder, RecordingClient
+from podling.tools.simulate.checkers.histories import Operation, Outcome, Recorder
+from tests.podling.tools.simulate.recording_client import RecordingClient
 
 
 def standing_clock() -> float:

@@ -18,7 +18,7 @@ from podling.controlplane.store.requests import (
 from podling.tools.simulate.checkers.histories import Operation, Outcome
 from podling.tools.simulate.checkers.linearizability import check
 from podling.tools.simulate.checkers.revision_order import RevisionOrder, check_revisions
-from podling.tools.simulate.checkers.store_model import StoreModel
+from tests.podling.tools.simulate.searched_model import StoreModel
 from tests.podling.tools.simulate.store_histories import EVERYTHING, World
 from tests.properties import examples
 
