@@ -6,19 +6,12 @@ from collections.abc import Iterator
 
 import pytest
 
+from podling.tools.conformance.cases import upstream_cases
 from podling.tools.conformance.client import Client, Json, StatusError, eventually
-from podling.tools.conformance.operations import check_operations
+from podling.tools.conformance.operations import check_operations, labelled
 from podling.tools.conformance.workloads import NOWHERE, condition, container, pod, template
 
 RUNTIME_CLASSES = "/apis/node.k8s.io/v1/runtimeclasses"
-
-
-def labelled(word: str) -> Json:
-    return {"metadata": {"labels": {"word": word}}}
-
-
-def names(kube: Client, path: str, **selected: str) -> list[str]:
-    return [found["metadata"]["name"] for found in kube.get(path, **selected)["items"]]
 
 
 @pytest.mark.upstream("[sig-node] Lease lease API should be available [Conformance]", needs="A")
@@ -46,9 +39,9 @@ def test_leases(kube: Client, namespace: str) -> None:
     assert kube.get(f"{path}/first")["spec"] == {**spec, "holderIdentity": "c"}
 
     kube.create(path, {"metadata": {"name": "second", "labels": {"second": "yes"}}, "spec": spec})
-    assert names(kube, path) == ["first", "second"]
+    assert kube.names(path) == ["first", "second"]
     kube.delete(path, labelSelector="second=yes")
-    assert names(kube, path) == ["first"]
+    assert kube.names(path) == ["first"]
     kube.delete(f"{path}/first")
     assert not kube.exists(f"{path}/first")
 
@@ -68,7 +61,7 @@ def test_node(kube: Client) -> None:
     assert kube.get(path)["metadata"]["uid"] == made["metadata"]["uid"]
     patched = kube.patch(path, {"metadata": {"labels": {name: "patched"}}}, "strategic")
     assert int(patched["metadata"]["resourceVersion"]) > int(made["metadata"]["resourceVersion"])
-    assert names(kube, "/api/v1/nodes", labelSelector=f"{name}=patched") == [name]
+    assert kube.names("/api/v1/nodes", labelSelector=f"{name}=patched") == [name]
     updated = kube.update_on_conflict(
         path, lambda found: found["metadata"]["labels"].update({name: "updated"})
     )
@@ -91,11 +84,9 @@ def test_pod_template(kube: Client, namespace: str) -> None:
     )
     kube.patch(f"{path}/a", labelled("patched"), "strategic")
     assert kube.get(f"{path}/a")["metadata"]["labels"] == {"of": namespace, "word": "patched"}
-    assert names(kube, "/api/v1/podtemplates", labelSelector=f"of={namespace},word=patched") == [
-        "a"
-    ]
+    assert kube.names("/api/v1/podtemplates", labelSelector=f"of={namespace},word=patched") == ["a"]
     kube.delete(f"{path}/a")
-    assert names(kube, "/api/v1/podtemplates", labelSelector=f"of={namespace}") == []
+    assert kube.names("/api/v1/podtemplates", labelSelector=f"of={namespace}") == []
 
 
 @pytest.mark.upstream(
@@ -109,9 +100,9 @@ def test_pod_templates_deleted(kube: Client, namespace: str) -> None:
             path,
             {"metadata": {"name": name, "labels": labels}, "template": template({"app": name})},
         )
-    assert names(kube, path, labelSelector="set=true") == ["a", "b"]
+    assert kube.names(path, labelSelector="set=true") == ["a", "b"]
     kube.delete(path, labelSelector="set=true")
-    assert names(kube, path) == ["c"]
+    assert kube.names(path) == ["c"]
 
 
 @contextlib.contextmanager
@@ -157,24 +148,17 @@ def test_deleted_runtime_class(kube: Client, namespace: str) -> None:
         check_rejected(kube, namespace, name)
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     "overhead",
-    [
-        pytest.param(
-            {},
-            marks=pytest.mark.upstream(
-                "[sig-node] RuntimeClass should schedule a Pod requesting a RuntimeClass without PodOverhead [Conformance] [NodeConformance]",
-                needs="S",
-            ),
-        ),
-        pytest.param(
-            {"cpu": "10m", "memory": "1Mi"},
-            marks=pytest.mark.upstream(
-                "[sig-node] RuntimeClass should schedule a Pod requesting a RuntimeClass and initialize its Overhead [Conformance] [NodeConformance]",
-                needs="S",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] RuntimeClass should schedule a Pod requesting a RuntimeClass without PodOverhead [Conformance] [NodeConformance]",
+        {},
+    ),
+    (
+        "[sig-node] RuntimeClass should schedule a Pod requesting a RuntimeClass and initialize its Overhead [Conformance] [NodeConformance]",
+        {"cpu": "10m", "memory": "1Mi"},
+    ),
+    needs="S",
 )
 def test_pod_of_a_runtime_class(kube: Client, namespace: str, overhead: Json) -> None:
     path = f"/api/v1/namespaces/{namespace}/pods"
@@ -197,50 +181,34 @@ POOL = {"name": "a", "generation": 1, "resourceSliceCount": 1}
 DRIVER, TAINT = {"driver": "a.example.com"}, {"key": "example.com/a", "effect": "NoSchedule"}
 
 
-@pytest.mark.parametrize(
+@upstream_cases(
     ("resource", "spec"),
-    [
-        pytest.param(
-            "deviceclasses",
-            {"selectors": [{"cel": {"expression": "true"}}]},
-            marks=pytest.mark.upstream(
-                "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 DeviceClass [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "devicetaintrules",
-            {"deviceSelector": DRIVER, "taint": TAINT},
-            marks=pytest.mark.upstream(
-                "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 DeviceTaintRule [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "resourceclaims",
-            {"devices": DEVICES},
-            marks=pytest.mark.upstream(
-                "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 ResourceClaim [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "resourceclaimtemplates",
-            {"spec": {"devices": DEVICES}},
-            marks=pytest.mark.upstream(
-                "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 ResourceClaimTemplate [Conformance]",
-                needs="A",
-            ),
-        ),
-        pytest.param(
-            "resourceslices",
-            {**DRIVER, "pool": POOL, "allNodes": True},
-            marks=pytest.mark.upstream(
-                "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 ResourceSlice [Conformance]",
-                needs="A",
-            ),
-        ),
-    ],
+    (
+        "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 DeviceClass [Conformance]",
+        "deviceclasses",
+        {"selectors": [{"cel": {"expression": "true"}}]},
+    ),
+    (
+        "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 DeviceTaintRule [Conformance]",
+        "devicetaintrules",
+        {"deviceSelector": DRIVER, "taint": TAINT},
+    ),
+    (
+        "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 ResourceClaim [Conformance]",
+        "resourceclaims",
+        {"devices": DEVICES},
+    ),
+    (
+        "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 ResourceClaimTemplate [Conformance]",
+        "resourceclaimtemplates",
+        {"spec": {"devices": DEVICES}},
+    ),
+    (
+        "[sig-node] [DRA] CRUD Tests resource.k8s.io/v1 ResourceSlice [Conformance]",
+        "resourceslices",
+        {**DRIVER, "pool": POOL, "allNodes": True},
+    ),
+    needs="A",
 )
 def test_devices(kube: Client, namespace: str, resource: str, spec: Json) -> None:
     within = f"namespaces/{namespace}/" if resource.startswith("resourceclaim") else ""
