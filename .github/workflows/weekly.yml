@@ -33,7 +33,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/prepare
         with:
-          packages: prometheus ${{ startsWith(matrix.part, 'vm-') && 'mmdebstrap debian-archive-keyring qemu-system-x86' || '' }}
+          packages: apache2-bin prometheus ${{ startsWith(matrix.part, 'vm-') && 'mmdebstrap debian-archive-keyring qemu-system-x86' || '' }}
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"

@@ -36,10 +36,12 @@ __all__ = [
 ]
 
 
-def __getattr__(name: str) -> object:
-    """Import them on first use, since commands need only single modules of this package."""
-    if name not in __all__:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from podling.tools.harness import cluster, clusters, operators
+if not TYPE_CHECKING:  # Type checkers would otherwise accept any name.
 
-    return (vars(cluster) | vars(clusters) | vars(operators))[name]
+    def __getattr__(name: str) -> object:
+        """Import them on first use, since commands need only single modules of this package."""
+        if name not in __all__:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from podling.tools.harness import cluster, clusters, operators
+
+        return (vars(cluster) | vars(clusters) | vars(operators))[name]
