@@ -1,4 +1,4 @@
-"""Benchmark a strict node beside a real kubelet, containerd and kube-proxy, in turns.
+"""Benchmark strict and default nodes beside a real kubelet, containerd and kube-proxy, in turns.
 
     KUBERNETES_PROGRAMS=DIR python -m benchmarks.beside_node [--rounds 5]
 
@@ -16,6 +16,8 @@ from tests.twin.nodes import image, sides
 from tests.twin.nodes.machine import shell
 
 PODS = 50
+SIDES = {"real": sides.REAL, "strict": sides.STRICT, "root": "", "user": sides.DEFAULT}
+"""The last two are the default clusters of root and of an ordinary user."""
 NODE_PROGRAMS = "^(podling: (node-|fork)|[^ ]*(kubelet|containerd|kube-proxy|coredns))"
 SERVER = """
 import socket
@@ -66,11 +68,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--rounds", type=int, default=5)
     rounds = range(parser.parse_args().rounds)
-    pairs = [(sides.call(sides.STRICT, measure), sides.call(sides.REAL, measure)) for _ in rounds]
-    for name in pairs[0][0]:
-        report(f"Podling: {name}", [ours[name] for ours, _ in pairs], "")
-        report(f"real node: {name}", [theirs[name] for _, theirs in pairs], "")
-        report("  ratio", [ours[name] / theirs[name] for ours, theirs in pairs], "")
+    results = [{side: sides.call(SIDES[side], measure) for side in SIDES} for _ in rounds]
+    for name in results[0]["real"]:
+        for side in SIDES:
+            report(f"{side}: {name}", [each[side][name] for each in results], "")
+            if side != "real":
+                report("  ratio", [each[side][name] / each["real"][name] for each in results], "")
 
 
 if __name__ == "__main__":
