@@ -60,10 +60,10 @@ def _at_write(run: Run, schedule: Schedule, write: Write) -> None:
             raise Skipped("the operator did not make the write in this run", is_chance=True)
         if fault in (Fault.CRASH, Fault.OUTAGE):
             run.crash()
+            _wait_for_poll(run)  # The rule must also refuse a request that is still on its way.
         elif fault is Fault.CONFLICT:
             # The object may be newer than the last poll, and `_touch` must know of it.
-            fired = run.pace.elapsed
-            run.wait(lambda: run.pace.elapsed > fired)
+            _wait_for_poll(run)
         elif fault is Fault.BROKEN_WATCH:
             end = run.pace.elapsed + DISCONNECTED_SECONDS
             run.wait(lambda: run.pace.elapsed >= end or run.supervised.exits)
@@ -114,6 +114,11 @@ def _in_watches(run: Run, schedule: Schedule) -> None:
         if not rule.fired:
             raise Skipped("the operator does not watch the resource")
     run.pace.reset_idle()
+
+
+def _wait_for_poll(run: Run) -> None:
+    began = run.pace.elapsed
+    run.wait(lambda: run.pace.elapsed > began)
 
 
 def _wait_for_step(run: Run, rest: float) -> None:
