@@ -1,11 +1,13 @@
-"""The whole of `podling conformance`, on a machine that reaches no registry."""
+"""The whole of `podling conformance`, on a machine that reaches no public registry."""
 
 import re
+import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from podling.tools.conformance.containers import AGNHOST
+from tests.machines import server_images
 from tests.machines.lan import ROOTLESS, Lan
 from tests.node.images import made_images
 
@@ -17,13 +19,16 @@ echo "[$0 $*]"
 """
 
 
-def start(machine, options=""):
+def agnhost():
     layers = [
         made_images.programs("sh", "echo", "sleep"),
         made_images.layer({"agnhost": AGNHOST_SCRIPT}),
     ]
-    image = made_images.image(layers, Entrypoint=["/agnhost"], Cmd=["pause"])
-    made_images.write_layout(machine.home / "image", {AGNHOST: image})
+    return made_images.image(layers, Entrypoint=["/agnhost"], Cmd=["pause"])
+
+
+def start(machine, options=""):
+    made_images.write_layout(machine.home / "image", {AGNHOST: agnhost()})
     machine("podling image load image")
     machine(f"podling up --replicas 1 --nodes 3 --timings machines {options}")
     return machine
@@ -33,8 +38,13 @@ def test_three_nodes_conform(lan: Lan) -> None:
     check_all_pass(start(lan[1]))
 
 
+@pytest.mark.skipif(not shutil.which("docker-registry"), reason="docker-registry is not installed")
 def test_a_strict_cluster_conforms(lan: Lan) -> None:
-    check_all_pass(start(lan[1], "--strict"))
+    # As in Kubernetes, a loaded image does not satisfy the pull policy Always there.
+    registry, _, name = AGNHOST.partition("/")
+    server_images.serve(lan[1], {name: agnhost()})
+    mirror = f"--registry-mirror {registry}=http://{server_images.REGISTRY}"
+    check_all_pass(start(lan[1], f"--strict {mirror}"))
 
 
 def check_all_pass(machine) -> None:

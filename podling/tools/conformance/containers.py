@@ -119,7 +119,9 @@ def finish(
 
     def look() -> Json:
         found = kube.get(f"{path}/{name}")
-        assert found["status"].get("phase") in ("Succeeded", "Failed"), found["status"]
+        status = found["status"]
+        states = [each.get("state") for each in status.get("containerStatuses", ())]
+        assert status.get("phase") in ("Succeeded", "Failed"), str(states or status)
         return found
 
     ended = eventually(look, f"{name} has ended", within=60)
