@@ -66,5 +66,5 @@ def test_an_ordinary_users_pods_conform_but_for_cgroups(lan, network):
     options = "--patience 5 --workers 3 --needs P,W,R,N -- --tb=short"
     machine = start(lan[1], f"--network {network}")
     said = machine.run(f"podling conformance {options}", 2200).stdout
-    assert "3 failed, 236 passed" in said, said
-    assert len(re.findall("FAILED .* Pod InPlace Resize", said)) == 3, said
+    assert "1 failed, 238 passed" in said, said
+    assert re.search("FAILED .* Pod InPlace Resize .* adding limits", said), said
