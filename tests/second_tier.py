@@ -8,6 +8,7 @@ Files run in this order: the longest first, and those with the shortest deadline
 minutes of the conformance suite. A test joins only if it is steady on a busy machine.
 """
 
+import re
 from pathlib import Path
 
 import pytest
@@ -242,6 +243,8 @@ test_leaks.py
 test_skips.py
 """
 ENTRIES = [line for line in CHOSEN.splitlines() if line and not line.startswith("#")]
+LEFT_OUT = re.compile(r"test_failure_domains.*\[(loopback-as-root|private(?!-as-root))")
+"""These repeat chosen tests in network modes that are no default. The release check runs them."""
 
 
 class FirstTier:
@@ -268,6 +271,7 @@ class SecondTier:
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items):
         slow = [item for item in items if item.get_closest_marker("slow")]
+        slow = [item for item in slow if not LEFT_OUT.search(item.nodeid)]
         fast = [item for item in items if not item.get_closest_marker("slow")]
         chosen = []
         for entry in ENTRIES:
