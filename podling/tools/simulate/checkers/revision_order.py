@@ -292,8 +292,14 @@ class _Replay:
         self._note(revision, Verdict(False, reason, tuple(observers)))
 
     def _fits(self, operation: Operation, revision: int) -> bool:
+        seen = set(self._seen.get(revision, ()))
+        if isinstance(operation.request, LeaseRevokeRequest):
+            # A long history has thousands of possible expiries, and evaluating one reads all keys.
+            before = (kv for each in seen for kv in self._timeline.range(each.key, b"", revision))
+            if any(kv.lease != operation.request.id for kv in before):
+                return False
         changes = Evaluation(self._timeline, operation.request).changes
-        return bool(changes) and set(self._seen.get(revision, ())) <= set(changes.values())
+        return bool(changes) and seen <= set(changes.values())
 
     def _make(self, revision: int, write: Operation) -> Verdict | None:
         """Apply `write` to the model and compare the result with what clients observed of

@@ -18,6 +18,7 @@ from podling.controlplane.store.requests import (
 from podling.tools.simulate.checkers.histories import Operation, Outcome
 from podling.tools.simulate.checkers.linearizability import check
 from podling.tools.simulate.checkers.revision_order import RevisionOrder, check_revisions
+from podling.tools.simulate.checkers.store_model import Timeline
 from tests.podling.tools.simulate.searched_model import StoreModel
 from tests.podling.tools.simulate.store_histories import EVERYTHING, World
 from tests.properties import examples
@@ -164,6 +165,25 @@ def test_a_lease_that_expires_explains_the_deletion_of_its_keys() -> None:
     made.finish()
     assert not check_revisions(made.operations, made.events)
     assert check_revisions([*made.operations, expiry], made.events)
+
+
+def test_all_keys_are_not_read_for_each_lease_that_may_still_expire():
+    class Counting(Timeline):
+        scans = 0
+
+        def range(self, key, range_end, revision):
+            self.scans += bool(range_end)
+            return super().range(key, range_end, revision)
+
+    made = World(random.Random(1), unknown=0)
+    made.do(PutRequest(b"a", b"leased", lease=99))
+    made.do(LeaseRevokeRequest(99))
+    made.operations.pop()
+    made.finish()
+    expiries = [Operation("store", LeaseRevokeRequest(lease), 0) for lease in range(1, 100)]
+    timeline = Counting()
+    assert RevisionOrder(timeline).check([*made.operations, *expiries], made.events)
+    assert timeline.scans < 10
 
 
 def test_unknown_deletions_that_look_alike_are_all_tried() -> None:
