@@ -78,11 +78,12 @@ class MachinePorts:
 
     def _are_foreign(self, inodes: set[int]) -> bool:
         """Whether no pod holds one of these sockets, as after a `bind` that was not redirected."""
+        from podling.node.network.kernel import listening_sockets
         from podling.node.runtime.shim import process_table
 
         holders = filter(None, (process_lock.holder(self._layout.lock(n)) for n in self._shims()))
         pods = [pid for shim in holders for pid in process_table.descendants(shim.pid)]
-        return process_table.sockets_not_of(pods, inodes) == inodes
+        return process_table.sockets_not_of(pods, inodes, listening_sockets.owners()) == inodes
 
     def _has_other_version(self, shim: str) -> bool:
         code = running_code.of(self._layout, shim)

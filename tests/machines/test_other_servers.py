@@ -34,6 +34,10 @@ def test_machines_with_different_servers_reach_each_other_s_pods(lan):
     one, two = lan.cluster("node")
     ports = 5432, 8080, 9000
     first, second = Servers(ports=[5432, 9000]), Servers(ports=[8080, 9000])
+    # Like ssh-agent, and like any container just before it starts, this pod forbids inspection.
+    hides = "import ctypes, signal; ctypes.CDLL(None).prctl(4, 0); print('hidden'); signal.pause()"
+    one.apply(pod("agent", f"node-{two.name}", command=["python", "-uc", hides]))
+    until(one, "podling kubectl logs agent", "hidden")
     with first.beside(one.pid), second.beside(two.pid):
         for name, node in (("a", one), ("b", two)):
             one.apply(pod(name, f"node-{node.name}", ports), service(name, name, ports))

@@ -10,7 +10,7 @@ import os
 import re
 import select
 import signal
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
@@ -97,13 +97,28 @@ def _children_of_all_threads(pid: int) -> list[int]:
     return found
 
 
-def sockets_not_of(processes: Iterable[int], inodes: set[int]) -> set[int]:
-    """Return those of the sockets `inodes` that are known not to belong to these processes."""
-    held, is_complete = inspection.sockets_of(processes)
+def sockets_not_of(
+    processes: Iterable[int], inodes: set[int], owners: Mapping[int, int] | None = None
+) -> set[int]:
+    """Return those of the sockets `inodes` that are known not to belong to these processes.
+
+    A process that forbids inspection may hold any socket, unless that is seen elsewhere, or
+    `owners` shows that another user has created it. The processes may have begun as our own user.
+    """
+    pids = list(processes)
+    held, is_complete = inspection.sockets_of(pids)
     foreign = inodes - held
-    if not is_complete:  # They may hold any socket that is not seen elsewhere.
-        foreign &= inspection.sockets_of(each.pid for each in all_processes())[0]
+    if not is_complete:
+        users = {os.geteuid(), *_users_of(pids)}
+        of_others = {inode for inode, user in (owners or {}).items() if user not in users}
+        foreign &= of_others | inspection.sockets_of(each.pid for each in all_processes())[0]
     return foreign
+
+
+def _users_of(processes: Iterable[int]) -> Iterator[int]:
+    for pid in processes:
+        with contextlib.suppress(OSError):  # It has ended.
+            yield os.stat(f"/proc/{pid}").st_uid
 
 
 def sockets_of_descendants() -> Iterator[tuple[int, int, int]]:
