@@ -54,8 +54,8 @@ def test_ports_that_are_new_or_taken_here_are_reached(lan: Lan) -> None:
         port |= {"port": 8081, "targetPort": 5432}
     with one.call(socket.create_server, ("", 5432)):
         pods = deploy(one, echo_pod("a", "node-vm1", 80), b, front)
-        wait_for_event(one, "PodPortUnreachable", "only through Services")
-        assert in_pod(one, "a", CLIENT, "b:8081") == [f"b {pods['a']}"] * 2
+        for target in ("b:8081", f"{pods['b']}:5432"):
+            assert in_pod(one, "a", CLIENT, target) == [f"b {pods['a']}"] * 2
     assert in_pod(one, "a", PASSIVE_CLIENT, pods["b"]) == ["0"] * 15
     for port in (7000, 8081):  # never as 127.0.0.1
         wait_for_answer(lan[9], two.address, port, f"b {two.address}")
