@@ -45,6 +45,7 @@ def differing(names, *real_runs):
         ours = {name: ours[name] for name in found}
     for name, text in found.items():
         print(name, text, sep="\n")
+    print(f"{len(names) - len(found)} of {len(names)} agree in this run.")
     return list(found)
 
 
@@ -88,9 +89,12 @@ def unexplained(recorded, ours):
 def test_an_ordinary_users_default_cluster_differs_only_for_known_reasons():
     recorded = record.read()
     ours = observe(sides.DEFAULT, SCENARIOS)
-    for _ in range(RUNS - 1):
-        ours |= observe(sides.DEFAULT, unexplained(recorded, ours))
     found = differences(recorded, ours)
-    print(f"{len(ours) - len(found)} of {len(ours)} agree. These differ:", *found)
+    print(f"{len(ours) - len(found)} of {len(ours)} agree at the first run. These differ:", *found)
+    for _ in range(RUNS - 1):
+        new = unexplained(recorded, ours)
+        for name, text in new.items():
+            print(f"{name} is run again, because it differs for no known reason:\n{text}")
+        ours |= observe(sides.DEFAULT, new)
     new = unexplained(recorded, ours)
     assert not new, "\n".join(f"{name}\n{text}" for name, text in new.items())
