@@ -221,6 +221,8 @@ def preemption_respects_a_budget_and_is_outbid():
     )
     yield create(pod("small", labels={}, requests={"cpu": "1"}, nodeSelector={HOST: "node-b"}))
     yield create(pod("top", labels={}, requests={"cpu": "3"}, priorityClassName="$NS-top"))
+    # If both victims ended at once, `top` would take whichever node is free first.
+    yield delete("Pod/free", gracePeriodSeconds=0)
     yield linger(False)
 
 
