@@ -21,6 +21,7 @@ from podling.controlplane.apiserver import users
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.authorization import impersonation
 from podling.controlplane.apiserver.frontends.grpc import status_codes
+from podling.controlplane.apiserver.frontends.grpc.open_calls import send_first
 from podling.controlplane.apiserver.frontends.pipe import Pipe
 from podling.controlplane.apiserver.heavy_work import weigh
 from podling.controlplane.apiserver.request import routes, warning_headers
@@ -154,7 +155,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         except (ApiError, StorageError) as error:
             await status_codes.abort(context, error)
         # The first event may be long in coming.
-        await context.send_initial_metadata(())
+        await send_first(context.send_initial_metadata(()))
         sink = Pipe()
         async with TaskSet("grpc-watch") as tasks:
             tasks.spawn(sink.fill(stream), name=resource.kind.plural)

@@ -12,6 +12,18 @@ import grpc
 import grpc.aio
 
 
+async def send_first(operation: Awaitable[None]) -> None:
+    """Await the operation that sends a call's headers, and delay a cancellation until it ends.
+
+    Otherwise the library forgets that it sent them, repeats them with the status, and loses both.
+    """
+    sending = asyncio.gather(operation)
+    try:
+        await asyncio.wait([sending])
+    finally:
+        await sending
+
+
 class OpenCalls(grpc.aio.ServerInterceptor):
     """An interceptor. It goes before `MessageBudget`, which makes all calls client-streaming."""
 
@@ -38,6 +50,8 @@ class OpenCalls(grpc.aio.ServerInterceptor):
         async def stream(messages: Any, context: Any) -> None:
             responses = handler.stream_stream(messages, context)
             async with self._open(context), aclosing(responses):
+                if (first := await anext(responses, None)) is not None:
+                    await send_first(context.write(first))
                 async for response in responses:
                     await context.write(response)
 

@@ -6,6 +6,7 @@ import grpc
 import pytest
 
 from podling.controlplane.apiserver.frontends.grpc.open_calls import OpenCalls
+from tests.controlplane.apiserver.api import PATIENCE
 from tests.virtual_time import in_virtual_time
 
 
@@ -44,3 +45,25 @@ async def test_a_handlers_own_timeout_is_not_taken_for_a_stop():
 @in_virtual_time
 async def test_an_unknown_method_stays_unknown():
     assert await OpenCalls().intercept_service(lambda _: asyncio.sleep(0), None) is None
+
+
+async def test_a_stream_that_is_sending_its_headers_at_the_deadline_gets_a_status():
+    calls = OpenCalls()
+
+    async def responses(messages, context):
+        calls.end_after(0)
+        yield b"first"
+        await asyncio.Event().wait()
+
+    server = grpc.aio.server(interceptors=[calls])
+    methods = {"Watch": grpc.stream_stream_rpc_method_handler(responses)}
+    server.add_generic_rpc_handlers([grpc.method_handlers_generic_handler("test", methods)])
+    port = server.add_insecure_port("127.0.0.1:0")
+    await server.start()
+    try:
+        async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel:
+            call = channel.unary_stream("/test/Watch")(b"", timeout=PATIENCE)
+            assert await call.read() == b"first"
+            assert "stopped serving" in await call.details()
+    finally:
+        await server.stop(None)
