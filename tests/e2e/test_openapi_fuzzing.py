@@ -34,6 +34,9 @@ async def create_objects(cluster: TestCluster, api_version: str) -> None:
         for kind, row in zip(kinds.BUILT_IN, kinds.rows().values(), strict=True):
             if kind.api_version == api_version and "delete" in row["verbs"]:
                 obj = definition() if kind == kinds.CUSTOM_RESOURCE_DEFINITION else smallest(kind)
+                if kind == kinds.SERVICE_CIDR:
+                    spare, _ = cluster.launcher.load().routed_service_blocks[-1]
+                    obj = obj | {"spec": {"cidrs": [f"{spare}/24"]}}
                 with contextlib.suppress(errors.AlreadyExists):  # in another version
                     await client.create(kind, obj, "default" if kind.namespaced else "")
 
