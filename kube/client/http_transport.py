@@ -202,6 +202,8 @@ class _Server:
         """Abort every connection."""
         if not self._abandoned.done():
             self._abandoned.set_result(None)
+        # A stream may have opened since the failover, and aiohttp would never wake its reader.
+        self.abort_streams("closed")
         await self._connector.close()
         await self._session.close()
 
