@@ -49,6 +49,7 @@ def test_leases(kube: Client, namespace: str) -> None:
 @pytest.mark.upstream(
     "[sig-node] Node Lifecycle should run through the lifecycle of a node [Conformance]", needs="A"
 )
+@pytest.mark.serial  # The DaemonSet tests would expect a pod on this node.
 def test_node(kube: Client) -> None:
     name = f"conformance-{uuid.uuid4().hex[:8]}"
     path = f"/api/v1/nodes/{name}"
