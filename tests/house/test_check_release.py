@@ -67,7 +67,14 @@ def test_an_interrupted_run_continues(checkout):
     assert checkout.check() == (0, ["second", "third"])
 
 
-@pytest.mark.parametrize("arguments", [["--nonsense"], ["only", "nonsense"]])
+def test_the_table_can_be_limited_to_some_parts(checkout):
+    checkout.commit(bad="false", good="true")
+    checkout.check()
+    assert checkout.check("--table", "g*") == (0, [])
+    assert "bad" not in checkout.printed
+
+
+@pytest.mark.parametrize("arguments", [["--nonsense"], ["only", "nonsense"], ["--table", "no"]])
 def test_a_wrong_argument_runs_nothing(checkout, arguments):
     checkout.commit(only="true")
     assert checkout.check(*arguments) == (2, [])
