@@ -239,4 +239,6 @@ def test_the_suites_of_controller_runtime_pass(variables, package):
         check=False,
     )
     assert done.returncode == 0, done.stdout[-20_000:] + done.stderr
-    assert re.search(r"[1-9]\d* Passed \| 0 Failed", done.stdout)
+    totals = re.search(r"[1-9]\d* Passed \| 0 Failed.*", done.stdout)
+    assert totals
+    print(f"{package}: {totals[0]}")
