@@ -8,6 +8,9 @@ from prometheus_client import CollectorRegistry
 from podling.aiokit.collector import CollectorConfig, ScheduledCollector
 from tests.waiting import until
 
+NEVER_FREEZE = 60.0
+"""On a busy machine, a pass can exceed the default pause. A freeze then replaces the full pass."""
+
 
 class Processor:
     """Says how much processor time was used; `load` is added at every question."""
@@ -43,7 +46,7 @@ def processor() -> Processor:
 async def collector(
     registry: CollectorRegistry, processor: Processor
 ) -> AsyncIterator[ScheduledCollector]:
-    config = CollectorConfig(interval=0.01, patience=60.0)
+    config = CollectorConfig(interval=0.01, patience=60.0, max_pause=NEVER_FREEZE)
     made = ScheduledCollector(registry, config, processor_time=processor.time)
     await made.start()
     yield made
@@ -85,7 +88,7 @@ async def test_a_busy_process_cannot_put_it_off_for_ever(
     registry: CollectorRegistry, processor: Processor
 ) -> None:
     processor.load = 1.0
-    config = CollectorConfig(interval=0.01, patience=0.3)
+    config = CollectorConfig(interval=0.01, patience=0.3, max_pause=NEVER_FREEZE)
     collector = ScheduledCollector(registry, config, processor_time=processor.time)
     await collector.start()
     gc.collect(1)
@@ -122,7 +125,7 @@ async def test_too_many_old_objects_for_a_short_pass_are_frozen(
 
 
 async def test_few_old_objects_are_not_frozen(registry: CollectorRegistry) -> None:
-    collector = ScheduledCollector(registry, CollectorConfig(max_pause=60.0))
+    collector = ScheduledCollector(registry, CollectorConfig(max_pause=NEVER_FREEZE))
     await collector.start()
     frozen = gc.get_freeze_count()
     gc.collect(1)
