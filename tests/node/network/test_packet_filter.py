@@ -137,6 +137,18 @@ async def test_a_connection_to_a_service_outlasts_its_permission(node):
         assert accepted.recv(1) == b"!"
 
 
+async def test_a_new_udp_socket_with_the_port_of_an_answered_call_counts_as_that_call(node):
+    node.filter.apply(node.only("a", "b", Ports()))
+    with node.server("b", socket.SOCK_DGRAM, 80) as serving:
+        for _ in ("permitted", "no longer permitted"):
+            with node.server("a", socket.SOCK_DGRAM, 999) as calling:
+                calling.sendto(b"!", serving.getsockname())
+                serving.sendto(*serving.recvfrom(1))
+                assert calling.recv(1) == b"!"
+            node.filter.apply(node.only("c", "b", Ports()))
+    assert not node.can_call("a", "b", socket.SOCK_DGRAM)
+
+
 async def test_the_rules_outlast_their_writer_until_they_are_removed(node):
     with (writer := NodeFilter(node.network, node.shim_state, node.shim_state / "p", None)).opened(
         print

@@ -67,8 +67,12 @@ func connect(address string, arguments []string) error {
 	// cyclonus allows one second, which a busy machine exceeds. Podling refuses what it denies, so
 	// waiting longer costs nothing, and a slow call does not count as a denied one.
 	*timeout = max(*timeout, 15*time.Second)
-	connection, err := net.DialTimeout(*protocol, address, *timeout)
-	if err != nil || *protocol == "tcp" {
+	if *protocol == "tcp" {
+		_, err := net.DialTimeout("tcp", address, *timeout)
+		return err
+	}
+	connection, err := newFlow(address, *timeout)
+	if err != nil {
 		return err
 	}
 	connection.SetDeadline(time.Now().Add(*timeout))
@@ -76,4 +80,21 @@ func connect(address string, arguments []string) error {
 		_, err = connection.Read(make([]byte, 256))
 	}
 	return err
+}
+
+// newFlow returns a UDP socket with a source port from which this container has not yet called the
+// address. With the port of a recent call, conntrack would take it for that call's connection, which
+// stays open under the next case's policies. A directory marks each flow that has been used.
+func newFlow(address string, timeout time.Duration) (net.Conn, error) {
+	for {
+		connection, err := net.DialTimeout("udp", address, timeout)
+		if err != nil {
+			return nil, err
+		}
+		err = os.Mkdir(fmt.Sprintf("/dev/shm/%s-%s", connection.LocalAddr(), address), 0o700)
+		if !os.IsExist(err) {
+			return connection, err
+		}
+		connection.Close()
+	}
 }
