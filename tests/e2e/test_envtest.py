@@ -241,4 +241,4 @@ def test_the_suites_of_controller_runtime_pass(variables, package):
     assert done.returncode == 0, done.stdout[-20_000:] + done.stderr
     totals = re.search(r"[1-9]\d* Passed \| 0 Failed.*", done.stdout)
     assert totals
-    print(f"{package}: {totals[0]}")
+    print(f"{package}: {totals[0]}")  # noqa: T201
