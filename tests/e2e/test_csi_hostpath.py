@@ -2,6 +2,7 @@
 
 PODLING_CSI_HOSTPATH names a directory with checkouts of csi-driver-host-path, external-attacher,
 external-health-monitor and external-snapshotter, and with the programs of PROGRAMS in `bin`.
+The driver must know its own version, or its sidecars cannot start.
 """
 
 import os
@@ -130,6 +131,7 @@ def test_a_stateful_set_keeps_its_data_through_every_restart_and_is_resized(host
     hostpath.wait_for_field(CLAIM, ".status.capacity.storage", "2Gi")
     assert "NodeExpandVolume" in hostpath.kubectl(f"logs {PLUGIN}-0 -c hostpath")
 
+    # The driver counts each mount after a reboot as another one, so it now refuses to unstage.
     hostpath.kubectl(f"delete statefulset/db {CLAIM} --wait=false")
     assert_nothing_is_left(hostpath)
 

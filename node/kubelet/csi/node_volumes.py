@@ -8,7 +8,7 @@ from functools import partial
 
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet, contain
-from podling.node.kubelet.csi.calls import CsiError
+from podling.node.kubelet.csi.calls import CsiError, DriverError
 from podling.node.kubelet.csi.context import RECORDS, CsiContext
 from podling.node.kubelet.csi.node_report import UseReport
 from podling.node.kubelet.csi.node_volume import NodeVolume
@@ -17,6 +17,12 @@ from podling.node.kubelet.csi.registry import DriverRegistry
 from podling.node.kubelet.csi.specs import VolumeSpec
 
 log = logging.getLogger(__name__)
+
+NO_POD = "no-pod"
+"""Takes the place of a volume's last pod while the driver refuses to unstage it.
+
+The pod can then be deleted, as in Kubernetes, while the volume stays recorded and attached.
+"""
 
 
 class NodeVolumes:
@@ -32,6 +38,9 @@ class NodeVolumes:
 
     async def start(self) -> None:
         await self.report.start()
+        for volume in self._volumes.values():
+            if NO_POD in volume.record.targets:
+                self._keep_unstaging(volume)
 
     async def stop(self) -> None:
         """Abandon the calls in flight, and leave everything mounted."""
@@ -40,7 +49,8 @@ class NodeVolumes:
 
     def uids(self) -> set[str]:
         """The pods that use a volume."""
-        return {uid for volume in self._volumes.values() for uid in volume.record.targets}
+        users = {uid for volume in self._volumes.values() for uid in volume.record.targets}
+        return users - {NO_POD}
 
     def use(self, spec: VolumeSpec, *, needs_attachment: bool) -> NodeVolume:
         """Count the pod as a user of the volume until `release`, and return the volume."""
@@ -72,10 +82,19 @@ class NodeVolumes:
                 message = f'UnmountVolume.TearDown failed for volume "{record.handle}" : {error}'
                 log.warning("pod %s: %s", uid, message)
                 warn(message)
+                is_refused = isinstance(error, DriverError) and error.is_final
+                if is_refused and uid != NO_POD and not record.targets.get(uid):
+                    record.targets.pop(uid, None)
+                    self._keep_unstaging(volume)
+                    return
             await self._drivers.pause(record.driver, backoff.next())
         if not record.targets and self._volumes.get(record.unique_name) is volume:
             del self._volumes[record.unique_name]
             self.report.changed()
+
+    def _keep_unstaging(self, volume: NodeVolume) -> None:
+        volume.record.targets[NO_POD] = []
+        self._tasks.keep(partial(self._release, volume, NO_POD, lambda message: None), name=NO_POD)
 
     def _new(self, record: VolumeRecord) -> NodeVolume:
         return NodeVolume(record, self._records, self._context, self._tasks)

@@ -70,6 +70,39 @@ async def test_a_volume_that_the_driver_rejects_does_not_keep_its_pod(node, driv
     await node.until_clean()
 
 
+@pytest.mark.parametrize("then", ["nothing", "restart", "use"])
+async def test_a_volume_that_the_driver_refuses_to_unstage_does_not_keep_its_pod(
+    node, driver, then
+):
+    await node.run()
+    driver.fail(UNSTAGE, times=10_000)
+    await node.remove()
+    assert "code = Internal" in await node.until_message("FailedUnmount")
+    await node.until(lambda: len(driver.requests(UNSTAGE)) > 2, "the call to be repeated")
+    if then == "use":
+        await node.run("next")
+        await node.remove("next")
+    if then == "restart":
+        await node.restart_kubelet()
+    driver.release()
+    await node.until_clean()
+    assert driver.succeeded()[-2:] == [UNPUBLISH, UNSTAGE]
+
+
+async def test_a_restarted_kubelet_unstages_a_volume_whose_record_names_no_pod(node, driver):
+    await node.run()
+    driver.fail(UNSTAGE, times=10_000)
+    await node.remove()
+    await node.stop_kubelet()
+    records = Records(node.root / "csi")
+    (record,) = records.read()
+    records.write(record.unique_name, replace(record, targets={"no-pod": []}).encoded())
+    driver.release()
+    await node.ready()
+    await node.until_clean()
+    assert driver.succeeded()[-1] == UNSTAGE
+
+
 @pytest.mark.slow
 async def test_a_pod_stays_until_its_driver_is_back_and_has_unmounted(node, driver):
     await node.run()

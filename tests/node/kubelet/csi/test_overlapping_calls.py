@@ -29,6 +29,7 @@ from tests.virtual_time import in_virtual_time
 
 STATS = "NodeGetVolumeStats"
 EXPAND = "NodeExpandVolume"
+REFUSED = grpc.StatusCode.INTERNAL
 ABLE = "STAGE_UNSTAGE_VOLUME", "GET_VOLUME_STATS", "EXPAND_VOLUME"
 CLAIM = {
     "metadata": {"name": "data", "namespace": "shop", "resourceVersion": "1"},
@@ -207,6 +208,24 @@ async def test_a_volume_whose_unstage_has_failed_is_staged_again_for_the_next_po
         await storage.release("old")
         await storage.publish("new")
     assert driver.times(STAGE) == [0, 1]
+
+
+@pytest.mark.parametrize(
+    ("method", "error", "pods"),
+    [(UNSTAGE, REFUSED, set()), (UNSTAGE, UNAVAILABLE, {"u"}), (UNPUBLISH, REFUSED, {"u"})],
+)
+@in_virtual_time
+async def test_a_pod_waits_for_its_volume_unless_the_unstage_is_refused(
+    storage, method, error, pods
+):
+    async with storage as driver:
+        driver.answers[method] = error
+        await storage.publish()
+        await storage.release(seconds=60)
+        assert storage.csi.uids() == pods
+        assert 2 < len(driver.times(method)) < 20
+        (record,) = Records(storage.root / "csi").read()
+        assert record.staging_path
 
 
 @pytest.mark.parametrize("method", [STAGE, PUBLISH])

@@ -53,6 +53,21 @@ async def test_a_volume_is_reported_in_use_before_it_is_mounted_and_until_it_is_
     await node.until_equal(node.in_use, [])
 
 
+async def test_a_volume_that_cannot_be_unstaged_stays_in_use_without_its_pod(node):
+    driver = await node.install(attach=True)
+    await node.claim()
+    async with Attacher(node.client, DRIVER, driver.storage):
+        await node.request_attachment()
+    await node.report_attached()
+    await node.run()
+    driver.fail(UNSTAGE, times=10_000)
+    await node.remove()
+    await node.until(lambda: len(driver.requests(UNSTAGE)) > 3, "the call to be repeated")
+    assert await node.in_use()
+    driver.release()
+    await node.until_equal(node.in_use, [])
+
+
 @pytest.mark.slow
 async def test_a_pod_that_waits_for_an_attachment_is_deleted_at_once(node):
     driver = await node.install(attach=True)
