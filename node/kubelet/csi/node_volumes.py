@@ -18,11 +18,8 @@ from podling.node.kubelet.csi.specs import VolumeSpec
 
 log = logging.getLogger(__name__)
 
-NO_POD = "no-pod"
-"""Takes the place of a volume's last pod while the driver refuses to unstage it.
-
-The pod can then be deleted, as in Kubernetes, while the volume stays recorded and attached.
-"""
+NO_POD = "(none)"
+"""The UID with which a volume is released that no pod uses, but that is still staged."""
 
 
 class NodeVolumes:
@@ -38,9 +35,6 @@ class NodeVolumes:
 
     async def start(self) -> None:
         await self.report.start()
-        for volume in self._volumes.values():
-            if NO_POD in volume.record.targets:
-                self._keep_unstaging(volume)
 
     async def stop(self) -> None:
         """Abandon the calls in flight, and leave everything mounted."""
@@ -49,8 +43,7 @@ class NodeVolumes:
 
     def uids(self) -> set[str]:
         """The pods that use a volume."""
-        users = {uid for volume in self._volumes.values() for uid in volume.record.targets}
-        return users - {NO_POD}
+        return {uid for volume in self._volumes.values() for uid in volume.record.targets}
 
     def use(self, spec: VolumeSpec, *, needs_attachment: bool) -> NodeVolume:
         """Count the pod as a user of the volume until `release`, and return the volume."""
@@ -83,18 +76,22 @@ class NodeVolumes:
                 log.warning("pod %s: %s", uid, message)
                 warn(message)
                 is_refused = isinstance(error, DriverError) and error.is_final
-                if is_refused and uid != NO_POD and not record.targets.get(uid):
-                    record.targets.pop(uid, None)
-                    self._keep_unstaging(volume)
+                if is_refused and record.targets.get(uid) == []:
+                    self._unstage_without_pod(volume, uid)
                     return
             await self._drivers.pause(record.driver, backoff.next())
         if not record.targets and self._volumes.get(record.unique_name) is volume:
             del self._volumes[record.unique_name]
             self.report.changed()
 
-    def _keep_unstaging(self, volume: NodeVolume) -> None:
-        volume.record.targets[NO_POD] = []
-        self._tasks.keep(partial(self._release, volume, NO_POD, lambda message: None), name=NO_POD)
+    def _unstage_without_pod(self, volume: NodeVolume, uid: str) -> None:
+        """Let the pod go, as Kubernetes does, while the volume stays in use until it is unstaged.
+
+        The record's file still names the pod, so a restarted kubelet tries again.
+        """
+        del volume.record.targets[uid]
+        retry = partial(self._release, volume, NO_POD, lambda message: None)
+        self._tasks.keep(retry, name="unstage")
 
     def _new(self, record: VolumeRecord) -> NodeVolume:
         return NodeVolume(record, self._records, self._context, self._tasks)

@@ -89,20 +89,6 @@ async def test_a_volume_that_the_driver_refuses_to_unstage_does_not_keep_its_pod
     assert driver.succeeded()[-2:] == [UNPUBLISH, UNSTAGE]
 
 
-async def test_a_restarted_kubelet_unstages_a_volume_whose_record_names_no_pod(node, driver):
-    await node.run()
-    driver.fail(UNSTAGE, times=10_000)
-    await node.remove()
-    await node.stop_kubelet()
-    records = Records(node.root / "csi")
-    (record,) = records.read()
-    records.write(record.unique_name, replace(record, targets={"no-pod": []}).encoded())
-    driver.release()
-    await node.ready()
-    await node.until_clean()
-    assert driver.succeeded()[-1] == UNSTAGE
-
-
 @pytest.mark.slow
 async def test_a_pod_stays_until_its_driver_is_back_and_has_unmounted(node, driver):
     await node.run()
