@@ -1,5 +1,6 @@
 """Well-known servers from manifests as people write them: three replicas each, at every level."""
 
+import shutil
 from pathlib import Path
 
 import pytest
@@ -61,7 +62,8 @@ def test_each_replica_and_each_service_answers(
         if own_roots:
             made = {spec["containers"][0]["image"]: image_of(name, programs[name])}
             made_images.write_layout(machine.home / name, made)
-            machine(f"podling image load {name} && rm -r {name}")
+            machine(f"podling image load {name}")
+            shutil.rmtree(machine.home / name)
         machine.apply(*others, workload)
     machine("podling kubectl run client --image=busybox -- sleep 1000")
     eventually(
