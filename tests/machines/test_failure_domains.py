@@ -108,14 +108,22 @@ def test_a_cut_between_two_nodes_silences_their_pods_and_no_others(nodes):
     one, two, three = (nodes.addresses[name] for name in ("one", "two", "three"))
     point(nodes, "far", "three")
     nodes.wait_for("three", "two", "far")
-    assert nodes.ask("two", "keep", three) == nodes.ask("two", "keep", "far") == ["three"]
     nodes.cut_from_third()
     for client, server in (("two", three), ("two", "far"), ("three", two)):
         assert nodes.ask(client, "call", server, 0.5) == ["silence"]
-    for server in ("far", three):
-        assert nodes.ask("two", "reuse", server, 0.5) == ["silence"]
     assert nodes.ask("two", "call", one) == nodes.ask("three", "call", one) == ["one"]
     assert nodes.ask("one", "call", "far") == ["three"]
+
+
+def test_open_connections_are_silent_during_a_short_cut_and_go_on_after_it(nodes):
+    """Little happens during the cut, because a relay gives up an idle connection after 45 s."""
+    three = nodes.addresses["three"]
+    point(nodes, "far", "three")
+    nodes.wait_for("three", "two", "far")
+    assert nodes.ask("two", "keep", three) == nodes.ask("two", "keep", "far") == ["three"]
+    nodes.cut_from_third()
+    for server in ("far", three):
+        assert nodes.ask("two", "reuse", server, 0.5) == ["silence"]
     nodes.heal()
     assert nodes.ask("two", "reuse", three) == nodes.ask("two", "reuse", "far") == ["three"]
 
