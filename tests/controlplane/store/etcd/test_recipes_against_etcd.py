@@ -4,6 +4,7 @@ import asyncio
 from typing import Any
 
 import grpc.aio
+import pytest
 
 from podling.controlplane.etcdpb import (
     election_pb2,
@@ -112,39 +113,56 @@ async def test_bad_member_urls(either: Client) -> None:
         assert await refusal(either.cluster.MemberAdd(add)) == BAD_URLS
 
 
-async def test_what_the_cluster_service_refuses(either: Client) -> None:
+@pytest.fixture
+def change(either: Client, request: pytest.FixtureRequest) -> Any:
+    """A function that sends a membership change once the store can accept one.
+
+    etcd 3.4 answers a change before its Raft node has marked it as applied, and silently drops
+    another that arrives in between. A write is only committed after that mark. Podling must accept
+    changes back to back, so it gets no such help.
+    """
+
+    async def send(method: Any, message: Any) -> Any:
+        if request.node.callspec.params["either"] == "etcd":
+            await either.kv.Put(rpc_pb2.PutRequest(key=b"barrier"))
+        return await method(message, timeout=PATIENCE)
+
+    return send
+
+
+async def test_what_the_cluster_service_refuses(either: Client, change: Any) -> None:
     cluster = either.cluster
     (me,) = (await cluster.MemberList(rpc_pb2.MemberListRequest())).members
     unknown = rpc_pb2.MemberPromoteRequest(ID=4711)
-    assert await refusal(cluster.MemberPromote(unknown)) == MEMBER_NOT_FOUND
+    assert await refusal(change(cluster.MemberPromote, unknown)) == MEMBER_NOT_FOUND
     taken = rpc_pb2.MemberAddRequest(peerURLs=me.peerURLs)
-    assert await refusal(cluster.MemberAdd(taken)) == (
+    assert await refusal(change(cluster.MemberAdd, taken)) == (
         "FAILED_PRECONDITION", "etcdserver: Peer URLs already exists"
     )  # fmt: skip
     promote = rpc_pb2.MemberPromoteRequest(ID=me.ID)
-    assert await refusal(cluster.MemberPromote(promote)) == (
+    assert await refusal(change(cluster.MemberPromote, promote)) == (
         "FAILED_PRECONDITION", "etcdserver: can only promote a learner member"
     )  # fmt: skip
     last = rpc_pb2.MemberRemoveRequest(ID=me.ID)
     # The code is another in 3.4, which does not know the text as one of its own.
-    assert (await refusal(cluster.MemberRemove(last)))[1] == (
+    assert (await refusal(change(cluster.MemberRemove, last)))[1] == (
         "etcdserver: re-configuration failed due to not enough started members"
     )
-    added = await cluster.MemberAdd(
-        rpc_pb2.MemberAddRequest(peerURLs=["http://127.0.0.1:1"], isLearner=True)
+    added = await change(
+        cluster.MemberAdd, rpc_pb2.MemberAddRequest(peerURLs=["http://127.0.0.1:1"], isLearner=True)
     )
     assert added.member.isLearner
     assert not added.member.name
     another = rpc_pb2.MemberAddRequest(peerURLs=["http://127.0.0.1:2"], isLearner=True)
-    assert await refusal(cluster.MemberAdd(another)) == (
+    assert await refusal(change(cluster.MemberAdd, another)) == (
         "FAILED_PRECONDITION", "etcdserver: too many learner members in cluster"
     )  # fmt: skip
     not_ready = rpc_pb2.MemberPromoteRequest(ID=added.member.ID)
-    assert await refusal(cluster.MemberPromote(not_ready)) == (
+    assert await refusal(change(cluster.MemberPromote, not_ready)) == (
         "FAILED_PRECONDITION",
         "etcdserver: can only promote a learner member which is in sync with leader",
     )
-    removed = await cluster.MemberRemove(rpc_pb2.MemberRemoveRequest(ID=added.member.ID))
+    removed = await change(cluster.MemberRemove, rpc_pb2.MemberRemoveRequest(ID=added.member.ID))
     assert [member.ID for member in removed.members] == [me.ID]
 
 
