@@ -81,6 +81,12 @@ def test_a_wrong_argument_runs_nothing(checkout, arguments):
     assert not (checkout.root / ".cache").exists()
 
 
+def test_help_prints_the_usage_and_runs_nothing(checkout):
+    checkout.commit(only="true")
+    assert checkout.check("--help") == (0, [])
+    assert "--table only print the table" in checkout.printed
+
+
 def test_every_test_file_is_in_a_part():
     patterns = " ".join(re.findall(r" (tests/\S+)", PARTS))
     named = subprocess.check_output(["bash", "-c", f"echo {patterns}"], cwd=ROOT, text=True).split()
