@@ -4,6 +4,7 @@
 
 VENV has that release installed, with pytest and the extra `kubectl`. Run this as an ordinary user,
 so that every user can open the cluster. Its keys are made for this fixture and protect nothing.
+Use a new network namespace, or else the cluster records the ports of this machine's servers.
 The list of public Python names is read from this checkout, so it must be that of the release.
 Add by hand the `machines.json` of `podling up --advertise 192.168.77.1 --name vm1`, and the
 output of `record_workloads.py`.
@@ -14,6 +15,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
 import tarfile
@@ -22,13 +24,16 @@ from pathlib import Path
 
 from podling.cluster.waiting import wait_for
 from tests.node.images import made_images
-from tests.releases import record_volumes, surface
+from tests.releases import record_layers, record_volumes, surface
 
 HERE = Path(__file__).parent
 NETWORK = "127.255"
 """No new cluster takes this network, so the recorded one collides with no other test's."""
 PASSPHRASE = "fixture"
 KINDS = "configmaps,secrets,services,deployments,replicasets,pods"
+SUBSTITUTE_LOG = "./logs/substitutes.1.jsonl"
+PASSED_SCHEDULE = "1:error:create:secrets:default/shop-*:1"
+FAILED_SCHEDULE = "1:lost-response:create:secrets:default/shop-*:1"
 
 
 class Release:
@@ -52,6 +57,7 @@ def record(commit: str, venv: Path, scratch: Path) -> None:
     _make(podling, root)
     try:
         _fill(podling, scratch)
+        _run_unknown_image(podling)
         _use_other_formats(podling, target, scratch)
         _copy_view(root / "run/node-1.view", target)
         status = json.loads(podling("status", "-o", "json"))
@@ -81,6 +87,8 @@ def record(commit: str, venv: Path, scratch: Path) -> None:
     with tarfile.open(target / "leftovers.tar.gz", "w:gz") as archive:
         for name in ("cluster", "home/.local"):
             archive.add(scratch / name, name, filter=_anonymous)
+    _store_layers(venv, target, scratch / "layers")
+    _explore(venv, target, scratch / "operator")
 
 
 def _make(podling: Release, root: Path) -> None:
@@ -93,7 +101,8 @@ def _make(podling: Release, root: Path) -> None:
     (root / "kubeconfig").unlink()
     text = re.sub(r"127\.\d+(?=\.\d+\.\d)", NETWORK, (root / "cluster.yaml").read_text())
     (root / "cluster.yaml").write_text(text.replace("established: true", "established: false"))
-    podling("up")
+    with socket.create_server(("0.0.0.0", 8080)):  # This moves the port of the Service `keeper`.
+        podling("up")
 
 
 def _fill(podling: Release, scratch: Path) -> None:
@@ -110,6 +119,14 @@ def _fill(podling: Release, scratch: Path) -> None:
     podling(*kubectl, "wait", "--for=condition=Ready", "pod/scratch")
 
 
+def _run_unknown_image(podling: Release) -> None:
+    """The pod is deleted, so that only the log of substitutes can know of it later."""
+    run = ("kubectl", "run", "unknown", "--image=unknown:1", "--restart=Never")
+    podling(*run, "--command", "--", "true")
+    podling("kubectl", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/unknown")
+    podling("kubectl", "delete", "pod/unknown")
+
+
 def _use_other_formats(podling: Release, target: Path, scratch: Path) -> None:
     """Write each format that a cluster has only once its feature is used."""
     for name in ("config.yaml", "image-policy.yaml"):
@@ -117,6 +134,8 @@ def _use_other_formats(podling: Release, target: Path, scratch: Path) -> None:
     podling("up", "--config", target.absolute() / "config.yaml")
     podling("image", "map", "manager:1", "--user=65532", "--path=/manager", "--", "true")
     podling("image", "map", "greeter:1", "--env=GREETING=hello", "--", "true")
+    (scratch / "shop").mkdir()
+    podling("image", "map", "shop:1", "--project", scratch / "shop", "--writable", "--", "true")
     podling("kubectl", "apply", "--namespace=kept", "-f", HERE / "network-policy.yaml")
     wait_for(lambda: any(scratch.glob("cluster/data/*/shim/packet-rules-*")), 60, lambda: "rules")
     podling("encryption", "rotate")  # `_make` has removed the first key.
@@ -144,9 +163,40 @@ def _drill(podling: Release, target: Path) -> None:
     podling("chaos", "drill", "--file", shutil.copy(HERE / "drill.yaml", target))
 
 
+def _store_layers(venv: Path, target: Path, folder: Path) -> None:
+    """Only a store on overlayfs lists deletions, so this one is not the cluster's."""
+    lower = made_images.layer(dict.fromkeys(("etc/gone", "etc/kept", "opaque/old"), b""))
+    deleting = ("etc/.wh.gone", "opaque/.wh..wh..opq", "opaque/new")
+    images = {
+        "deleting:1": made_images.image([lower, made_images.layer(dict.fromkeys(deleting, b""))]),
+        "held:1": made_images.image([made_images.layer({"held": b""})]),
+    }
+    made_images.write_layout(folder / "layout", images)
+    unshare = ("unshare", "--map-current-user", "--keep-caps", "--mount")
+    subprocess.check_call([*unshare, venv / "bin/python", "-I", record_layers.__file__], cwd=folder)
+    with tarfile.open(target / "layers.tar.gz", "w:gz") as archive:
+        for name in ("images", "container.json"):
+            archive.add(folder / name, name, filter=_anonymous)
+
+
+def _explore(venv: Path, target: Path, folder: Path) -> None:
+    """The example's hot loop is removed, because it would end the run before any schedule."""
+    shutil.copytree(HERE.parents[1] / "examples/buggy-operator", folder)
+    operator = folder / "buggy.py"
+    operator.write_text(re.sub(r", lastReconciled=.*", ")", operator.read_text()))
+    command = [venv / "bin/podling", "explore", "--file=scenario.yaml", "--timelines=timelines"]
+    command += ["--parallel=1", f"--only={PASSED_SCHEDULE}", f"--only={FAILED_SCHEDULE}"]
+    command += ["-o", "json", "--", venv / "bin/python", operator.name]
+    done = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, check=False)
+    assert json.loads(done.stdout)["continuation"]["failed"] == [FAILED_SCHEDULE], done.stdout
+    (target / "explore-report.json").write_bytes(done.stdout)
+
+
 def _anonymous(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
+    if member.name.startswith("./logs/") and member.name != SUBSTITUTE_LOG:
+        return None
     # An overlay's work directory is the kernel's, and not even its owner can read it.
-    if member.name.startswith("./logs/") or member.name.endswith(".work") or member.isdev():
+    if member.name.endswith(".work") or member.isdev():
         return None
     if re.search(r"/changes-\w+/.", member.name):  # Mount points for this machine's directories.
         return None
@@ -157,4 +207,4 @@ def _anonymous(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as directory:
-        record(sys.argv[1], Path(sys.argv[2]), Path(directory))
+        record(sys.argv[1], Path(sys.argv[2]).absolute(), Path(directory))

@@ -8,6 +8,7 @@ import pytest
 
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
+from podling.node.substitute_log import SubstituteLog
 from tests.e2e.conftest import podling
 from tests.proxy.policy.objects import policy
 from tests.releases import RELEASES, record, surface
@@ -65,8 +66,19 @@ def test_a_cluster_directory_opens(podling, release):
     keys = {line for line in offered if line.startswith("json ")}
     assert keys
     assert not keys - set(surface.json_keys(podling.status(), "status"))
+    if "flag podling image map --writable" in offered:
+        assert "writable project" in podling("image", "list")
+        assert ("unknown:1", False) in SubstituteLog(Layout(podling.root).substitute_log).read()
+        assert_the_port_stays_moved(podling)
     if (RELEASES[release] / "config.yaml").exists():
         assert_other_formats_are_in_force(podling, release)
+
+
+def assert_the_port_stays_moved(podling):
+    """The server that had the port ran only while the cluster was recorded."""
+    (moved,) = (each for each in podling.status()["moved_ports"] if each["name"] == "kept/keeper")
+    assert moved["port"] == 8080
+    assert not moved["address"].endswith(":8080")
 
 
 def assert_other_formats_are_in_force(podling, release):

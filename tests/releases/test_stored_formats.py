@@ -1,0 +1,83 @@
+"""Single files that a release has written keep their meaning. These tests start no cluster."""
+
+import json
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from podling.aiokit.moved_ports import MovedPorts
+from podling.cluster.images import ImageTable
+from podling.cluster.layout import Layout
+from podling.node.images.image_store import ImageStore
+from podling.node.images.overlay import Overlay
+from podling.node.substitute_log import SubstituteLog
+from podling.tools.explore.planning import continuation
+from tests.releases import RELEASES
+from tests.releases.record import FAILED_SCHEDULE, NETWORK, PASSED_SCHEDULE
+
+
+# All of these formats began in the same release.
+@pytest.fixture(params=sorted(n for n, p in RELEASES.items() if (p / "layers.tar.gz").exists()))
+def release(request):
+    return RELEASES[request.param]
+
+
+def unpack(archive, folder):
+    subprocess.run(["tar", "-xzf", archive, "--no-same-owner", "-C", folder], check=True)
+    return folder
+
+
+@pytest.fixture
+def layout(release, tmp_path):
+    return Layout(unpack(release / "cluster.tar.gz", tmp_path))
+
+
+@pytest.fixture
+def store(release, tmp_path):
+    return ImageStore(unpack(release / "layers.tar.gz", tmp_path) / "images")
+
+
+def test_only_the_writable_mapping_is_writable(layout):
+    table = ImageTable(layout)
+    assert (Path(table["shop:1"].project).name, table["shop:1"].writable) == ("shop", True)
+    assert not table["keeper:1"].writable
+
+
+def test_a_moved_port_stays_moved_for_its_protocol(layout):
+    ports = MovedPorts(layout.moved_ports, f"{NETWORK}.0.1", lambda *_: False, lambda: 0.0)
+    assert ports.recorded() == [(8080, "TCP")]
+    assert ports.actual(f"{NETWORK}.1.2", 8080, "TCP") == 18080
+    assert ports.actual(f"{NETWORK}.1.2", 8080, "UDP") == 8080
+
+
+def test_the_log_of_substitutes_tells_stand_ins_from_unknown_images(layout):
+    assert SubstituteLog(layout.substitute_log).read() == {("busybox", True), ("unknown:1", False)}
+
+
+def test_a_layer_without_a_manifest_is_held_until_its_container_is_gone(store, tmp_path):
+    (holder,) = store.folder.glob("holders/*")
+    recorded = Path(json.loads(holder.read_text())["record"])  # The path is absolute.
+    holder.write_text(holder.read_text().replace(str(recorded.parent), str(tmp_path)))
+
+    # A holder that is not understood would keep this image's layers too.
+    store.remove(store.find("deleting:1"))
+    assert [path.name for path in store.folder.glob("layers/*/*")] == ["held"]
+
+    (tmp_path / recorded.name).unlink()
+    store.sweep(now=0)
+    assert not list(store.folder.glob("layers/*"))
+
+
+def test_the_listed_deletions_of_a_layer_hide_the_files_below(store):
+    assert store.damaged() == []
+    top, lower = store.find("deleting:1").layers
+    assert (top / ".wh..wh.deletions").is_file()
+    paths = "etc/gone", "etc/kept", "opaque/old", "opaque/new"
+    assert list(filter(Overlay([top, lower]).file, paths)) == ["etc/kept", "opaque/new"]
+
+
+def test_a_report_of_the_explorer_says_what_was_tried_and_what_failed(release):
+    earlier = continuation.load(release / "explore-report.json")
+    assert sorted(earlier.tried) == [PASSED_SCHEDULE, FAILED_SCHEDULE]
+    assert earlier.failed == (FAILED_SCHEDULE,)
