@@ -8,6 +8,7 @@ import pytest
 
 from podling.kube.client.client import Client
 from podling.tools.simulate.api_server import MemoryApiServer
+from tests.lean_api import LeanApiServer
 from tests.steady_loop import pytest_asyncio_loop_factories
 
 __all__ = ["pytest_asyncio_loop_factories"]
@@ -16,7 +17,7 @@ __all__ = ["pytest_asyncio_loop_factories"]
 @pytest.fixture
 async def server() -> AsyncIterator[MemoryApiServer]:
     numbers = itertools.count()
-    async with MemoryApiServer(lambda: 1_000_000.5, lambda: f"id-{next(numbers):05}") as made:
+    async with LeanApiServer(lambda: 1_000_000.5, lambda: f"id-{next(numbers):05}") as made:
         yield made
 
 

@@ -25,6 +25,7 @@ from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.storage.failing_storage import FailingStorage
+from tests.lean_api import LeanStart
 
 ADMIN = User("kubernetes-admin", (MASTERS, AUTHENTICATED))
 NOW = 1_700_000_000.0
@@ -254,15 +255,20 @@ def never(name: str, error: BaseException) -> None:
 
 @asynccontextmanager
 async def running_api(
-    storage: Storage | None = None, config: ApiCoreConfig = CONFIG, ids: Ids | None = None
+    storage: Storage | None = None,
+    config: ApiCoreConfig = CONFIG,
+    ids: Ids | None = None,
+    *,
+    lean: bool = False,
 ) -> AsyncIterator[Api]:
-    """An API server that has made its first objects."""
+    """An API server that has made its first objects. For `lean`, see `tests.lean_api`."""
     memory = FailingStorage()
     logs = FakeNodeLogs()
     world = ApiCoreDependencies(
         lambda: NOW, ids or Ids(), random.Random(1), CollectorRegistry(), logs, never
     )
     core = ApiCore(config, storage or memory, world)
+    lean_start = LeanStart(core) if lean else None
     async with TaskSet("test") as tasks:
         await core.start()
         try:
@@ -274,6 +280,8 @@ async def running_api(
             yield api
         finally:
             await core.stop()
+    if lean_start:
+        lean_start.check()
 
 
 def config_map(name: str, data: dict[str, str] | None = None, **metadata: Any) -> Object:

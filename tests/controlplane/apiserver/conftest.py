@@ -9,6 +9,6 @@ __all__ = ["pytest_asyncio_loop_factories"]
 
 
 @pytest.fixture
-async def api() -> AsyncIterator[Api]:
-    async with running_api() as running:
+async def api(request: pytest.FixtureRequest) -> AsyncIterator[Api]:
+    async with running_api(lean=not request.node.get_closest_marker("whole_api")) as running:
         yield running

@@ -19,6 +19,8 @@ from tests.controlplane.apiserver.api import (
 )
 from tests.manifests import pod
 
+pytestmark = pytest.mark.whole_api
+
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 ROLES, BINDINGS = f"{RBAC}/namespaces/default/roles", f"{RBAC}/namespaces/default/rolebindings"
 JANE = User("jane", (AUTHENTICATED,))

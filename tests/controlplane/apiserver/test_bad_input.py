@@ -18,6 +18,8 @@ from tests.controlplane.apiserver.catalogue import CATALOGUE
 from tests.controlplane.apiserver.custom_resources.definitions import crontab, define, definition
 from tests.controlplane.apiserver.smallest import smallest
 
+pytestmark = pytest.mark.whole_api
+
 TEMPLATE: Object = {
     "metadata": {"labels": {"app": "web"}},
     "spec": {

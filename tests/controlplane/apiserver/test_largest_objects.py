@@ -24,6 +24,8 @@ from tests.controlplane.apiserver.catalogue import CATALOGUE
 from tests.controlplane.apiserver.custom_resources.definitions import until
 from tests.controlplane.apiserver.largest import largest
 
+pytestmark = pytest.mark.whole_api
+
 RESOURCES = tuple(CATALOGUE)
 CHANGES: dict[str, Callable[[str], Any]] = {
     "json-patch": lambda value: [{"op": "add", "path": "/metadata/labels/b", "value": value}],

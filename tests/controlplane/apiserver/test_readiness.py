@@ -2,9 +2,13 @@
 
 import asyncio
 
+import pytest
+
 from podling.controlplane.apiserver.storage.interface import GetResult, Unavailable
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import Api, running_api
+
+pytestmark = pytest.mark.whole_api
 
 
 class PartitionedStorage(MemoryStorage):

@@ -16,6 +16,7 @@ from podling.kube.control.leader_election import LeaderElectionConfig, LeaderEle
 from podling.tools.simulate.api_link import ApiLink
 from podling.tools.simulate.api_server import MemoryApiServer
 from podling.tools.simulate.event_loop import VirtualTime
+from tests.lean_api import LeanApiServer
 from tests.waiting import until
 
 PATIENCE = 30.0
@@ -215,7 +216,7 @@ def test_a_leader_that_got_no_processor_time_tries_before_it_gives_up() -> None:
     errors: list[str] = []
     time = VirtualTime(lambda process, error, text: errors.append(f"{text}: {error!r}"))
     process, machine = time.new_loop("replica"), time.new_loop("machine")
-    server = MemoryApiServer(lambda: 1_000_000.5, lambda: "id")
+    server = LeanApiServer(lambda: 1_000_000.5, lambda: "id")
     work = Work()
     config = LeaderElectionConfig("test", "kube-system", "a")
     elector = LeaderElector(

@@ -11,7 +11,7 @@ from podling.aiokit.moved_ports import MovedPorts
 from podling.kube.client.client import Client
 from podling.node.network.pod_network import LoopbackNetwork
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
-from podling.tools.simulate.api_server import MemoryApiServer
+from tests.lean_api import LeanApiServer
 from tests.node.hollow.controlled_runtime import ControlledRuntime
 from tests.node.kubelet import certificates as certificate_maker
 from tests.node.kubelet.builders import CIDR
@@ -69,7 +69,7 @@ async def real(certificates: Certificates) -> AsyncIterator[Node]:
             system_rng(),
         )
         await server.start()
-        api = MemoryApiServer(system_wall_clock, random_uuid)
+        api = LeanApiServer(system_wall_clock, random_uuid)
         await api.start()
         client = Client(api, user_agent="test")
         made = Node(folder, api, ControlledRuntime(system_wall_clock), client, certificates)

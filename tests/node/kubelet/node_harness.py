@@ -22,6 +22,7 @@ from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.planning.restart_policy import DelayRange
 from podling.tools.simulate.api_server import MemoryApiServer
+from tests.lean_api import LeanApiServer
 from tests.node.hollow.controlled_runtime import ControlledRuntime
 from tests.node.kubelet.certificates import Certificates
 from tests.waiting import until
@@ -201,7 +202,7 @@ async def node(certificates: Certificates, **changes: Any) -> AsyncIterator[Node
     # A short path: a Unix socket's name has at most 107 bytes.
     directory = Path(tempfile.mkdtemp(prefix="kubelet-"))
     clock = SteadyWallClock()
-    api = MemoryApiServer(clock, random_uuid)
+    api = LeanApiServer(clock, random_uuid)
     await api.start()
     runtime = ControlledRuntime(clock)
     await runtime.start(str(directory / "cri.sock"))

@@ -31,6 +31,7 @@ from podling.node.kubelet.parts import KubeletParts
 from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
 from podling.tools.simulate.api_link import ApiLink
 from podling.tools.simulate.api_server import MemoryApiServer
+from tests.lean_api import LeanApiServer
 from tests.node.hollow.controlled_runtime import ControlledRuntime
 from tests.virtual_time import in_virtual_time
 
@@ -159,7 +160,7 @@ def with_node(use: Callable[[VirtualNode], Awaitable[Any]]) -> Any:
 
     @in_virtual_time
     async def run(directory: Path) -> None:
-        async with MemoryApiServer(clock, random_uuid) as api, asyncio.timeout(10_000):
+        async with LeanApiServer(clock, random_uuid) as api, asyncio.timeout(10_000):
             node = VirtualNode(directory, api)
             try:
                 results.append(await use(node))

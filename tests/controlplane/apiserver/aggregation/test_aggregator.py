@@ -33,6 +33,8 @@ from tests.controlplane.apiserver.api import ADMIN, CONFIG, Api, running_api
 from tests.controlplane.apiserver.server import HOST
 from tests.waiting import until
 
+pytestmark = pytest.mark.whole_api
+
 API_SERVICES = kinds.API_SERVICE.path()
 
 

@@ -166,6 +166,7 @@ async def test_a_cluster_begins_with_its_namespaces_and_its_own_service(api: Api
     assert slice_["metadata"]["labels"]["kubernetes.io/service-name"] == "kubernetes"
 
 
+@pytest.mark.whole_api
 async def test_a_second_server_finds_everything_and_changes_nothing(api: Api) -> None:
     before = api.storage.revision
     unannounced = replace(CONFIG, advertised=None)

@@ -8,6 +8,8 @@ from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import NOW, Api
 from tests.controlplane.apiserver.authentication.known_objects import KnownObjects
 
+pytestmark = pytest.mark.whole_api
+
 SECRETS = "/api/v1/namespaces/kube-system/secrets"
 TOKEN = "abcdef.0123456789abcdef"
 

@@ -10,6 +10,8 @@ from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import NOW, PODS, TOKEN_KEY, Api
 from tests.manifests import pod
 
+pytestmark = pytest.mark.whole_api
+
 ACCOUNTS = "/api/v1/namespaces/default/serviceaccounts"
 REVIEWS = "/apis/authentication.k8s.io/v1/tokenreviews"
 ISSUER = "https://kubernetes.default.svc.cluster.local"

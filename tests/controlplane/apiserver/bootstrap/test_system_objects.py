@@ -13,6 +13,8 @@ from podling.controlplane.apiserver.bootstrap import published_objects
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG, NOW, PATIENCE, TOKEN_KEY, Api, running_api
 
+pytestmark = pytest.mark.whole_api
+
 SERVICE = "/api/v1/namespaces/default/services/kubernetes"
 SYSTEM_CONFIG_MAPS = "/api/v1/namespaces/kube-system/configmaps"
 AUTHENTICATION = f"{SYSTEM_CONFIG_MAPS}/extension-apiserver-authentication"

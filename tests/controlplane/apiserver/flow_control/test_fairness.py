@@ -21,6 +21,8 @@ from podling.tools.simulate.event_loop import VirtualTime
 from tests.controlplane.apiserver.api import CONFIG, CONFIG_MAPS, Api, MemorySink, running_api
 from tests.waiting import until
 
+pytestmark = pytest.mark.whole_api
+
 SCHEMAS, LEVELS = kinds.FLOW_SCHEMA.path(), kinds.PRIORITY_LEVEL_CONFIGURATION.path()
 ANN, BOB = (User(name, ("team", AUTHENTICATED)) for name in ("ann", "bob"))
 QUEUE = {"type": "Queue", "queuing": {"queues": 8, "handSize": 1, "queueLengthLimit": 3}}

@@ -74,6 +74,7 @@ async def test_an_answer_that_is_late_is_an_error(api: Api, transport: InProcess
         await transport.request(late, timeout=0.01)
 
 
+@pytest.mark.whole_api
 async def test_the_identity_is_the_transports(api: Api) -> None:
     transport = InProcessTransport(api.core.handler.handle, User("nobody", (AUTHENTICATED,)))
     client = Client(transport, user_agent="test")

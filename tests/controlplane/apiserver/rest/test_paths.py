@@ -132,6 +132,7 @@ async def test_metrics_can_be_limited_to_one_name(api: Api) -> None:
     assert names == {"apiserver_request_total"}
 
 
+@pytest.mark.whole_api
 async def test_metrics_are_for_some(api: Api) -> None:
     api.user = User("somebody", (AUTHENTICATED,))
     reply = await api.get("/metrics")

@@ -17,7 +17,7 @@ from podling.node.csipb import csi_pb2, registration_pb2
 from podling.node.kubelet.containers.node_facts import NodeFacts
 from podling.node.kubelet.csi.context import CsiContext, CsiTimings
 from podling.node.kubelet.volumes.pod_tokens import PodTokens
-from podling.tools.simulate.api_server import MemoryApiServer
+from tests.lean_api import LeanApiServer
 from tests.node.kubelet.builders import pod
 from tests.node.kubelet.registration.api_tap import Tap
 from tests.waiting import becomes, until
@@ -105,7 +105,7 @@ class Bench(contextlib.AsyncExitStack):
         }
 
     async def connect(self):
-        self.api = await self.enter_async_context(MemoryApiServer(float, random_uuid))
+        self.api = await self.enter_async_context(LeanApiServer(float, random_uuid))
         self.tap = Tap(self.api)
         self.client = Client(self.api, user_agent="test")
         await self.client.create(kinds.NODE, {"metadata": {"name": "n"}})

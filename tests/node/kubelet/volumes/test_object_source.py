@@ -22,6 +22,7 @@ from podling.node.kubelet.containers.references import (
 )
 from podling.node.kubelet.volumes.object_source import ABSENT, Key, ObjectSource, PodObjects
 from podling.tools.simulate.api_server import MemoryApiServer
+from tests.lean_api import LeanApiServer
 from tests.node.kubelet.registration.api_tap import Tap
 from tests.node.kubelet.virtual_node import on_virtual_node
 from tests.virtual_time import in_virtual_time
@@ -48,7 +49,7 @@ class Pod:
 
 @pytest.fixture
 async def api() -> AsyncIterator[MemoryApiServer]:
-    async with MemoryApiServer(system_wall_clock, random_uuid) as made:
+    async with LeanApiServer(system_wall_clock, random_uuid) as made:
         yield made
 
 

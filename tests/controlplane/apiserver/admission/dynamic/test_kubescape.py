@@ -19,6 +19,7 @@ LIBRARY = Path(os.environ.get("KUBESCAPE_LIBRARY", ""))
 CASES = sorted(LIBRARY.glob("controls/*/tests.json"))
 
 pytestmark = [
+    pytest.mark.whole_api,
     pytest.mark.slow,
     pytest.mark.timeout(600),
     pytest.mark.skipif(not LIBRARY.name, reason="$KUBESCAPE_LIBRARY is not set"),

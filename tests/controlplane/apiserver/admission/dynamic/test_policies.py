@@ -146,6 +146,7 @@ async def grant(api: Api, user: str, *rules: tuple[str, str, str]) -> None:
     await api.create(f"{rbac}/clusterrolebindings", binding)
 
 
+@pytest.mark.whole_api
 async def test_parameters_can_only_be_named_by_those_who_may_read_them(api: Api) -> None:
     await grant(api, "ada", ("admissionregistration.k8s.io", "*", "*"), ("", "configmaps", "get"))
     api.user = User("ada", (AUTHENTICATED,))
@@ -159,6 +160,7 @@ async def test_parameters_can_only_be_named_by_those_who_may_read_them(api: Api)
     assert 'user ada does not have "list" permission' in refused.json["message"]
 
 
+@pytest.mark.whole_api
 async def test_expressions_see_the_namespace_and_the_permissions_of_the_user(api: Api) -> None:
     await grant(api, "ada", ("", "configmaps", "create"))
     may_delete = "authorizer.requestResource.check('delete').allowed()"

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 
 import grpc
+import pytest
 
 from podling.controlplane.apiserver.frontends.grpc.server import GrpcServer, GrpcServerConfig
 from podling.controlplane.apiserver.frontends.http_server import TlsFiles
@@ -11,6 +12,8 @@ from podling.controlplane.clusterpb import cluster_pb2
 from tests.controlplane.apiserver.audit.audit_log import Log
 from tests.controlplane.apiserver.frontends.grpc.clients import Client, connect, refused, report
 from tests.controlplane.apiserver.server import HOST, Certificates
+
+pytestmark = pytest.mark.whole_api
 
 SECRETS = cluster_pb2.ListRequest(kind=cluster_pb2.Kind(api_version="v1", kind="Secret"))
 

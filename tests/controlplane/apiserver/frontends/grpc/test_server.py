@@ -37,6 +37,8 @@ from tests.controlplane.apiserver.frontends.grpc.clients import (
 )
 from tests.controlplane.apiserver.server import HOST, Certificates
 
+pytestmark = pytest.mark.whole_api
+
 REVIEW = cluster_pb2.Kind(api_version="authorization.k8s.io/v1", kind="SelfSubjectAccessReview")
 MEGABYTE = 1 << 20
 WatchEvent = cluster_pb2.WatchEvent

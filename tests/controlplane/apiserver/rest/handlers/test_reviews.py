@@ -7,6 +7,8 @@ import pytest
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from tests.controlplane.apiserver.api import Api
 
+pytestmark = pytest.mark.whole_api
+
 AUTHORIZATION = "/apis/authorization.k8s.io/v1"
 WHOAMI = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
 GET_PODS = {"verb": "get", "resource": "pods", "namespace": "default"}

@@ -51,6 +51,7 @@ def test_what_makes_no_sense_is_refused(query: dict[str, list[str]]) -> None:
         node_target("exec", POD, query)
 
 
+@pytest.mark.whole_api
 async def test_who_may_only_get_is_not_connected(api: Api) -> None:
     """A WebSocket begins with a GET, and needs what a POST needs, too."""
     await api.create(PODS, pod("a"))
