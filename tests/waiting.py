@@ -1,13 +1,15 @@
 """Polls for a condition that no event announces: `until` in async tests, else `eventually`."""
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable
 from http.client import HTTPException
 from typing import Any
 
-from podling.cluster.waiting import wait_for
+from podling.cluster.waiting import Deadline
 
 POLL_SECONDS = 0.002
+LONGEST_PAUSE_SECONDS = 1.0
 
 
 async def until(
@@ -50,15 +52,21 @@ async def becomes(
 
 
 def eventually(condition: Callable[[], bool], seconds: float, what: Callable[[], str]) -> None:
-    """Like `wait_for`, for conditions that may fail with an OSError while they are not true yet."""
+    """Like `wait_for`, for conditions that may fail with an OSError while they are not true yet.
+
+    Many conditions run a command, which would keep a whole core busy for as long as the wait lasts.
+    So it pauses between attempts, for a quarter of the time that it has waited.
+    """
+    deadline = Deadline(seconds)
     last = "none"
 
     def holds() -> bool:
         nonlocal last
+        time.sleep(min((seconds - deadline.remaining) / 4, LONGEST_PAUSE_SECONDS))  # noqa: TID251
         try:
             return condition()
         except (OSError, HTTPException) as error:
             last = repr(error)
             return False
 
-    wait_for(holds, seconds, lambda: f"{what()} (last error: {last})")
+    deadline.wait_for(holds, lambda: f"{what()} (last error: {last})")
