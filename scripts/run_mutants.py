@@ -222,7 +222,7 @@ def main() -> int:
     gc.collect()
     if not mutants:
         parser.exit(0, "There is nothing to mutate.\n")
-    tests = sys.argv[split + 1 :] or ["-m", "not e2e", *mutant_choice.find_tests(mutants)]
+    tests = sys.argv[split + 1 :] or ["--tiers=first_tier", *mutant_choice.find_tests(mutants)]
     quiet = ["-qq", "--timeout=0", "-p", "no:cacheprovider", "-o", "console_output_style=classic"]
     # pytest would rewrite each function that has an `assert`, and `plant` would not find it.
     return pytest.main([*quiet, "--assert=plain", *tests], plugins=[Mutation(options, mutants)])

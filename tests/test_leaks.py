@@ -22,7 +22,7 @@ def test_closes(): Cycle().socket.close()
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_a_socket_in_a_cycle_fails_the_test_that_left_it_and_no_other(tmp_path):
     (tmp_path / "test_inner.py").write_text(TESTS)
     options = ["-p", "tests.leaks", "-p", "no:asyncio", "-c", "/dev/null", "-W", "error"]

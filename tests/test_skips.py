@@ -15,7 +15,7 @@ def test_skips(): pytest.skip({!r})
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 @pytest.mark.parametrize(
     ("reason", "options", "status"),
     [("no etcd", [], 0), ("no etcd", ["--no-skips", "-n1"], 1), (min(ALLOWED), ["--no-skips"], 0)],

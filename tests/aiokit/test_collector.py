@@ -8,6 +8,8 @@ from prometheus_client import CollectorRegistry
 from podling.aiokit.collector import CollectorConfig, ScheduledCollector
 from tests.waiting import until
 
+pytestmark = pytest.mark.ci
+
 NEVER_FREEZE = 60.0
 """On a busy machine, a pass can exceed the default pause. A freeze then replaces the full pass."""
 

@@ -66,13 +66,13 @@ def is_trusted(case):
     return True
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @needs_go
 def test_go_agrees_with_the_table():
     assert verdicts_of_go(cases()) == {name: not case.error for name, case in cases().items()}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @needs_go
 def test_go_agrees_on_generated_chains():
     chains = {str(seed): generated(seed) for seed in range(1500)}

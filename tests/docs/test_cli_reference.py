@@ -2,10 +2,12 @@ import subprocess
 import sys
 
 import click
+import pytest
 
 from scripts import generate_cli_reference
 
 
+@pytest.mark.ci
 def test_the_committed_reference_is_current():
     command = [sys.executable, generate_cli_reference.__file__, "--check"]
     done = subprocess.run(command, capture_output=True, text=True, check=False)

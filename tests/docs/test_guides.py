@@ -1,12 +1,14 @@
 """The guides, word for word, against real clusters. `tests/machines` runs the one on machines."""
 
 import os
+import shlex
 import shutil
 import sys
 from pathlib import Path
 
 import pytest
 
+from tests.docs import small_curl
 from tests.docs.guide_runner import Reader
 from tests.e2e.shell import Shell
 from tests.waiting import eventually
@@ -25,8 +27,18 @@ def reader(tmp_path):
     # The real cache records which networks the clusters of other tests have taken.
     cache = os.environ.get("XDG_CACHE_HOME") or str(Path.home() / ".cache")
     changed = {"HOME": str(tmp_path), "PATH": PATH, "XDG_CACHE_HOME": cache, "no_proxy": "*"}
+    if not shutil.which("curl", path=PATH):
+        changed["PATH"] += os.pathsep + str(install_small_curl(tmp_path / ".bin"))
     yield Reader(tmp_path, inherited | changed)
     Shell(tmp_path / ".podling")("down", "--purge")
+
+
+def install_small_curl(folder):
+    folder.mkdir()
+    command = shlex.join((sys.executable, "-I", small_curl.__file__))
+    (folder / "curl").write_text(f'#!/bin/sh\nexec {command} "$@"\n')
+    (folder / "curl").chmod(0o755)
+    return folder
 
 
 def guide(name, section=""):
@@ -39,47 +51,49 @@ def needs(program, source):
     return pytest.mark.skipif(shutil.which(program, path=PATH) is None, reason=reason)
 
 
-@needs("curl", "curl")
+@pytest.mark.first_tier
+@pytest.mark.timeout(400)
 def test_getting_started(reader):
     reader.follow(guide("getting-started"))
 
 
+@pytest.mark.ci
 @needs("helm", "Helm 3 or 4, for example conda-forge's package kubernetes-helm")
 def test_a_helm_release_is_installed_upgraded_rolled_back_and_removed(reader):
     reader.follow(guide("helm-and-operators", "Install a chart"))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_operator_runs_as_a_deployment(reader):
     reader.follow(guide("helm-and-operators", "Run an operator in the cluster"))
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_testing_an_operator(reader):
     reader.follow(guide("testing"))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @needs("helm", "Helm 3 or 4, for example conda-forge's package kubernetes-helm")
 def test_previewing_a_change(reader):
     reader.follow(guide("preview"))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.timeout(600)
 def test_exploring(reader, tmp_path):
     shutil.copytree(GUIDES.parents[1] / "examples/buggy-operator", tmp_path, dirs_exist_ok=True)
     reader.follow(guide("explore"))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @needs("helm", "Helm 3 or 4, for example conda-forge's package kubernetes-helm")
 def test_chaos(reader):
     reader.follow(guide("chaos"))
 
 
-@pytest.mark.slow
-@needs("curl", "curl")
+@pytest.mark.first_tier
+@pytest.mark.timeout(400)
 def test_the_readme_s_service_survives_the_loss_of_a_node_and_the_leader(reader, tmp_path):
     (tmp_path / "examples").symlink_to(GUIDES.parents[1] / "examples")
     reader.follow(guide("../../README", "Keep a service running"), repeat_queries=False)
@@ -97,7 +111,7 @@ def test_the_readme_s_service_survives_the_loss_of_a_node_and_the_leader(reader,
     podling("up")
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 @needs("redis-server", "Redis")
 def test_the_readme_s_redis_loses_data_unless_it_is_recreated(reader, tmp_path):
     (tmp_path / "examples").mkdir()
@@ -112,11 +126,11 @@ def test_the_readme_s_redis_loses_data_unless_it_is_recreated(reader, tmp_path):
     reader.follow(f"{commands} --ignore recreate\nNo findings. ... Lost values: 0 of ...\n```")
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_fault_injection(reader):
     reader.follow(guide("../reference/faults"))
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_learning(reader):
     reader.follow(guide("learning"))

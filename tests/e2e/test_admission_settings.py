@@ -9,10 +9,9 @@ from tests.e2e.shell import Shell
 from tests.podling.cluster.config.admission_files import file_with, inline
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 
-@pytest.mark.slow
 def test_a_cluster_keeps_its_admission_settings(podling: Shell, tmp_path: Path) -> None:
     kubectl = partial(podling, "kubectl")
     file = file_with(tmp_path, inline(exemptions={}))

@@ -60,6 +60,7 @@ def greeting(**spec: str) -> dict:
     }
 
 
+@pytest.mark.ci
 def test_a_kopf_operator_defaults_and_validates(
     podling_namespace: ClusterNamespace, tmp_path: Path
 ):
@@ -102,7 +103,7 @@ def test_a_controller_runtime_operator_defaults_validates_and_converts(
             kubectl("delete", v2, "a")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, replicas=1, nodes=1)
 def test_a_webhook_behind_a_service_that_blocks_its_own_pod_is_set_free(
     podling_namespace: ClusterNamespace, tmp_path: Path

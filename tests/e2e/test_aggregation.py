@@ -15,7 +15,7 @@ from tests.e2e.conftest import install_guestbook
 from tests.e2e.waiting import fetch
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 EXAMPLE = Path(__file__).resolve().parents[2] / "examples" / "queue-scaling"
 SAMPLE_SERVER = os.environ.get("PODLING_SAMPLE_APISERVER", "")
@@ -23,6 +23,7 @@ SAMPLE_SERVER = os.environ.get("PODLING_SAMPLE_APISERVER", "")
 WARDLE = Path(__file__).with_name("wardle.yaml")
 
 
+@pytest.mark.ci_root
 @pytest.mark.skipif(not shutil.which("openssl"), reason="openssl is not installed")
 @pytest.mark.podling(replicas=1, nodes=1)
 def test_workers_follow_the_length_of_their_queue(podling_cluster: TestCluster) -> None:
@@ -39,6 +40,7 @@ def test_workers_follow_the_length_of_their_queue(podling_cluster: TestCluster) 
     podling_cluster.kubectl("delete", "-k", str(EXAMPLE), "--ignore-not-found", "--timeout=80s")
 
 
+@pytest.mark.release
 @pytest.mark.podling(replicas=1, nodes=1)
 def test_a_service_in_an_added_range_is_reachable(podling_cluster: TestCluster) -> None:
     def create(api_version: str, kind: str, spec: object) -> None:
@@ -61,6 +63,7 @@ def test_a_service_in_an_added_range_is_reachable(podling_cluster: TestCluster) 
     eventually(lambda: "Guestbook" in fetch(url), 60, lambda: f"{url} to show the page")
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not SAMPLE_SERVER, reason="PODLING_SAMPLE_APISERVER is not set")
 @pytest.mark.podling(replicas=3, nodes=1)
 def test_the_sample_server_of_kubernetes_works(podling_cluster: TestCluster) -> None:

@@ -15,7 +15,7 @@ from tests.e2e.operators import GREETING, controller_runtime, kopf
 from tests.e2e.shell import Shell
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 USER = "system:serviceaccount:default:default"
 GRANT_EVERYTHING = (
@@ -47,6 +47,7 @@ def each_replica(cluster: TestCluster) -> list[AdminClient]:
     return [AdminClient(each.api_url, cluster.api.tls) for each in cluster.launcher.load().replicas]
 
 
+@pytest.mark.ci_root
 @pytest.mark.podling(fresh=True, replicas=3, nodes=1)
 def test_three_replicas_obey_and_count_together(podling_cluster: TestCluster) -> None:
     layout: Layout = podling_cluster.launcher.layout
@@ -86,6 +87,7 @@ def test_three_replicas_obey_and_count_together(podling_cluster: TestCluster) ->
     eventually(lambda: f"{listed['id']} fail code=503" in audited(), 30, audited)
 
 
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, replicas=3, nodes=0)
 def test_a_suggestion_covers_the_requests_to_all_replicas(podling_cluster: TestCluster) -> None:
     podling, replicas = Shell(podling_cluster.launcher.layout.root), each_replica(podling_cluster)
@@ -107,6 +109,7 @@ def test_a_suggestion_covers_the_requests_to_all_replicas(podling_cluster: TestC
     assert "secrets" not in podling("rbac", "suggest", USER)
 
 
+@pytest.mark.release
 def test_client_go_reports_a_lost_response_and_repeats_a_429(podling_api: ClusterHandle) -> None:
     timeout = pytest.raises(KubectlError, match="Timeout: request did not complete")
     with podling_api.faults.lose_response(name="a") as rule, timeout:
@@ -117,6 +120,7 @@ def test_client_go_reports_a_lost_response_and_repeats_a_429(podling_api: Cluste
     assert rule.fired == 1
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("command", "conflicting"),
     [
@@ -153,6 +157,7 @@ def test_an_operator_recovers_from_each_fault(
                 answered(f"guest-{number}")
 
 
+@pytest.mark.release
 @pytest.mark.foreign("operator")
 def test_a_go_operator_works_with_only_the_suggested_roles(podling_api: ClusterHandle) -> None:
     def live_through_a_greeting() -> None:

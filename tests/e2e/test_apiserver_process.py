@@ -66,12 +66,13 @@ def etcd(tmp_path: Path) -> Iterator[str]:
         yield f"http://{address}"
 
 
+@pytest.mark.ci
 def test_it_stands_on_a_real_etcd(etcd: str, tmp_path: Path) -> None:
     with ApiServerProcess(tmp_path, f"--etcd-servers={etcd}") as server:
         a_life_of_objects(server)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_servers_on_one_etcd_publish_each_other(etcd: str, tmp_path: Path) -> None:
     def server(name: str) -> ApiServerProcess:
         folder = tmp_path / name
@@ -91,7 +92,7 @@ def test_servers_on_one_etcd_publish_each_other(etcd: str, tmp_path: Path) -> No
             until_published(only, first)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @needs_etcdctl
 def test_it_stands_on_three_members_of_which_one_is_killed(tmp_path: Path) -> None:
     pki = Pki(tmp_path, "etcd")
@@ -122,7 +123,7 @@ def _writes(server: ApiServerProcess) -> bool:
     return done.returncode == 0
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_file_that_is_not_there_is_reported_in_a_line(tmp_path: Path) -> None:
     done = subprocess.run(
         [

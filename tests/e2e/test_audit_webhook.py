@@ -9,7 +9,7 @@ import pytest
 from tests.e2e.shell import Shell
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.ci, pytest.mark.e2e]
 
 
 class Receiver(BaseHTTPRequestHandler):

@@ -10,10 +10,11 @@ from podling.cluster.state import cluster_file
 from tests.e2e.shell import Shell
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e]
 VERSION = ("-o", "jsonpath={.metadata.resourceVersion}")
 
 
+@pytest.mark.ci
 def test_a_backup_brings_back_what_was_there_then(podling: Shell, tmp_path: Path) -> None:
     saved, damaged = tmp_path / "saved", tmp_path / "damaged"
     podling("up", "--replicas=1", "--nodes=0", "--max-pods=300", "--controllers=*,-job")
@@ -34,7 +35,7 @@ def test_a_backup_brings_back_what_was_there_then(podling: Shell, tmp_path: Path
     assert int(podling("kubectl", "create", "configmap", "after", *VERSION)) > int(seen) + 10**6
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_scheduled_backups_replace_their_own_oldest(podling: Shell, tmp_path: Path) -> None:
     folder = tmp_path / "backups"
     podling("up", "--replicas=1", "--nodes=0")
@@ -48,7 +49,7 @@ def test_scheduled_backups_replace_their_own_oldest(podling: Shell, tmp_path: Pa
     assert len(list(folder.iterdir())) == 3
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("new_keys", [False, True])
 def test_static_tokens_are_restored_unless_all_credentials_are_replaced(
     podling: Shell, tmp_path: Path, new_keys: bool
@@ -65,7 +66,7 @@ def test_static_tokens_are_restored_unless_all_credentials_are_replaced(
     assert ("jane" in found.static_tokens) != new_keys
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_backup_of_a_later_format_is_refused(podling: Shell, tmp_path: Path) -> None:
     (tmp_path / "version").write_text("3\n")
     with tarfile.open(tmp_path / "later", "w:gz") as archive:

@@ -27,14 +27,14 @@ def outcomes(folder: Path, *arguments: str) -> dict[str, str]:
     return {case.attrib["name"]: "".join(each.attrib["message"] for each in case) for case in cases}
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_each_planted_bug_is_found(tmp_path: Path) -> None:
     found = outcomes(tmp_path, *(f"test_faults.py::{name}" for name in FOUND))
     for name, text in FOUND.items():
         assert text in found[name]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_ordinary_tests_miss_the_bugs_and_the_fixed_variant_has_none(tmp_path: Path) -> None:
     found = outcomes(tmp_path, ".", "-k", "fixed or ordinary")
     assert list(found.values()) == [""] * 9, found

@@ -11,7 +11,7 @@ from podling.cluster.state import cluster_file
 from tests import abilities
 from tests.e2e.shell import SMALL, Shell, run_pod
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 
 def test_down_ends_a_cluster_whose_directory_was_removed(podling: Shell):

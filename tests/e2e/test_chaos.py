@@ -52,6 +52,7 @@ def raft(cluster, replica):
     return request(cluster, replica, "GET", STATE_PATH)["replica"]
 
 
+@pytest.mark.ci
 def test_a_leader_that_is_cut_off_is_replaced_and_catches_up_when_healed(podling_cluster):
     cluster, chaos = podling_cluster, podling_cluster.chaos
     old = observe(cluster.launcher.layout).leader
@@ -68,7 +69,7 @@ def test_a_leader_that_is_cut_off_is_replaced_and_catches_up_when_healed(podling
     assert chaos.list() == ()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, nodes=1, hollow_nodes=1)
 def test_the_status_knows_the_nodes_whichever_replica_is_cut_off(podling_cluster):
     cluster = podling_cluster
@@ -82,7 +83,7 @@ def test_the_status_knows_the_nodes_whichever_replica_is_cut_off(podling_cluster
         wait_until_written(cluster)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_replica_that_cannot_send_still_receives(podling_cluster):
     cluster, chaos = podling_cluster, podling_cluster.chaos
     leader = observe(cluster.launcher.layout).leader
@@ -97,7 +98,7 @@ def test_a_replica_that_cannot_send_still_receives(podling_cluster):
     eventually(lambda: writes(cluster, leader, timeout=10), 60, lambda: "a slow write")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, replicas=1, nodes=0)
 def test_a_replica_recovers_from_a_slow_and_from_a_full_disk(podling_cluster):
     cluster, chaos = podling_cluster, podling_cluster.chaos
@@ -113,7 +114,7 @@ def test_a_replica_recovers_from_a_slow_and_from_a_full_disk(podling_cluster):
     wait_until_written(cluster)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_stores_and_the_leaders_of_the_managers_are_targets(podling_cluster):
     cluster, chaos = podling_cluster, podling_cluster.chaos
 
@@ -137,7 +138,7 @@ def test_stores_and_the_leaders_of_the_managers_are_targets(podling_cluster):
     assert chaos.list() == ()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_faults_end_after_their_time_or_with_the_cluster(podling):
     podling("up", "--nodes", "1")
     for fault in "kill replica-1", "pause node-1", "full-disk replica-2", "cut replica-3":
@@ -158,6 +159,7 @@ def test_faults_end_after_their_time_or_with_the_cluster(podling):
     assert "the cluster is down" in podling("chaos", "cut", "node-1", fails=True)
 
 
+@pytest.mark.ci
 @pytest.mark.podling(fresh=False, replicas=1, nodes=1)
 def test_mistakes_are_refused_and_change_nothing(podling_cluster):
     chaos = podling_cluster.chaos
@@ -183,7 +185,7 @@ def test_mistakes_are_refused_and_change_nothing(podling_cluster):
     assert not faults.load(podling_cluster.launcher.layout).faults
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_in_memory_cluster_has_only_api_faults(podling):
     podling("up", "--in-memory")
     chaos = Chaos(LocalCluster(Layout.at(podling.root), Random(1), print), Random(1))
@@ -205,7 +207,7 @@ def leftovers(cluster):
     return [*cluster.chaos.list(), *(name for name in names if "chaos" in name)]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, replicas=3, nodes=1, hollow_nodes=5)
 def test_a_run_passes_and_cleans_up_also_when_interrupted(podling_cluster):
     verdict = podling_cluster.chaos.run(seconds=4, seed=int(CUTS_THE_LEADER))
@@ -227,7 +229,7 @@ def test_a_run_passes_and_cleans_up_also_when_interrupted(podling_cluster):
     assert "podling-chaos" not in Shell(root)("image", "list")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_run_detects_an_injected_bug_in_a_cluster_of_its_own(podling):
     options = f"--inject stale-read --seconds 6 --seed {CUTS_THE_LEADER} -o json".split()
     printed = podling("chaos", "run", *options, fails=True)
@@ -237,7 +239,7 @@ def test_a_run_detects_an_injected_bug_in_a_cluster_of_its_own(podling):
     assert not podling.root.exists()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_run_fails_if_a_register_disappears(podling_cluster):
     def delete_a_register(text):
         if " cut between " in text:
@@ -249,7 +251,7 @@ def test_a_run_fails_if_a_register_disappears(podling_cluster):
     assert (verdict.lost_writes, verdict.linearizable) == (("register-a",), False)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_heal_revives_a_process_only_if_it_is_named(podling_cluster):
     chaos = podling_cluster.chaos
     chaos.kill("replica-3")

@@ -49,7 +49,7 @@ def processes(machine: TestCluster) -> Iterator[TestCluster]:
     machine.clock.advance("1m")
 
 
-@pytest.fixture(params=["podling_api", pytest.param("processes", marks=pytest.mark.slow)])
+@pytest.fixture(params=["podling_api", pytest.param("processes", marks=pytest.mark.release)])
 def cluster(request: pytest.FixtureRequest) -> ClusterHandle:
     return request.getfixturevalue(request.param)
 
@@ -109,6 +109,7 @@ def liveness(cluster: ClusterHandle) -> list:
     ]
 
 
+@pytest.mark.ci
 def test_an_hourly_cron_job_fires_every_hour_while_nodes_and_leaders_stay(
     cluster: ClusterHandle,
 ) -> None:
@@ -144,6 +145,7 @@ def test_an_hourly_cron_job_fires_every_hour_while_nodes_and_leaders_stay(
     assert liveness(cluster) == before
 
 
+@pytest.mark.ci
 def test_a_job_fails_at_its_deadline_and_is_deleted_after_its_ttl(cluster: ClusterHandle) -> None:
     spec = job_spec("true", NOWHERE, activeDeadlineSeconds=3600, ttlSecondsAfterFinished=7200)
     create(cluster, f"{BATCH}/jobs", "stuck", spec)
@@ -158,6 +160,7 @@ def test_a_job_fails_at_its_deadline_and_is_deleted_after_its_ttl(cluster: Clust
     assert not items(cluster, f"{BATCH}/jobs")
 
 
+@pytest.mark.ci
 def test_a_pod_is_stopped_at_its_deadline(cluster: ClusterHandle) -> None:
     spec = pod_spec("trap '' TERM; sleep 1000", activeDeadlineSeconds=600)
     create(cluster, f"{CORE}/pods", "slow", spec | {"terminationGracePeriodSeconds": 100})
@@ -171,6 +174,7 @@ def test_a_pod_is_stopped_at_its_deadline(cluster: ClusterHandle) -> None:
     assert 600 <= seconds(found["startTime"], ended["finishedAt"]) < 730
 
 
+@pytest.mark.ci
 def test_deployments_become_available_or_miss_their_deadline(cluster: ClusterHandle) -> None:
     create_deployment(cluster, "slow", {}, minReadySeconds=300)
     create_deployment(cluster, "stuck", NOWHERE, progressDeadlineSeconds=900)
@@ -189,6 +193,7 @@ def test_deployments_become_available_or_miss_their_deadline(cluster: ClusterHan
     assert 900 <= seconds(stuck["metadata"]["creationTimestamp"], progress["lastUpdateTime"]) < 930
 
 
+@pytest.mark.ci
 def test_a_toleration_runs_out(cluster: ClusterHandle) -> None:
     toleration = {"key": "drain", "operator": "Exists", "effect": "NoExecute"}
     spec = pod_spec("exec sleep 1000", tolerations=[toleration | {"tolerationSeconds": 3600}])
@@ -205,6 +210,7 @@ def test_a_toleration_runs_out(cluster: ClusterHandle) -> None:
     cluster.api.request("PATCH", node, {"spec": {"taints": None}}, content_type=MERGE)
 
 
+@pytest.mark.ci
 def test_events_expire_after_an_hour(cluster: ClusterHandle) -> None:
     event = {"metadata": {"name": "old"}, "involvedObject": {"namespace": "default"}}
     cluster.api.request("POST", f"{CORE}/events", event)
@@ -216,6 +222,7 @@ def test_events_expire_after_an_hour(cluster: ClusterHandle) -> None:
     assert not items(cluster, old)
 
 
+@pytest.mark.ci
 def test_tokens_and_certificates_stay_on_real_time(cluster: ClusterHandle) -> None:
     def token() -> str:
         path = f"{CORE}/serviceaccounts/default/token"
@@ -253,7 +260,7 @@ def signed_certificate(cluster: ClusterHandle) -> x509.Certificate:
     return x509.load_pem_x509_certificate(pem)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_long_advance_keeps_a_bounded_history(podling_api: ClusterHandle) -> None:
     def revision() -> int:
         return int(podling_api.api.request("GET", "/api/v1/nodes")["metadata"]["resourceVersion"])
@@ -269,6 +276,7 @@ def test_a_long_advance_keeps_a_bounded_history(podling_api: ClusterHandle) -> N
     assert oldest_kept() > KEPT_REVISIONS
 
 
+@pytest.mark.ci
 def test_an_advance_that_takes_too_long_stops_where_it_is(podling_api: ClusterHandle) -> None:
     spec = {"schedule": "* * * * *", "jobTemplate": {"spec": job_spec("true")}}
     create(podling_api, f"{BATCH}/cronjobs", "often", spec)
@@ -282,6 +290,7 @@ def test_an_advance_that_takes_too_long_stops_where_it_is(podling_api: ClusterHa
     assert (podling_api.clock.offset() - reached).total_seconds() == pytest.approx(60)
 
 
+@pytest.mark.ci
 def test_a_bad_duration_is_refused_and_changes_nothing(cluster: ClusterHandle) -> None:
     before = cluster.clock.offset()
     for duration, text in [
@@ -299,6 +308,7 @@ def test_a_bad_duration_is_refused_and_changes_nothing(cluster: ClusterHandle) -
     assert cluster.clock.offset() == before
 
 
+@pytest.mark.ci
 def test_a_simulated_crash_loop_backs_off_and_then_is_thinned_out(podling_api) -> None:
     def restarts() -> int:
         return status(podling_api, f"{CORE}/pods/crashing")["containerStatuses"][0]["restartCount"]
@@ -312,7 +322,7 @@ def test_a_simulated_crash_loop_backs_off_and_then_is_thinned_out(podling_api) -
     assert 15 <= restarts() < 30
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_back_offs_end_and_a_crash_loop_does_not_hold_up_a_month(processes: TestCluster) -> None:
     real = {"nodeName": "node-1"}
     create(processes, f"{CORE}/pods", "crashing", pod_spec("exit 1", **real))
@@ -328,7 +338,7 @@ def test_back_offs_end_and_a_crash_loop_does_not_hold_up_a_month(processes: Test
     assert 240 < seconds(job["startTime"], failed["lastTransitionTime"]) < 330
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_autoscaler_scales_down_when_its_window_has_passed(processes: TestCluster) -> None:
     create_deployment(processes, "idle", {"nodeName": "node-1"}, replicas=3)
     processes.clock.advance("10m")
@@ -349,7 +359,7 @@ def test_an_autoscaler_scales_down_when_its_window_has_passed(processes: TestClu
     processes.api.request("DELETE", f"{path}/idle")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_paused_killed_and_restarted_processes_get_the_time(processes: TestCluster) -> None:
     def started_on(node: str, name: str) -> datetime:
         create(processes, f"{CORE}/pods", name, pod_spec("exec sleep 1000", nodeName=node))
@@ -372,7 +382,7 @@ def test_paused_killed_and_restarted_processes_get_the_time(processes: TestClust
     assert started_on("hollow-1", "later") >= end
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_command_advances_a_cluster_whose_backup_keeps_the_time(
     podling: Shell, tmp_path: Path
 ) -> None:
@@ -388,13 +398,14 @@ def test_the_command_advances_a_cluster_whose_backup_keeps_the_time(
     assert json.loads(podling("clock", "show", "-o", "json"))["offsetSeconds"] == 91800
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_status_of_an_in_memory_cluster_shows_the_offset(podling: Shell) -> None:
     podling("up", "--in-memory")
     podling("clock", "advance", "90s")
     assert podling.status()["clock_offset_seconds"] == 90
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("kind", ["Deployment", "DaemonSet", "StatefulSet"])
 def test_pods_that_are_rejected_forever_do_not_hold_up_an_advance(podling_api, kind):
     rejected = workload(kind)

@@ -20,12 +20,13 @@ from tests.e2e.inner_pytest import inner_pytest
 from tests.e2e.shell import Shell
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e]
 
 EXAMPLE = Path(__file__).resolve().parents[2] / "examples" / "grpc_client.py"
 LOG_LINE = re.compile(r"\S+Z (DEBUG|INFO|WARNING|ERROR) +\S+ podling[.\w]*: ")
 
 
+@pytest.mark.ci
 def test_a_cluster_goes_down_without_a_trace_and_comes_up_with_its_objects(podling: Shell) -> None:
     podling("up", "--replicas", "3", "--nodes", "1")
     podling("kubectl", "create", "configmap", "kept", "--from-literal=a=b")
@@ -44,7 +45,7 @@ def test_a_cluster_goes_down_without_a_trace_and_comes_up_with_its_objects(podli
     podling("kubectl", "wait", "--for=condition=Ready", "pod/sleeper", "--timeout=60s")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_up_again_starts_only_what_is_missing(podling: Shell) -> None:
     podling("up", "--nodes", "1")
     before = podling.status()
@@ -63,7 +64,7 @@ def test_up_again_starts_only_what_is_missing(podling: Shell) -> None:
     )
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_up_again_tells_which_options_it_does_not_follow(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1")
     said = podling("up", "--replicas", "3", "--nodes", "1")
@@ -72,7 +73,7 @@ def test_up_again_tells_which_options_it_does_not_follow(podling: Shell) -> None
     assert "for a new cluster" not in podling("up")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_fork_server_is_replaced_without_a_loss(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1")
     lock = json.loads((podling.root / "run" / "forkserver.lock").read_text())
@@ -84,7 +85,7 @@ def test_the_fork_server_is_replaced_without_a_loss(podling: Shell) -> None:
     podling("kubectl", "get", "nodes")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_fork_server_and_all_replicas_are_replaced_while_a_shim_lives(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1")
     locks = [Layout(podling.root).lock(name) for name in ("node-1", "node-1-shim")]
@@ -99,7 +100,7 @@ def test_the_fork_server_and_all_replicas_are_replaced_while_a_shim_lives(podlin
     assert agent not in before, "it needs sockets from the new fork server"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_only_podling_writes_into_the_logs(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1")
     logs = [path.read_text() for path in (podling.root / "logs").glob("*.log")]
@@ -108,7 +109,7 @@ def test_only_podling_writes_into_the_logs(podling: Shell) -> None:
     assert [line for line in lines if not LOG_LINE.match(line)] == []
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_clusters_run_side_by_side_and_the_second_is_forked_from_a_warm_server(
     podling: Shell, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -129,7 +130,7 @@ def test_clusters_run_side_by_side_and_the_second_is_forked_from_a_warm_server(
         other("down", "--purge")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_program_sees_the_cluster_over_grpc(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1")
     with subprocess.Popen(
@@ -142,7 +143,7 @@ def test_a_program_sees_the_cluster_over_grpc(podling: Shell) -> None:
         client.kill()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_port_in_use_is_named(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "0")
     cluster = cluster_file.load(podling.root / "cluster.yaml")
@@ -154,7 +155,7 @@ def test_a_port_in_use_is_named(podling: Shell) -> None:
     podling("up")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_damaged_cluster_file_is_refused(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "0")
     podling("down")
@@ -166,7 +167,7 @@ def test_a_damaged_cluster_file_is_refused(podling: Shell) -> None:
     podling("up")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_fork_server_that_never_answers_is_ended_by_the_pytest_that_started_it(
     tmp_path: Path,
 ) -> None:
@@ -188,7 +189,7 @@ def test_a_fork_server_that_never_answers_is_ended_by_the_pytest_that_started_it
     assert not any(clusters.root.iterdir())
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("sent", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 def test_a_cluster_that_is_being_started_ends_with_its_pytest(
     tmp_path: Path, sent: signal.Signals
@@ -207,7 +208,7 @@ def test_a_cluster_that_is_being_started_ends_with_its_pytest(
     eventually(lambda: not any(clusters.root.iterdir()), 60, lambda: "their folder to be empty")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_cluster_ends_with_the_pytest_that_made_it(tmp_path: Path) -> None:
     where = tmp_path / "where"
     code = (

@@ -7,19 +7,18 @@ import pytest
 from podling.tools.harness.cluster import TestCluster
 from tests.e2e.shell import PODLING
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.release, pytest.mark.e2e, pytest.mark.timeout(1500)]
 
 LEFT_OUT = ("compaction",)  # It lasts as long as a server keeps history.
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "levels",
     [
         "A",
         "W",
         # On a cluster of their own, because they taint nodes and preempt pods.
-        pytest.param("C,S", marks=[pytest.mark.slow, pytest.mark.podling(fresh=True, nodes=3)]),
+        pytest.param("C,S", marks=[pytest.mark.release, pytest.mark.podling(fresh=True, nodes=3)]),
         pytest.param("A,W,C,S", marks=pytest.mark.podling(fresh=True, nodes=3, in_memory=True)),
     ],
 )

@@ -9,13 +9,14 @@ from tests.e2e.shell import Shell
 pytestmark = pytest.mark.e2e
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_unknown_controller_is_refused_before_anything_is_made(podling: Shell) -> None:
     output = podling("up", "--controllers", "*,-jobs", fails=True)
     assert '"-jobs" is not in the list of known controllers: attachdetach, ' in output
     assert not podling.root.exists()
 
 
+@pytest.mark.ci
 @pytest.mark.podling(fresh=True, replicas=1, nodes=0, controllers="deployment")
 def test_only_selected_controllers_run_until_the_selection_changes(
     podling_cluster: TestCluster,
@@ -29,7 +30,7 @@ def test_only_selected_controllers_run_until_the_selection_changes(
     kubectl("wait", "deployment/web", "--for=jsonpath={.status.replicas}=1", "--timeout=80s")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, replicas=1, nodes=1, controllers="")
 def test_a_network_policy_does_not_keep_pods_from_starting_without_controllers(podling_cluster):
     policy = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: closed}"

@@ -9,7 +9,7 @@ from tests.machines.lan import USER
 
 __all__ = ["cluster"]
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 USE = ["ControllerPublishVolume", "NodeStageVolume", "NodePublishVolume"]
 RELEASE = ["NodeUnpublishVolume", "NodeUnstageVolume", "ControllerUnpublishVolume"]
@@ -29,6 +29,7 @@ def on(node):
     return {"nodeSelector": {"kubernetes.io/hostname": node}}
 
 
+@pytest.mark.ci_root
 def test_a_volume_follows_its_pod_past_a_driver_that_hangs_and_outlives_the_cluster(cluster):
     cluster.up()
     cluster.start_attacher()
@@ -63,6 +64,7 @@ def test_a_volume_follows_its_pod_past_a_driver_that_hangs_and_outlives_the_clus
     assert cluster.storage.violations == []
 
 
+@pytest.mark.release
 def test_nodes_catch_up_after_outages_of_the_machine_the_node_and_the_driver(cluster):
     cluster.up(options="--network loopback")
     cluster.start_attacher()
@@ -97,6 +99,7 @@ def test_nodes_catch_up_after_outages_of_the_machine_the_node_and_the_driver(clu
     assert cluster.storage.violations == []
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("cluster", [USER], indirect=True)
 def test_the_node_of_an_ordinary_user_says_that_it_may_not_mount(cluster):
     cluster.up(nodes=1)

@@ -63,7 +63,7 @@ def test_afterwards():
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_no_library_reaches_the_developer_s_cluster(podling_api, tmp_path, monkeypatch):
     monkeypatch.setenv("KUBECONFIG", str(podling_api.kubeconfig))  # It plays the developer's.
     with inner_pytest(tmp_path, SUITE) as (inner, _):
@@ -72,6 +72,7 @@ def test_no_library_reaches_the_developer_s_cluster(podling_api, tmp_path, monke
     assert [meta.name(each) for each in podling_api.get_all("cm")] == ["kube-root-ca.crt"]
 
 
+@pytest.mark.ci
 def test_it_follows_the_test_s_namespace(podling_kubeconfig, podling_namespace):
     assert os.environ["KUBECONFIG"] == podling_kubeconfig
     with open(podling_kubeconfig) as file:

@@ -7,7 +7,7 @@ import pytest
 from podling.tools.harness.cluster import KubectlError, TestCluster
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 
 def pod_fields(cluster: TestCluster, path: str) -> list[str]:

@@ -8,7 +8,6 @@ from tests.e2e.shell import EXAMPLES
 
 pytestmark = [
     pytest.mark.e2e,
-    pytest.mark.slow,
     pytest.mark.podling(fresh=True, replicas=1, nodes=3),
 ]
 
@@ -90,6 +89,7 @@ def drill_grpc(cluster, channel, **options):
     return cluster.chaos.drill(url="http://front:8080/", rate="8/s", **options)
 
 
+@pytest.mark.ci_root
 def test_a_grpc_client_without_keepalive_fails_the_death_of_a_node(podling_cluster, tmp_path):
     only = "deployment/backend:kill-node"
     report = drill_grpc(podling_cluster, {}, only=only, recovery=15, timelines=tmp_path)
@@ -97,6 +97,7 @@ def test_a_grpc_client_without_keepalive_fails_the_death_of_a_node(podling_clust
     assert found == [("dead-connection", "deployment/front")], str(report)
 
 
+@pytest.mark.release
 def test_with_keepalive_it_survives_a_death_and_a_cut(podling_cluster):
     report = drill_grpc(podling_cluster, KEEPALIVE, only="deployment/backend:*-node")
     assert [(each.result, each.failed > 0) for each in report.drills] == [("passed", True)] * 2, (
@@ -104,6 +105,7 @@ def test_with_keepalive_it_survives_a_death_and_a_cut(podling_cluster):
     )
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(("manner", "causes"), [("drop", ["drops-jobs"]), ("finish", [])])
 def test_a_slow_worker_loses_only_the_job_that_it_drops(podling_cluster, tmp_path, manner, causes):
     deploy(podling_cluster, "queue", ["node-1"], QUEUE)
@@ -139,6 +141,7 @@ HTTPServer(("", 8080), Handler).serve_forever()
 """
 
 
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, replicas=1, nodes=1)
 @pytest.mark.parametrize("manner", ["stale", "retry"])
 def test_a_dead_connection_shows_after_a_restart_without_traffic(podling_cluster, tmp_path, manner):

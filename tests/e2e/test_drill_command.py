@@ -11,7 +11,7 @@ import pytest
 
 from tests.e2e.shell import EXAMPLES, PODLING
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.podling(replicas=1, nodes=2)]
+pytestmark = [pytest.mark.e2e, pytest.mark.podling(replicas=1, nodes=2)]
 
 URL = "http://web:8080/"
 
@@ -28,6 +28,7 @@ def drill(shop, **options):
     return shop.cluster.chaos.drill(namespace=shop.name, **options)
 
 
+@pytest.mark.ci_root
 def test_a_user_s_command_is_judged_through_an_ingress(shop, tmp_path):
     shop.kubectl("create", "ingress", "front", "--rule=shop.example/*=web:8080")
     shop.kubectl("wait", "ingress/front", "--for=jsonpath={.status.loadBalancer.ingress[0].ip}")
@@ -66,6 +67,7 @@ def test_a_user_s_command_is_judged_through_an_ingress(shop, tmp_path):
     assert not re.search(r"\bk3y\b", page + done.stdout)
 
 
+@pytest.mark.ci_root
 def test_an_ingress_that_answers_by_itself_is_not_the_application(shop):
     redirect = "--annotation=nginx.ingress.kubernetes.io/force-ssl-redirect=true"
     shop.kubectl("create", "ingress", "front", "--rule=away.example/*=web:8080", redirect)
@@ -75,12 +77,14 @@ def test_an_ingress_that_answers_by_itself_is_not_the_application(shop):
     assert "no request reached a pod" in report.error
 
 
+@pytest.mark.ci_root
 def test_a_check_in_a_pod_has_cluster_dns(shop):
     check = f"python -c 'import urllib.request as r; r.urlopen(\"{URL}\")'"
     report = drill(shop, check=check, in_pod="python", only="crash", request_timeout=30)
     assert report, str(report)
 
 
+@pytest.mark.release
 def test_an_application_that_is_failing_when_the_budget_ends_has_not_passed(shop):
     command = f"kubectl -n {shop.name} set selector service web app=none; sleep 100"
     report = drill(shop, url=URL, command=command, only="command", budget=25, recovery=4)
@@ -88,6 +92,7 @@ def test_an_application_that_is_failing_when_the_budget_ends_has_not_passed(shop
     assert "was failing when the time budget ran out" in report.error
 
 
+@pytest.mark.release
 def test_pods_are_deleted_if_their_restart_is_undone(shop, tmp_path):
     shop.kubectl("apply", "-f", str(Path(__file__).with_name("undo_restarts.yaml")))
     shop.kubectl("label", "deployment", "web", "undo=restarts")
@@ -95,6 +100,7 @@ def test_pods_are_deleted_if_their_restart_is_undone(shop, tmp_path):
     assert "by deleting one pod at a time" in report.findings[0].fault, str(report)
 
 
+@pytest.mark.release
 def test_an_upgrade_must_not_reset_an_autoscaler_s_replicas(shop, tmp_path):
     shop.kubectl("autoscale", "deployment", "web", "--min=1", "--max=4")
     shop.kubectl("scale", "deployment", "web", "--replicas=3")
@@ -103,6 +109,7 @@ def test_an_upgrade_must_not_reset_an_autoscaler_s_replicas(shop, tmp_path):
     assert report.findings[0].cause == "resets-replicas", str(report)
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("options", "cause"),
     [
@@ -140,6 +147,7 @@ def test_what_cannot_be_judged_ends_with_status_2_and_harms_no_pod(shop, options
     assert shop.kubectl("get", "pods", "-o", "name") == before
 
 
+@pytest.mark.release
 def test_an_unhealthy_application_is_not_drilled(shop):
     shop.kubectl("create", "deployment", "broken", "--image=busybox", "--", "/missing")
     report = drill(shop, url=URL, timeout=2)
@@ -148,6 +156,7 @@ def test_an_unhealthy_application_is_not_drilled(shop):
     assert "broken" in report.error
 
 
+@pytest.mark.release
 def test_a_rollout_that_cannot_end_is_a_finding_and_the_last_drill(shop, tmp_path):
     shop.kubectl("create", "quota", "tight", "--hard=pods=2")
     shop.kubectl("wait", "quota/tight", "--for=jsonpath={.status.used.pods}=2")
@@ -157,6 +166,7 @@ def test_a_rollout_that_cannot_end_is_a_finding_and_the_last_drill(shop, tmp_pat
     assert {each.result for each in report.drills[1:]} == {"untried"}
 
 
+@pytest.mark.ci_root
 def test_nodes_with_a_pod_that_would_not_come_back_are_not_hit(shop):
     for node in ("node-1", "node-2"):
         placed = json.dumps({"spec": {"nodeName": node}})
@@ -167,6 +177,7 @@ def test_nodes_with_a_pod_that_would_not_come_back_are_not_hit(shop):
     assert "--allow-disruption" in report.error
 
 
+@pytest.mark.release
 @pytest.mark.podling(replicas=1, nodes=1)
 def test_one_node_is_enough_for_the_other_drills(shop):
     report = drill(shop, url=URL, only=["crash", "kill-node"])
@@ -174,6 +185,7 @@ def test_one_node_is_enough_for_the_other_drills(shop):
     assert "deployment/web:kill-node  skipped  it needs two schedulable nodes" in str(report)
 
 
+@pytest.mark.ci_root
 def test_values_that_never_reach_a_pod_are_not_judged_beside_a_url_that_does(shop, tmp_path):
     file = tmp_path / "values"
     check = "curl -fsS $WEB_SERVICE_HOST:8080"

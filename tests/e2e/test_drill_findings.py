@@ -12,7 +12,6 @@ from tests.e2e.shell import PODLING
 
 pytestmark = [
     pytest.mark.e2e,
-    pytest.mark.slow,
     pytest.mark.podling(fresh=True, replicas=1, nodes=3),
 ]
 
@@ -51,6 +50,7 @@ def assert_patch_helps(cluster, finding, **options):
     assert report, str(report)
 
 
+@pytest.mark.ci_root
 def test_a_correct_application_passes_all_drills(podling_cluster):
     install(podling_cluster, "correct")
     report = podling_cluster.chaos.drill(url=URL)
@@ -61,6 +61,7 @@ def test_a_correct_application_passes_all_drills(podling_cluster):
     assert not podling_cluster.chaos.list()
 
 
+@pytest.mark.ci_root(only=["cut-off-by-sigterm"])
 @pytest.mark.parametrize("flaw", FLAWS)
 def test_a_flaw_gets_its_own_finding(podling_cluster, tmp_path, flaw):
     drill, words = FLAWS[flaw]
@@ -77,6 +78,7 @@ def test_a_flaw_gets_its_own_finding(podling_cluster, tmp_path, flaw):
         assert_patch_helps(podling_cluster, finding, url=URL, only=drill, timelines=tmp_path)
 
 
+@pytest.mark.release
 def test_the_patch_for_a_rollout_without_room_helps(podling_cluster, tmp_path):
     install(podling_cluster, "correct")
     podling_cluster.kubectl("create", "quota", "tight", "--hard=pods=2")
@@ -86,6 +88,7 @@ def test_the_patch_for_a_rollout_without_room_helps(podling_cluster, tmp_path):
     assert_patch_helps(podling_cluster, finding, **options)
 
 
+@pytest.mark.release
 def test_the_patch_for_a_short_grace_period_helps(podling_cluster, tmp_path):
     install(podling_cluster, "correct")
     slow_exit = "import runpy, time; runpy.run_path('/shop/web.py'); time.sleep(5)"
@@ -98,6 +101,7 @@ def test_the_patch_for_a_short_grace_period_helps(podling_cluster, tmp_path):
     assert_patch_helps(podling_cluster, finding, **options)
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("redis-server"), reason="the example needs Redis")
 def test_the_patch_for_two_pods_on_one_volume_helps(podling_cluster, tmp_path):
     podling_cluster.kubectl("apply", "-f", str(SHOP.with_name("lossy-redis.yaml")))
@@ -108,6 +112,7 @@ def test_the_patch_for_two_pods_on_one_volume_helps(podling_cluster, tmp_path):
     assert_patch_helps(podling_cluster, finding, **options)
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("curl"), reason="the example's commands need curl")
 def test_values_in_an_empty_dir_outlast_a_crash_but_not_the_pod(podling_cluster, tmp_path):
     install(podling_cluster, "lost-data")
@@ -122,6 +127,7 @@ def test_values_in_an_empty_dir_outlast_a_crash_but_not_the_pod(podling_cluster,
     assert "database-0/database mounts no claim; outside claims it wrote /data/values" in storage
 
 
+@pytest.mark.release
 def test_a_low_rate_finds_cut_requests_or_says_that_it_cannot(podling_cluster, tmp_path):
     install(podling_cluster, "cut-off-by-sigterm")
     podling_cluster.kubectl("set", "env", "deployment/web", "WORK_SECONDS=0.3")
@@ -130,6 +136,7 @@ def test_a_low_rate_finds_cut_requests_or_says_that_it_cannot(podling_cluster, t
     assert "cut-off-by-sigterm" in str(report) or "no request was in flight" in str(report)
 
 
+@pytest.mark.release
 def test_a_finding_quotes_the_event_of_a_failed_hook(podling_cluster, tmp_path):
     install(podling_cluster, "no-prestop")
     container = {"name": "web", "lifecycle": {"preStop": {"exec": {"command": ["/missing"]}}}}
@@ -139,6 +146,7 @@ def test_a_finding_quotes_the_event_of_a_failed_hook(podling_cluster, tmp_path):
     assert "FailedPreStopHook" in report.findings[0].events[0], str(report)
 
 
+@pytest.mark.release
 def test_neither_an_ignored_cause_nor_a_failed_timeline_fails_a_run(podling_cluster, tmp_path):
     install(podling_cluster, "no-prestop")
     assert "--ignore takes one of" in podling_cluster.chaos.drill(url=URL, ignore="stuck").error
@@ -152,6 +160,7 @@ def test_neither_an_ignored_cause_nor_a_failed_timeline_fails_a_run(podling_clus
     assert report.timeline_error
 
 
+@pytest.mark.release
 def test_the_user_s_own_fault_is_not_blamed_on_the_application(podling_cluster):
     podling_cluster.chaos.cut("node-1", "node-2")
     report = podling_cluster.chaos.drill(url=URL)

@@ -37,8 +37,8 @@ CREATE = [
 ]
 
 pytestmark = [
+    pytest.mark.ci_root,
     pytest.mark.e2e,
-    pytest.mark.slow,
     pytest.mark.skipif(not referee.PROGRAMS, reason=f"${referee.VARIABLE} is not set"),
 ]
 

@@ -93,6 +93,7 @@ def plane(tmp_path, variables):
     return ControlPlane(tmp_path, variables)
 
 
+@pytest.mark.ci
 def test_the_programs_answer_what_envtest_and_the_makefile_ask_first(variables):
     for name in ("TEST_ASSET_ETCD", "TEST_ASSET_KUBE_APISERVER"):
         text = subprocess.check_output([variables[name], "--help"], text=True)
@@ -103,7 +104,7 @@ def test_the_programs_answer_what_envtest_and_the_makefile_ask_first(variables):
     assert found.strip() == variables["KUBEBUILDER_ASSETS"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_setup_envtest_prints_each_of_its_forms(variables):
     def run(script):
         return subprocess.check_output(["sh", "-ec", script, variables["ENVTEST"]], text=True)
@@ -116,6 +117,7 @@ def test_setup_envtest_prints_each_of_its_forms(variables):
     assert run('"$0" cleanup; "$0" list').startswith("(installed)  v1.")
 
 
+@pytest.mark.ci
 def test_by_default_nothing_acts_on_objects_and_unknown_flags_are_reported(plane, capfd):
     with plane.running("--feature-gates=A=true", "--v", "2", "--enable-bootstrap-token-auth=true"):
         plane.apply(NAMESPACE, workload("Deployment"), config_map(name="a") | {"kind": "Node"})
@@ -131,7 +133,7 @@ def test_by_default_nothing_acts_on_objects_and_unknown_flags_are_reported(plane
     assert said == ["--feature-gates=A=true", "--v=2"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_on_request_the_version_is_the_one_that_the_makefile_asks_for(tmp_path, capfd):
     script = f"""
         eval "$({PODLING} envtest --kubernetes-version makefile)"
@@ -149,6 +151,7 @@ def test_on_request_the_version_is_the_one_that_the_makefile_asks_for(tmp_path, 
     assert said == ["--feature-gates=GenericWorkload=true"]
 
 
+@pytest.mark.ci
 def test_one_variable_turns_on_garbage_collection_and_namespace_deletion(plane):
     with plane.running(PODLING_ENVTEST_GC="true"):
         node = config_map(name="a") | {"kind": "Node"}
@@ -164,12 +167,14 @@ def test_one_variable_turns_on_garbage_collection_and_namespace_deletion(plane):
         assert "podCIDR" not in plane.get("node/a")["spec"]
 
 
+@pytest.mark.ci
 def test_another_variable_turns_on_everything(plane):
     with plane.running(PODLING_ENVTEST_CONTROLLERS="true"):
         plane.apply(workload("Deployment"))
         assert plane.wait_for("deployment/web", "Available")["status"]["readyReplicas"] == 1
 
 
+@pytest.mark.ci
 def test_a_lag_delays_the_watches_of_the_suite_but_not_those_of_the_controllers(plane):
     def seen_within_a_second(*changes):
         with contextlib.closing(plane.api.connect()) as connection:
@@ -187,6 +192,7 @@ def test_a_lag_delays_the_watches_of_the_suite_but_not_those_of_the_controllers(
         assert seen_within_a_second(late) == ["early"]
 
 
+@pytest.mark.ci
 def test_a_bad_lag_is_refused_by_the_command_and_by_the_server(plane):
     environment = os.environ | {"PODLING_ENVTEST_WATCH_LAG": "200"}
     for command in ([PODLING, "envtest", "--watch-lag=200"], plane.command):
@@ -195,6 +201,7 @@ def test_a_bad_lag_is_refused_by_the_command_and_by_the_server(plane):
         assert "'200' is not a duration of up to 5m with a unit, such as 200ms" in done.stderr
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "flag", ["--authorization-mode=Webhook", "--enable-admission-plugins=ImagePolicyWebhook"]
 )
@@ -204,6 +211,7 @@ def test_what_concerns_security_and_cannot_be_honored_is_refused(plane, flag):
     assert re.fullmatch(r"kube-apiserver: Podling (cannot honor|does not have) .*\n", done.stderr)
 
 
+@pytest.mark.ci
 def test_both_programs_end_when_their_parent_is_killed(plane, variables):
     url = f"http://127.0.0.1:{free_ports(1)[0]}"
     etcd = [variables["TEST_ASSET_ETCD"], f"--listen-client-urls={url}", "--data-dir=unused"]
@@ -223,7 +231,7 @@ def test_both_programs_end_when_their_parent_is_killed(plane, variables):
     eventually(lambda: health() == (False, False), 60, lambda: "both to end")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.timeout(1800)
 @pytest.mark.skipif(not SOURCE, reason="$CONTROLLER_RUNTIME names no checkout of that project")
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from tests.e2e.store_members import ENVIRONMENT, ETCDCTL
 from tests.e2e.waiting import fetch
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 
 def etcdctl(endpoint: str, *words: str) -> str:
@@ -27,7 +27,6 @@ def etcdctl(endpoint: str, *words: str) -> str:
     ).stdout
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(ETCDCTL is None, reason="etcdctl is not installed")
 def test_a_database_keeps_its_data_when_all_its_members_are_deleted(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "2")
@@ -45,7 +44,6 @@ def test_a_database_keeps_its_data_when_all_its_members_are_deleted(podling: She
     assert etcdctl(member(), "get", "city", "--print-value-only") == "Bern\n"
 
 
-@pytest.mark.slow
 def test_a_job_of_three_parts_is_made_from_a_cron_job(podling_namespace: ClusterNamespace) -> None:
     kubectl = podling_namespace.kubectl
     kubectl("apply", "-f", str(EXAMPLES / "report.yaml"))
@@ -55,7 +53,6 @@ def test_a_job_of_three_parts_is_made_from_a_cron_job(podling_namespace: Cluster
     assert sorted(said.splitlines()) == [f"part {number} is done" for number in range(3)]
 
 
-@pytest.mark.slow
 def test_a_queue_is_filled_and_emptied_by_jobs(podling_namespace: ClusterNamespace) -> None:
     kubectl = podling_namespace.kubectl
     # Suspended, or they would add Jobs of their own when the test runs on the hour.
@@ -70,7 +67,6 @@ def test_a_queue_is_filled_and_emptied_by_jobs(podling_namespace: ClusterNamespa
     assert sorted(said.splitlines()) == sorted(f"task-{number} is done" for number in range(1, 13))
 
 
-@pytest.mark.slow
 def test_a_canary_gets_a_share_of_the_traffic_and_is_promoted(
     podling_namespace: ClusterNamespace,
 ) -> None:
@@ -92,7 +88,6 @@ def test_a_canary_gets_a_share_of_the_traffic_and_is_promoted(
     eventually(lambda: versions() == {"version 2": 40}, 60, lambda: f"{versions()}")
 
 
-@pytest.mark.slow
 def test_an_autoscaler_follows_the_load_up_and_down(podling_namespace: ClusterNamespace) -> None:
     kubectl = podling_namespace.kubectl
     kubectl("apply", "-f", str(EXAMPLES / "autoscaling.yaml"))
@@ -107,7 +102,6 @@ def test_an_autoscaler_follows_the_load_up_and_down(podling_namespace: ClusterNa
     eventually(lambda: replicas() == 1, 120, lambda: kubectl("describe", "hpa", "server"))
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("prometheus") is None, reason="prometheus is not installed")
 @pytest.mark.podling(fresh=True, replicas=1, nodes=2)
 def test_prometheus_scrapes_what_service_monitors_select(podling_cluster: TestCluster) -> None:

@@ -215,13 +215,14 @@ def outlive(podling, faults, programs, folder):
         return {each.name: each.longest_pause() for each in clients}
 
 
+@pytest.mark.ci
 def test_every_kind_of_fault_is_tried():
     others = {"drill", "heal", "list", "resume", "run"}
     tried = {fault.split()[0] for faults in ROWS.values() for fault in faults}
     assert tried == chaos.chaos.commands.keys() - others
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 @pytest.mark.parametrize("fault", FAULTS)
 def test_the_manuals_client_writes_again_and_misses_nothing(cluster, fault, tmp_path):
     outlive(cluster, [fault], {"python": PYTHON}, tmp_path)

@@ -16,7 +16,7 @@ from tests.e2e.shell import PODLING
 from tests.node.images import made_images
 from tests.node.images.registry import serving
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e]
 
 
 def on_a_terminal(shell, *arguments):
@@ -34,6 +34,7 @@ def on_a_terminal(shell, *arguments):
     return written.decode()
 
 
+@pytest.mark.ci
 def test_from_a_config_file_to_a_purge(podling, tmp_path, monkeypatch):
     own = tmp_path / "own-kubeconfig"
     monkeypatch.setenv("KUBECONFIG", str(own))
@@ -61,7 +62,7 @@ def test_from_a_config_file_to_a_purge(podling, tmp_path, monkeypatch):
     assert yaml.safe_load(own.read_text())["contexts"] == []
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_doctor_and_a_pull_need_no_cluster(podling):
     async with serving() as registry:
         name = registry.push("shop:1", made_images.image([made_images.layer({"a": b"a"})]))

@@ -62,13 +62,14 @@ def start_backend(cluster: TestCluster) -> None:
     kubectl(cluster, "create", POD, objects.service(selector={"app": "web"}, ports=ports))
 
 
+@pytest.mark.ci
 @pytest.mark.podling(fresh=True, replicas=1, nodes=1, network="loopback")
 def test_two_gateways_serve_the_same_port_at_their_own_addresses(podling_cluster: TestCluster):
     start_backend(podling_cluster)
     serve_two_gateways(podling_cluster)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, replicas=1, nodes=2)
 def test_gateways_go_with_their_crds_and_work_again_afterward(podling_cluster: TestCluster):
     start_backend(podling_cluster)
@@ -80,7 +81,7 @@ def test_gateways_go_with_their_crds_and_work_again_afterward(podling_cluster: T
     serve_two_gateways(podling_cluster)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, replicas=1, nodes=1, disable="gateway")
 def test_a_cluster_with_gateways_disabled_leaves_them_alone(podling_cluster: TestCluster):
     install(podling_cluster)

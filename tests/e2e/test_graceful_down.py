@@ -9,7 +9,7 @@ import pytest
 from tests.e2e.shell import Shell
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 DATABASE = """
 trap 'sleep $(cat /o/delay); echo flushed >>/o/log; exit' TERM
@@ -52,6 +52,7 @@ def wait_until_started(out):
     eventually(lambda: lines(out)[-1:] == ["started"], 60, lambda: "the pod to start")
 
 
+@pytest.mark.ci_root
 def test_a_pod_gets_its_hook_and_its_grace_period_unless_that_is_cut_short(podling, database):
     (database / "delay").write_text("7")
     assert "waiting for default/db to stop" in podling("down")
@@ -65,6 +66,7 @@ def test_a_pod_gets_its_hook_and_its_grace_period_unless_that_is_cut_short(podli
     assert lines(database)[3:] == ["started"]
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("fault", ["paused", "dead"])
 def test_that_needs_neither_a_running_agent_nor_an_api_server(podling, database, fault):
     if fault == "paused":
@@ -78,6 +80,7 @@ def test_that_needs_neither_a_running_agent_nor_an_api_server(podling, database,
     assert lines(database) == ["started", "hook", "flushed"]
 
 
+@pytest.mark.release
 def test_the_pods_of_an_agent_without_the_socket_still_get_sigterm(podling, database):
     (podling.root / "run" / "node-1-halt.sock").unlink()
     assert "cannot stop the pods of node-1 gracefully" in podling("down")

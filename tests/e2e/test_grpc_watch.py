@@ -10,7 +10,7 @@ from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
 from tests.e2e.shell import Shell
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 PAGE = Path(__file__).parents[2] / "docs/reference/grpc.md"
 KIND = cluster_pb2.Kind(api_version="v1", kind="Secret")

@@ -55,6 +55,7 @@ def fetch(port):
         return response.read()
 
 
+@pytest.mark.ci
 def test_a_directory_is_applied_with_its_crds_and_namespaces_first(podling_api, tmp_path):
     inside = GREETING | {"metadata": {"name": "ada", "namespace": "shop"}}
     (tmp_path / "a.json").write_text(repr(inside).replace("'", '"'))
@@ -64,11 +65,13 @@ def test_a_directory_is_applied_with_its_crds_and_namespaces_first(podling_api, 
     assert list(map(meta.key, applied)) == ["greetings.example.com", "shop", "shop/ada", "shop/web"]
 
 
+@pytest.mark.ci
 def test_applying_again_removes_what_the_manifest_dropped(podling_api):
     podling_api.apply(config_map(name="a") | {"data": {"x": "1", "y": "2"}})
     assert podling_api.apply(config_map(name="a") | {"data": {"y": "3"}})[0]["data"] == {"y": "3"}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("source", "error", "text"),
     [
@@ -85,6 +88,7 @@ def test_a_wrong_manifest_is_explained(podling_api, source, error, text):
         podling_api.apply(source)
 
 
+@pytest.mark.ci
 def test_a_timeout_shows_the_object_and_its_events(podling_api):
     podling_api.apply(pod(nodeSelector={"disk": "none"}))
     podling_api.clock.wait_until_idle()
@@ -96,6 +100,7 @@ def test_a_timeout_shows_the_object_and_its_events(podling_api):
         podling_api.wait_for("pod/other", timeout=0)
 
 
+@pytest.mark.ci
 def test_a_mistyped_condition_is_explained(podling_api):
     podling_api.apply(workload("Deployment"))
     podling_api.wait_for("deploy/web", "condition=Available")
@@ -107,13 +112,14 @@ def test_a_mistyped_condition_is_explained(podling_api):
         podling_api.wait_for("deploy/web", lambda found: found["stauts"], timeout=0)
 
 
+@pytest.mark.ci
 def test_a_wait_ends_although_the_test_has_frozen_time(podling_api, monkeypatch):
     monkeypatch.setattr(time, "monotonic", lambda: 0.0)
     with pytest.raises(WaitError):
         podling_api.wait_for("pod/never", timeout=0.05)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_models_of_client_libraries_are_applied(podling_api):
     from kubernetes.client import V1ConfigMap, V1ObjectMeta
     from lightkube.models.meta_v1 import ObjectMeta
@@ -125,11 +131,13 @@ def test_the_models_of_client_libraries_are_applied(podling_api):
     assert (second["kind"], meta.name(second)) == ("ConfigMap", "b")
 
 
+@pytest.mark.ci
 def test_a_wrong_verb_of_a_fault_is_answered_with_the_right_ones(podling_api):
     with pytest.raises(errors.BadRequest, match=r"'post'.*; choose from create, delete, "):
         podling_api.faults.fail(500, verb="post")
 
 
+@pytest.mark.ci
 @pytest.mark.podling(nodes=0, controllers="")
 def test_a_condition_of_an_older_generation_does_not_count(podling_api):
     podling_api.apply(workload("Deployment"))
@@ -141,6 +149,7 @@ def test_a_condition_of_an_older_generation_does_not_count(podling_api):
         podling_api.wait_for("deploy/web", "Available", timeout=0)
 
 
+@pytest.mark.ci
 def test_the_kubeconfig_of_a_service_account_has_only_its_rights(podling_api):
     with podling_api.namespace() as namespace:
         namespace.apply(READER, config_map(name="settings"))
@@ -152,6 +161,7 @@ def test_the_kubeconfig_of_a_service_account_has_only_its_rights(podling_api):
         assert f"serviceaccount:{namespace.name}:reader" in done.stderr.decode()
 
 
+@pytest.mark.ci
 def test_a_port_forward_reaches_a_real_pod_by_its_service(podling_namespace):
     podling_namespace.apply(SERVER)
     podling_namespace.wait_for("pod/web", "Ready", timeout=60)
@@ -165,6 +175,7 @@ def test_a_port_forward_reaches_a_real_pod_by_its_service(podling_namespace):
         podling_namespace.port_forward("service/web", 81)
 
 
+@pytest.mark.ci
 def test_a_refused_port_forward_is_explained(podling_api):
     podling_api.apply(pod())
     podling_api.wait_for("pod/web", "Ready")
@@ -175,11 +186,13 @@ def test_a_refused_port_forward_is_explained(podling_api):
         fetch(port)
 
 
+@pytest.mark.ci
 def test_a_reference_may_name_a_version(podling_api):
     [created] = podling_api.apply(workload("Deployment"))
     assert meta.uid(podling_api.get("deployments.v1.apps/web")) == meta.uid(created)
 
 
+@pytest.mark.ci
 def test_a_namespace_that_cannot_be_created_raises_the_error_of_earlier_releases(podling_api):
     podling_api.faults.fail(503, user_agent="podling", resource="namespaces")
     with pytest.raises(ProbeError) as failure, podling_api.namespace():
@@ -187,7 +200,7 @@ def test_a_namespace_that_cannot_be_created_raises_the_error_of_earlier_releases
     assert failure.value.status == 503
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_commands_in_the_environment_reach_only_the_test_s_cluster(podling_api, monkeypatch):
     def run(handle, script):
         options = {"env": handle.environment(), "capture_output": True, "text": True}
@@ -207,6 +220,7 @@ def test_commands_in_the_environment_reach_only_the_test_s_cluster(podling_api, 
         assert namespace.get("configmap/there")
 
 
+@pytest.mark.ci
 def test_kubectl_environment_changes_only_the_variables_of_kubectl(podling_api, monkeypatch):
     monkeypatch.setenv("PODLING_DIR", "/mine")
     environment = podling_api.kubectl_environment()
@@ -214,6 +228,7 @@ def test_kubectl_environment_changes_only_the_variables_of_kubectl(podling_api, 
     assert environment["KUBECONFIG"] == str(podling_api.kubeconfig)
 
 
+@pytest.mark.ci
 def test_one_call_maps_an_image_with_all_options(podling_namespace, tmp_path, capsys):
     (tmp_path / ".venv/bin").mkdir(parents=True)
     (tmp_path / "app.sh").write_text('echo "$1, $COUNT, $VIRTUAL_ENV"')

@@ -6,7 +6,7 @@ from podling.cluster.cluster_spec import ClusterSpec
 from podling.launcher.status import observe
 from podling.tools.harness.cluster import TestCluster
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.ci, pytest.mark.e2e]
 
 DAEMONS = """
 apiVersion: apps/v1

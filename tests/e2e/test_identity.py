@@ -9,7 +9,7 @@ import pytest
 from podling.tools.harness.cluster import ClusterNamespace
 from tests import abilities
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.also_as_root, pytest.mark.ci, pytest.mark.e2e]
 
 PROGRAM = """
 from kubernetes import client, config

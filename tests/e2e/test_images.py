@@ -21,6 +21,7 @@ pytestmark = [
 ]
 
 
+@pytest.mark.ci
 async def test_a_deployment_runs_an_image_from_a_registry(podling: Shell) -> None:
     files = made_images.layer({"etc/motd": b"from the image\n"})
     shop = made_images.image(
@@ -40,7 +41,7 @@ async def test_a_deployment_runs_an_image_from_a_registry(podling: Shell) -> Non
     eventually(lambda: "Successfully pulled image" in events(), 60, events)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_cluster_keeps_its_mirror_and_trusts_a_private_authority(
     podling: Shell, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -62,7 +63,7 @@ async def test_a_cluster_keeps_its_mirror_and_trusts_a_private_authority(
     assert podling("kubectl", "logs", "sum") == "42\n"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_saved_image_is_loaded_into_another_cluster(podling: Shell, tmp_path: Path) -> None:
     archive = tmp_path / "shop.tar"
     layout = tmp_path / "layout"
@@ -81,7 +82,7 @@ def test_a_saved_image_is_loaded_into_another_cluster(podling: Shell, tmp_path: 
     assert podling("kubectl", "logs", "sum") == "42\n"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_scanner_of_the_machine_gets_the_image(
     podling: Shell, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -94,7 +95,7 @@ def test_a_scanner_of_the_machine_gets_the_image(
     assert "ID=shop --quiet" in podling("image", "scan", "shop:1", "--quiet", fails=True)
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 async def test_a_cluster_runs_only_what_its_image_policy_accepts(
     podling: Shell, tmp_path: Path
 ) -> None:

@@ -23,6 +23,7 @@ def podling_prepare():
     return lambda cluster: cluster.apply(CRD)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("turn", [1, 2])
 def test_each_test_has_the_prepared_crd_and_nothing_from_other_tests(podling_api, turn):
     assert podling_api.get_all("greetings") == []
@@ -30,6 +31,7 @@ def test_each_test_has_the_prepared_crd_and_nothing_from_other_tests(podling_api
     assert meta.name(podling_api.get("hi/ada")) == "ada"
 
 
+@pytest.mark.ci
 async def test_an_async_client_watches_its_own_cluster(podling_api):
     async with podling_api.client() as client:
         since = (await client.list(kinds.SECRET, "default")).resource_version
@@ -38,6 +40,7 @@ async def test_an_async_client_watches_its_own_cluster(podling_api):
             assert meta.name((await anext(events)).object) == "new"
 
 
+@pytest.mark.ci
 def test_pods_become_ready_whatever_their_probes_and_are_collected(podling_api):
     podling_api.apply(workload("Deployment", replicas=2))
     podling_api.wait_for("deployment/web", "Available")
@@ -47,6 +50,7 @@ def test_pods_become_ready_whatever_their_probes_and_are_collected(podling_api):
     assert podling_api.get_all("replicasets") == []
 
 
+@pytest.mark.ci
 def test_a_claim_is_bound_without_a_directory(podling_api):
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     claim = config_map(name="data") | {"kind": "PersistentVolumeClaim", "spec": spec}
@@ -57,6 +61,7 @@ def test_a_claim_is_bound_without_a_directory(podling_api):
     assert not list(podling_api.directory.parents[1].glob("data/volumes/*"))
 
 
+@pytest.mark.ci
 def test_a_pod_stays_unready_while_its_rule_lasts(podling_api):
     podling_api.apply(workload("StatefulSet"))
     podling_api.wait_for("pod/web-0", "Ready")
@@ -65,6 +70,7 @@ def test_a_pod_stays_unready_while_its_rule_lasts(podling_api):
     podling_api.wait_for("pod/web-0", "Ready")
 
 
+@pytest.mark.ci
 def test_a_job_fails_with_the_exit_code_and_log_of_its_rule(podling_api):
     podling_api.pods.fail("web-*", exit_code=3, logs="starting\nno database\n")
     podling_api.apply(workload("Job", "Never", backoffLimit=0))
@@ -74,6 +80,7 @@ def test_a_job_fails_with_the_exit_code_and_log_of_its_rule(podling_api):
     assert podling_api.logs("job/web") == "starting\nno database\n"
 
 
+@pytest.mark.ci
 def test_a_job_runs_until_the_test_finishes_it(podling_api):
     podling_api.pods.run()
     podling_api.apply(workload("Job", "Never"))
@@ -82,6 +89,7 @@ def test_a_job_runs_until_the_test_finishes_it(podling_api):
     assert podling_api.wait_for("job/web", "Complete")["status"]["succeeded"] == 1
 
 
+@pytest.mark.ci
 def test_only_a_rule_that_names_an_init_container_fails_it(podling_api):
     podling_api.pods.unready()
     podling_api.pods.fail(container="migrate")
@@ -92,6 +100,7 @@ def test_only_a_rule_that_names_an_init_container_fails_it(podling_api):
     assert codes == [0, 1]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "rule", [{"outcome": "explode"}, {"outcome": "fail", "selector": "a in"}, {"pod": "web"}]
 )
@@ -101,6 +110,7 @@ def test_a_wrong_rule_is_refused(podling_api, rule):
     assert podling_api.api.control("GET", "pods") == {}
 
 
+@pytest.mark.ci
 def test_only_administrators_may_fork(podling_api):
     podling_api.kubectl("create", "clusterrole", "urls", "--verb=*", "--non-resource-url=*")
     podling_api.kubectl("create", "clusterrolebinding", "urls", "--clusterrole=urls", "--user=jane")
@@ -109,12 +119,14 @@ def test_only_administrators_may_fork(podling_api):
     assert podling_api.api.control("GET", "forks") == {"ids": []}
 
 
+@pytest.mark.ci
 def test_forks_do_not_repeat_each_others_random_names(podling_api):
     with podling_api.fork() as one, podling_api.fork() as other:
         names = {meta.name(each.apply(config_map(generateName="x-"))[0]) for each in (one, other)}
     assert len(names) == 2
 
 
+@pytest.mark.ci
 def test_a_watch_on_the_parent_sees_nothing_of_a_fork(podling_api):
     watch = podling_api.api.connect()
     watch.request("GET", kinds.SECRET.path("default") + "?watch=1")
@@ -126,6 +138,7 @@ def test_a_watch_on_the_parent_sees_nothing_of_a_fork(podling_api):
     watch.close()
 
 
+@pytest.mark.ci
 def test_simultaneous_forks_are_separate_and_end_with_their_parent(podling_api):
     with podling_api.fork() as parent, ThreadPoolExecutor(4) as pool:
         made = list(pool.map(lambda _: parent.api.control("POST", "forks"), range(4)))
@@ -142,6 +155,7 @@ def test_simultaneous_forks_are_separate_and_end_with_their_parent(podling_api):
     wait_for(lambda: all(map(is_gone, forks)), 30, lambda: "the forks to end")
 
 
+@pytest.mark.ci
 @pytest.mark.podling(nodes=0, controllers="")
 def test_the_marker_chooses_the_settings_of_the_prepared_cluster(podling_api):
     podling_api.apply(GREETING, workload("Deployment"))
@@ -150,7 +164,7 @@ def test_the_marker_chooses_the_settings_of_the_prepared_cluster(podling_api):
     assert podling_api.get_all("nodes") == []
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_the_command_starts_a_cluster_that_keeps_its_objects_only_while_it_runs(podling):
     podling("up", "--in-memory", "--nodes=2")
     podling("kubectl", "create", "configmap", "kept")
@@ -167,12 +181,14 @@ def test_the_command_starts_a_cluster_that_keeps_its_objects_only_while_it_runs(
     assert "kept" not in podling("kubectl", "get", "configmaps")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("flag", ["--replicas=3", "--max-nodes=5", "--network=10.44.0.0/16"])
 def test_settings_that_need_real_processes_are_refused(podling, flag):
     assert "--in-memory excludes" in podling("up", "--in-memory", flag, fails=True)
     assert not (podling.root / "cluster.yaml").exists()
 
 
+@pytest.mark.ci
 def test_a_job_that_sleeps_ends_by_the_clusters_clock(podling_api):
     job = workload("Job", "Never", backoffLimit=0)
     job["spec"]["template"]["spec"]["containers"][0]["command"] = ["sh", "-c", "sleep 600; exit 2"]
@@ -183,6 +199,7 @@ def test_a_job_that_sleeps_ends_by_the_clusters_clock(podling_api):
     assert podling_api.get("job/web")["status"]["failed"] == 1
 
 
+@pytest.mark.ci
 def test_a_client_keeps_its_connection_until_the_server_ends(podling_api):
     def connections(fork):
         port = int(fork.api.url.rpartition(":")[2])
@@ -196,6 +213,7 @@ def test_a_client_keeps_its_connection_until_the_server_ends(podling_api):
         eventually(lambda: not fork.api.request("GET", "/healthz"), 30, lambda: "the fork to end")
 
 
+@pytest.mark.ci
 def test_a_broken_connection_does_not_break_another_one(podling_api):
     with podling_api.fork() as fork:
         broken = fork.api.connect()

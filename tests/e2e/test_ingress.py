@@ -18,7 +18,7 @@ from tests.proxy.certificates import secret, self_signed, trusting
 from tests.proxy.ingress.objects import ingress
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e]
 
 HOST = "shop.localhost"
 CERTIFICATE = self_signed(HOST)
@@ -68,6 +68,7 @@ def shop():
         yield cluster, http, https
 
 
+@pytest.mark.ci
 def test_an_ingress_answers_at_the_urls_that_status_prints_and_at_its_address(shop):
     cluster, http, https = shop
     layout = cluster.launcher.layout
@@ -86,7 +87,7 @@ def test_an_ingress_answers_at_the_urls_that_status_prints_and_at_its_address(sh
     eventually(lambda: seen_by("node-1") or seen_by("node-2"), 30, lambda: "metrics and log")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_node_may_read_only_the_secrets_that_ingresses_name(shop):
     def may_read(name):
         who = "--as=system:node:node-1", "--as-group=system:nodes"
@@ -101,7 +102,7 @@ def test_a_node_may_read_only_the_secrets_that_ingresses_name(shop):
     assert [may_read("tls"), may_read("other")] == [True, False]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("flag", "scheme", "version"),
     [
@@ -119,13 +120,13 @@ def test_curl(shop, tmp_path, flag, scheme, version):
     assert re.fullmatch(rf"1 (127.0.0.1|::1) {version}", run("curl", *options, flag, url))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_h2load(shop):
     options = "-n2000", "-c4", "-m10", f"--connect-to=127.0.0.1:{shop[2]}"
     assert "2000 2xx" in run("h2load", *options, f"https://{HOST}/")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_grpcurl(shop):
     deployment, service = web("health")
     container = deployment["spec"]["template"]["spec"]["containers"][0]
@@ -157,7 +158,7 @@ def no_request_of_wrk_fails(port):
     assert not re.search("Socket errors|Non-2xx", output), output
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_a_rolling_update_fails_no_request(shop):
     with no_request_of_wrk_fails(shop[1]):
         shop[0].kubectl("set", "env", "deployment/web", "VERSION=2")
@@ -165,7 +166,7 @@ def test_a_rolling_update_fails_no_request(shop):
         wait_for("200 2", "127.0.0.1", shop[1], HOST)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_traefik_serves_its_own_class_beside_it(shop):
     cluster, traefik = shop[0], shutil.which("traefik") or pytest.skip("Traefik is not installed")
     deployment, service = web("traefik")

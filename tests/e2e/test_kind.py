@@ -21,7 +21,7 @@ from tests.node.images import made_images
 from tests.ports import free_ports
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 HEAD = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
 ECHO = """import socket
@@ -69,6 +69,7 @@ def echoes(port: int) -> bool:
             return False
 
 
+@pytest.mark.ci_root
 def test_clusters_come_and_go_with_their_contexts(sh, tmp_path: Path) -> None:
     assert sh("kind get clusters") == ""
     sh("kind create cluster; touch own; kind -v=1 create --name=b cluster --kubeconfig own")
@@ -111,6 +112,7 @@ def test_clusters_come_and_go_with_their_contexts(sh, tmp_path: Path) -> None:
         assert left["clusters"] == left["users"] == left["contexts"] == []
 
 
+@pytest.mark.release
 def test_nodes_and_ports_are_kept_across_a_restore_and_a_restart(sh, tmp_path) -> None:
     api, web, direct = free_ports(3)
     config = f"""{HEAD}name: shop
@@ -158,6 +160,7 @@ nodes:
     eventually(lambda: answers(web, "web.localhost"), 60, lambda: "the Ingress")
 
 
+@pytest.mark.ci_root
 def test_what_cannot_be_honored_creates_nothing(sh, tmp_path: Path) -> None:
     error = sh("kind create cluster --config=-", HEAD + "networking: {ipFamily: dual}", code=1)
     assert "networking.ipFamily: dual" in error
@@ -166,6 +169,7 @@ def test_what_cannot_be_honored_creates_nothing(sh, tmp_path: Path) -> None:
     assert "podling up" in sh("podling create cluster", code=2)
 
 
+@pytest.mark.ci_root
 def test_bad_surroundings_get_advice_that_fits_kind(sh) -> None:
     assert "larger than 256 KiB" in sh(
         "yes | head -c 1000000 | kind create cluster --config -", code=1
@@ -195,6 +199,7 @@ def at_once(sh, home: Path, *commands: str) -> str:
     return "".join(log.read_text() for log in logs)
 
 
+@pytest.mark.ci_root
 def test_simultaneous_commands_take_turns(sh, tmp_path: Path) -> None:
     said = at_once(sh, tmp_path, "create cluster", "create cluster")
     assert (said.count("Set kubectl context"), said.count("already exist")) == (1, 1)
@@ -229,6 +234,7 @@ kubeadmConfigPatches:
 """
 
 
+@pytest.mark.ci_root
 def test_the_settings_of_the_file_are_in_force(sh, tmp_path: Path) -> None:
     (tmp_path / "files").mkdir()
     (tmp_path / "files/policy.yaml").write_text(

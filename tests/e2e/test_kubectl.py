@@ -44,11 +44,13 @@ def shared(podling_clusters: Clusters) -> Iterator[ClusterNamespace]:
         yield namespace
 
 
+@pytest.mark.ci
 def test_all_nodes_are_ready(podling_cluster: TestCluster) -> None:
     podling_cluster.kubectl("wait", "--for=condition=Ready", "node", "--all", "--timeout=80s")
     assert podling_cluster.kubectl("get", "nodes").count(" Ready ") == 3
 
 
+@pytest.mark.ci
 def test_resources_are_listed_with_their_short_names(podling_cluster: TestCluster) -> None:
     listed = podling_cluster.kubectl("api-resources")
     for line in ("deployments", "pods", "services", "endpointslices", "leases"):
@@ -56,6 +58,7 @@ def test_resources_are_listed_with_their_short_names(podling_cluster: TestCluste
     assert "deploy" in listed.split()
 
 
+@pytest.mark.ci
 def test_the_guestbook_answers_and_remembers(shared: ClusterNamespace) -> None:
     url = service_url(shared.cluster, shared.name, "frontend")
     eventually(lambda: "Guestbook" in fetch(url), 60, lambda: f"{url} to answer")
@@ -64,6 +67,7 @@ def test_the_guestbook_answers_and_remembers(shared: ClusterNamespace) -> None:
     assert "Ada" in fetch(url)
 
 
+@pytest.mark.ci
 def test_a_named_command_runs_as_an_image_and_binds_its_pods_address(
     podling_namespace: ClusterNamespace,
 ) -> None:
@@ -75,6 +79,7 @@ def test_a_named_command_runs_as_an_image_and_binds_its_pods_address(
     eventually(lambda: "Directory listing" in fetch(url), 60, lambda: f"{url} to answer")
 
 
+@pytest.mark.ci
 def test_pods_are_spread_and_can_be_described(shared: ClusterNamespace) -> None:
     pods = json.loads(shared.kubectl("get", "pods", "-l", "tier=frontend", "-o", "json"))["items"]
     assert len({pod["spec"]["nodeName"] for pod in pods}) == 3
@@ -86,6 +91,7 @@ def test_pods_are_spread_and_can_be_described(shared: ClusterNamespace) -> None:
     eventually(told, 60, lambda: "the events of the pod")
 
 
+@pytest.mark.ci
 def test_scaling_is_followed_by_the_pods(shop: ClusterNamespace) -> None:
     shop.kubectl("scale", "deployment/frontend", "--replicas=5")
     shop.kubectl("rollout", "status", "deployment/frontend", "--timeout=80s")
@@ -96,7 +102,7 @@ def test_scaling_is_followed_by_the_pods(shop: ClusterNamespace) -> None:
     )
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_image_is_rolled_out_and_undone(shop: ClusterNamespace) -> None:
     def image() -> str:
         path = "jsonpath={.spec.template.spec.containers[0].image}"
@@ -110,6 +116,7 @@ def test_an_image_is_rolled_out_and_undone(shop: ClusterNamespace) -> None:
     assert image() == "guestbook-frontend:1"
 
 
+@pytest.mark.ci
 def test_logs_are_followed(podling_namespace: ClusterNamespace) -> None:
     podling_namespace.kubectl("apply", "-f", "-", stdin=POD)
     podling_namespace.kubectl("wait", "--for=condition=Ready", "pod/talker", "--timeout=80s")
@@ -125,6 +132,7 @@ def test_logs_are_followed(podling_namespace: ClusterNamespace) -> None:
     assert podling_namespace.kubectl("logs", "talker", "--tail=1").startswith("line ")
 
 
+@pytest.mark.ci
 def test_changes_are_watched(podling_namespace: ClusterNamespace) -> None:
     cluster = podling_namespace.cluster
     command = cluster.kubectl_command(
@@ -146,7 +154,7 @@ def test_changes_are_watched(podling_namespace: ClusterNamespace) -> None:
     assert seen == [f"configmap/number-{n}" for n in range(3)]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_labels_are_set_and_selected_by(podling_namespace: ClusterNamespace) -> None:
     podling_namespace.kubectl("create", "configmap", "settings", "--from-literal=a=b")
     podling_namespace.kubectl("label", "configmap", "settings", "team=blue")
@@ -157,7 +165,7 @@ def test_labels_are_set_and_selected_by(podling_namespace: ClusterNamespace) -> 
     assert found.split() == []
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_deleting_a_deployment_takes_its_pods(shop: ClusterNamespace) -> None:
     shop.kubectl("delete", "deployment", "storage", "--cascade=foreground", "--timeout=80s")
     eventually(
@@ -167,7 +175,7 @@ def test_deleting_a_deployment_takes_its_pods(shop: ClusterNamespace) -> None:
     )
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_applying_again_changes_nothing(shared: ClusterNamespace) -> None:
     version = "jsonpath={.metadata.resourceVersion}"
     before = shared.kubectl("get", "service", "frontend", "-o", version)
@@ -175,6 +183,7 @@ def test_applying_again_changes_nothing(shared: ClusterNamespace) -> None:
     assert shared.kubectl("get", "service", "frontend", "-o", version) == before
 
 
+@pytest.mark.ci
 def test_a_secret_reaches_a_pod(podling_namespace: ClusterNamespace) -> None:
     podling_namespace.kubectl("create", "secret", "generic", "word", "--from-literal=word=xyzzy")
     pod = {
@@ -207,7 +216,7 @@ def test_a_secret_reaches_a_pod(podling_namespace: ClusterNamespace) -> None:
     assert podling_namespace.kubectl("get", "pod", "reader", "-o", code) == "3"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("arguments", "stdin", "said"),
     [
@@ -226,6 +235,7 @@ def test_a_mistake_is_told(
         podling_namespace.kubectl(*arguments, stdin=stdin)
 
 
+@pytest.mark.ci
 def test_a_namespace_that_does_not_exist_is_named(podling_cluster: TestCluster) -> None:
     with pytest.raises(KubectlError, match='namespaces "nowhere" not found'):
         podling_cluster.kubectl("--namespace", "nowhere", "create", "configmap", "x")

@@ -13,7 +13,7 @@ from podling.tools.harness.cluster import ClusterNamespace
 from tests.e2e.go_programs import go_program
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 SHOP = """
 apiVersion: v1

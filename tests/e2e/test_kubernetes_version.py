@@ -8,7 +8,7 @@ from tests.e2e.inner_pytest import inner_pytest
 from tests.e2e.shell import SMALL, Shell
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 SUITE = """
 import pytest

@@ -16,7 +16,7 @@ from tests.proxy.gateway.objects import crd
 from tests.proxy.ingress.objects import ingress
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e]
 
 JAEGER = os.environ.get("PODLING_JAEGER")
 
@@ -48,12 +48,15 @@ class Mesh:
         return self.get(f"events --field-selector=reason={reason}", "..message")
 
 
-@pytest.fixture(scope="module", params=["auto", pytest.param("loopback", marks=pytest.mark.slow)])
+@pytest.fixture(
+    scope="module", params=["auto", pytest.param("loopback", marks=pytest.mark.release)]
+)
 def mesh(request):
     with closing(Clusters()) as clusters:
         yield Mesh(clusters.shared(1, 2, network=request.param))
 
 
+@pytest.mark.ci
 def test_an_annotation_injects_errors_and_requests_are_counted_by_caller(mesh):
     mesh.annotate("fault-status=418")
     mesh.expect("shop", ["web:80"], ["418"])
@@ -65,7 +68,7 @@ def test_an_annotation_injects_errors_and_requests_are_counted_by_caller(mesh):
     assert f"podling_mesh_requests_total{{{labels}}}" in metrics
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root(only=["auto"])
 def test_there_is_no_way_around_the_allowed_callers(mesh):
     mesh.apply(ingress("web", "web.localhost/ web"), mesh_pods.service("twin"))
     node = mesh.get("node/node-2", '.status.addresses[?(@.type=="InternalIP")].address')
@@ -97,7 +100,7 @@ def test_there_is_no_way_around_the_allowed_callers(mesh):
     mesh.expect("other", ways, allowed("other"))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.skipif(not JAEGER, reason="PODLING_JAEGER does not name Jaeger's all-in-one")
 @pytest.mark.parametrize("mesh", ["auto"], indirect=True)
 def test_jaeger_shows_the_trace_of_a_request(mesh):
@@ -117,7 +120,7 @@ def test_jaeger_shows_the_trace_of_a_request(mesh):
     assert (tags["http.response.status_code"], tags["span.kind"]) == (200, "server")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("mesh", ["auto"], indirect=True)
 def test_the_canary_gets_its_share_and_a_failing_pod_is_ejected(mesh):
     mesh.apply(crd("HTTPRoute"))
@@ -138,7 +141,7 @@ def test_the_canary_gets_its_share_and_a_failing_pod_is_ejected(mesh):
     eventually(lambda: broken in mesh.events("EndpointEjected"), 60, lambda: "the Event")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("mesh", ["auto"], indirect=True)
 def test_a_policy_injects_a_sidecar_that_serves_the_service(mesh):
     mesh.kubectl("apply", "-f", str(EXAMPLES / "mesh" / "sidecar.yaml"))

@@ -9,7 +9,7 @@ from podling.controlplane.store.machine import commands
 from podling.tools.harness.cluster import TestCluster
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.ci, pytest.mark.e2e]
 
 METRICS = (
     'apiserver_request_total{code="200"',

@@ -10,8 +10,8 @@ from tests import abilities, manifests
 from tests.node.kubelet.volumes.mounting import bind, hung, points
 
 pytestmark = [
+    pytest.mark.release,
     pytest.mark.e2e,
-    pytest.mark.slow,
     abilities.needs(abilities.MOUNT),
 ]
 

@@ -11,7 +11,7 @@ from podling.cluster.layout import Layout
 from tests.e2e.shell import PODLING, Shell
 from tests.etcd_process import etcd_process, needs_etcd
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, needs_etcd]
+pytestmark = [pytest.mark.e2e, needs_etcd]
 SECRETS = "/api/v1/namespaces/default/secrets"
 
 
@@ -37,6 +37,7 @@ def check_kept(podling: Shell, secret: Any) -> None:
     assert event["object"]["code"] == 410
 
 
+@pytest.mark.ci_root
 def test_a_cluster_moves_to_etcd_and_back(podling: Shell, tmp_path: Path) -> None:
     saved = tmp_path / "saved"
     podling("up", "--replicas=1", "--nodes=0")
@@ -56,6 +57,7 @@ def test_a_cluster_moves_to_etcd_and_back(podling: Shell, tmp_path: Path) -> Non
     check_kept(podling, second)
 
 
+@pytest.mark.release
 def test_a_killed_move_is_repeated(podling: Shell, tmp_path: Path) -> None:
     saved = tmp_path / "saved"
     podling("up", "--replicas=1", "--nodes=0")

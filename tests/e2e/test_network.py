@@ -23,7 +23,7 @@ from tests.e2e.shell import PODLING
 from tests.e2e.waiting import fetch
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e]
 
 PORT, HOST_PORT, HOST_NETWORK_PORT = 18080, 18081, 18082
 OBJECTS = [
@@ -86,7 +86,7 @@ def wait_for_answer(name: str, host: str, port: int) -> None:
     eventually(lambda: answers() == [name, name], 60, lambda: f"{host}:{port}: {answers()}")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_pods_of_all_levels_share_a_port_and_see_each_other(network: Network) -> None:
     names = ("a", "b", "process")
     for caller in ("a", "process"):
@@ -94,12 +94,14 @@ def test_pods_of_all_levels_share_a_port_and_see_each_other(network: Network) ->
         assert answers == [f"{name} {network.pods[caller]}" for name in names for _ in "12"]
 
 
+@pytest.mark.ci
 def test_only_a_private_network_gives_namespaces(network: Network) -> None:
     script = "import os; print(os.readlink('/proc/self/ns/net'))"
     found = {network.run(name, script)[0] for name in ("a", "b", "process", "host-1")}
     assert len(found) == (1 if network.pods["a"].startswith("127.") else 3)
 
 
+@pytest.mark.ci
 def test_each_node_has_its_own_host_ports_and_node_ports(network: Network) -> None:
     for number, (node, name) in enumerate(zip(network.nodes, "ab", strict=True), 1):
         wait_for_answer(name, node, HOST_PORT)
@@ -109,6 +111,7 @@ def test_each_node_has_its_own_host_ports_and_node_ports(network: Network) -> No
         assert ask("127.0.0.1", port) == "ConnectionRefusedError", "not on all addresses"
 
 
+@pytest.mark.ci
 def test_a_local_load_balancer_keeps_the_caller_and_is_for_those_outside(network: Network) -> None:
     spec, status = network.services["b"]["spec"], network.services["b"]["status"]
     address = status["loadBalancer"]["ingress"][0]["ip"]
@@ -122,6 +125,7 @@ def test_a_local_load_balancer_keeps_the_caller_and_is_for_those_outside(network
     raised.value.close()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["near", "close"])
 def test_a_local_policy_or_preference_keeps_to_the_callers_node(
     network: Network, name: str
@@ -138,13 +142,14 @@ def test_a_local_policy_or_preference_keeps_to_the_callers_node(
     eventually(lambda: answering() == {"b"}, 60, lambda: str(answering()))
 
 
+@pytest.mark.ci
 def test_all_proxies_keep_a_client_with_its_pod(network: Network) -> None:
     address = network.services["sticky"]["spec"]["clusterIP"]
     eventually(lambda: " " in ask(address, PORT), 60, lambda: ask(address, PORT))
     assert len({ask(address, PORT) for _ in range(40)}) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_pods_keep_their_network_when_the_agent_is_killed(network: Network) -> None:
     launcher = network.cluster.launcher
     os.kill(launcher.pid("node-1"), signal.SIGKILL)

@@ -16,7 +16,7 @@ from tests.e2e.shell import Shell
 from tests.proxy.policy.objects import named, policy
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e]
 
 TWELVE_CALLS = """
 import socket, sys
@@ -83,6 +83,7 @@ def network(cluster) -> Iterator[Network]:
     cluster.kubectl("delete", "networkpolicies", "--all")
 
 
+@pytest.mark.ci
 def test_an_isolated_pod_is_reached_only_by_those_that_a_policy_names(network):
     network.create(policy("from-a", named("b"), ingress=[{"from": peers("a")}]))
     network.expect("shared", {"b": NO, "service/b": NO, "a": YES})
@@ -96,7 +97,7 @@ def test_an_isolated_pod_is_reached_only_by_those_that_a_policy_names(network):
     assert why in network.podling("network", "explain", "shared", f"b:{PORT}", fails=True)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("caller", ["a", "shared"])
 def test_egress_rules_apply_to_dns_and_choose_among_a_services_endpoints(network, caller):
     network.create(policy("to-b", named(caller), egress=[{"to": peers("b")}]))
@@ -112,7 +113,7 @@ def test_egress_rules_apply_to_dns_and_choose_among_a_services_endpoints(network
     assert ("b", network.at[caller].split(":")[0]) in answers, "b sees the calling pod's address"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_node_port_and_a_host_port_are_no_way_around(network):
     network.create(policy("from-a", named("b"), ingress=[{"from": peers("a")}]))
     node = network.cluster.launcher.load().nodes[1].address
@@ -122,7 +123,7 @@ def test_a_node_port_and_a_host_port_are_no_way_around(network):
     assert ask(node, HOST_PORT, socket.SOCK_DGRAM).startswith("b ")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_new_pods_first_calls_are_judged_by_its_labels(network):
     names = [f"new-{number}" for number in range(4)]
     pods = [echo_pod(name, f"node-{1 + number % 2}", PORT) for number, name in enumerate(names)]
@@ -145,7 +146,7 @@ def test_a_new_pods_first_calls_are_judged_by_its_labels(network):
     network.kubectl("delete", "pod", *names)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_label_changes_the_verdict_and_the_last_deletion_ends_it_all(network):
     friends = {"podSelector": {"matchLabels": {"friend": "yes"}}}
     network.create(policy("friends", {}, ingress=[{"from": [friends]}]))
@@ -160,7 +161,7 @@ def test_a_label_changes_the_verdict_and_the_last_deletion_ends_it_all(network):
     eventually(lambda: "podling:network-policy" not in bindings(), 60, bindings)
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root(only=["auto"])
 def test_policies_stay_in_force_without_the_node_process_and_can_be_turned_off(network):
     network.create(policy("closed", named("b"), ingress=[]))
     network.expect("a", {"b": NO, "service/b": NO})

@@ -7,10 +7,9 @@ import pytest
 from tests.e2e.shell import Shell
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 
-@pytest.mark.slow
 def test_another_node_is_started_for_a_pod_and_stopped_after_it(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1", "--max-nodes", "2")
 

@@ -26,6 +26,8 @@ from tests.e2e.shell import PODLING
 from tests.node.runtime.launched import marked
 from tests.waiting import until
 
+pytestmark = pytest.mark.release
+
 NODE, SHIM = "node-1", "node-1-shim"
 LOST = (255, "ContainerStatusUnknown")
 
@@ -218,10 +220,9 @@ async def churn(podling_cluster: TestCluster, tmp_path: Path) -> AsyncIterator[C
 
 ONE_NODE = pytest.mark.podling(fresh=True, replicas=1, nodes=1)
 NO_NODE = pytest.mark.podling(fresh=True, replicas=1, nodes=0, network="loopback")
-SLOW = pytest.mark.slow, pytest.mark.timeout(900)
+SLOW = pytest.mark.release, pytest.mark.timeout(900)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "rounds",
     [
@@ -239,7 +240,6 @@ async def test_no_pod_is_lost_duplicated_or_orphaned(churn: Churn, rounds: int) 
     await churn.check_nothing_is_left()
 
 
-@pytest.mark.slow
 @ONE_NODE
 async def test_down_and_up_count_as_one_restart(churn: Churn) -> None:
     for _ in range(8):

@@ -10,7 +10,11 @@ from podling.tools.harness.cluster import TestCluster
 from tests.e2e.waiting import Load
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.podling(fresh=True, replicas=1, nodes=1)]
+pytestmark = [
+    pytest.mark.also_as_root,
+    pytest.mark.e2e,
+    pytest.mark.podling(fresh=True, replicas=1, nodes=1),
+]
 
 
 def frontends(cluster: TestCluster) -> dict[str, str]:
@@ -36,6 +40,7 @@ def pod(podling_cluster: TestCluster) -> str:
     return "p"
 
 
+@pytest.mark.ci
 @pytest.mark.podling(fresh=True, replicas=1, nodes=3)
 def test_the_pods_of_a_killed_node_are_replaced_while_the_service_answers(
     podling_cluster: TestCluster, guestbook: str
@@ -58,7 +63,7 @@ def test_the_pods_of_a_killed_node_are_replaced_while_the_service_answers(
     assert not load.failures
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_a_killed_kubelet_comes_back_to_the_pods_that_went_on(
     podling_cluster: TestCluster, pod: str
 ) -> None:
@@ -82,7 +87,7 @@ def test_a_killed_kubelet_comes_back_to_the_pods_that_went_on(
     )
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_container_that_ends_while_its_kubelet_is_dead_is_seen_later(
     podling_cluster: TestCluster, pod: str
 ) -> None:

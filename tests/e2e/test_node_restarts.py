@@ -15,7 +15,7 @@ from tests.controlplane.apiserver.server import Certificates
 from tests.e2e.shell import Shell
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 ALLOWING_SERVER = """
 import http.server, json, os, ssl, sys

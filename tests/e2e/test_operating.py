@@ -27,7 +27,7 @@ def wait_until_well(podling):
     eventually(lambda: not podling.status()["problems"], 120, lambda: podling("status"))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_status_and_grpc_follow_the_loss_of_replicas(podling: Shell):
     podling("up", "--nodes=0")
     wait_until_well(podling)
@@ -54,7 +54,7 @@ def test_status_and_grpc_follow_the_loss_of_replicas(podling: Shell):
     assert "the cluster is down; start it with: podling up" in podling("status")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_resume_leader_resumes_the_replica_that_was_paused(podling: Shell):
     podling("up", "--nodes=0")
     paused = podling("chaos", "pause", "leader").split()[1]
@@ -67,7 +67,7 @@ def test_resume_leader_resumes_the_replica_that_was_paused(podling: Shell):
     wait_until_well(podling)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_store_that_crashes_comes_back_with_its_replica(podling: Shell):
     podling("up", *SMALL)
     podling("kubectl", "create", "configmap", "before")
@@ -82,7 +82,7 @@ def test_a_store_that_crashes_comes_back_with_its_replica(podling: Shell):
     podling("kubectl", "get", "configmap", "before")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @abilities.needs(abilities.MOUNT)
 def test_a_cluster_comes_back_when_its_full_disk_is_freed(tmp_path):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=400m", "none", tmp_path], check=True)
@@ -107,7 +107,7 @@ def test_a_cluster_comes_back_when_its_full_disk_is_freed(tmp_path):
         subprocess.run(["umount", "--lazy", tmp_path], check=True)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("name", ["forkserver", "replica-1"])
 def test_a_process_whose_version_cannot_be_recorded_is_not_taken_for_an_old_one(podling, name):
     podling("up", "--replicas=1", "--nodes=0")
@@ -122,7 +122,7 @@ def test_a_process_whose_version_cannot_be_recorded_is_not_taken_for_an_old_one(
     assert "runs Podling" not in podling("up")
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_up_restarts_old_code_and_keeps_the_pods(podling: Shell):
     podling("up", *SMALL)
     run_pod(podling, "sleep", "1000")
@@ -147,7 +147,7 @@ def test_up_restarts_old_code_and_keeps_the_pods(podling: Shell):
     eventually(lambda: podling(*container) != before, 60, lambda: "a new container")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_status_tells_how_to_get_deleted_default_roles_back(podling: Shell):
     podling("up", *SMALL)
     podling("kubectl", "delete", "clusterroles,clusterrolebindings", "--all", "--wait=false")

@@ -34,6 +34,7 @@ template: {spec: {containers: [{name: web, image: web}]}}
 """
 
 
+@pytest.mark.ci
 def test_it_runs_as_a_user_of_its_own_in_the_namespace(podling_api):
     with podling_api.namespace() as namespace, namespace.operator(OPERATOR) as operator:
         role, _ = podling_api.rbac.suggest(operator.username).objects
@@ -42,6 +43,7 @@ def test_it_runs_as_a_user_of_its_own_in_the_namespace(podling_api):
     assert operator.status == -9
 
 
+@pytest.mark.ci
 def test_a_service_account_has_only_its_own_rights(podling_api):
     with podling_api.operator(OPERATOR, service_account="default/default") as operator:
         assert operator.username == "system:serviceaccount:default:default"
@@ -50,6 +52,7 @@ def test_a_service_account_has_only_its_own_rights(podling_api):
         Operator(podling_api, OPERATOR, service_account="nope").start()
 
 
+@pytest.mark.ci
 def test_one_that_does_not_start_fails_with_its_log(podling_api):
     with pytest.raises(OperatorError, match=r"(?s)status 3: .*in use\n\nTo give each run a free"):
         Operator(podling_api, "echo address already in use; exit 3").start()
@@ -62,6 +65,7 @@ def test_one_that_does_not_start_fails_with_its_log(podling_api):
     podling_api.wait_for("namespace/default")  # Those failures are not reported again.
 
 
+@pytest.mark.ci
 def test_waits_fail_at_once_when_it_has_died(podling_api):
     with podling_api.operator(OPERATOR):
         podling_api.apply(DIE)
@@ -72,6 +76,7 @@ def test_waits_fail_at_once_when_it_has_died(podling_api):
     podling_api.wait_for("configmap/die")
 
 
+@pytest.mark.ci
 def test_leaving_the_block_reports_a_death_and_adds_the_log_to_a_failure(podling_api):
     with pytest.raises(KeyError) as failure, podling_api.operator(OPERATOR):
         raise KeyError("status")
@@ -81,6 +86,7 @@ def test_leaving_the_block_reports_a_death_and_adds_the_log_to_a_failure(podling
         eventually(lambda: one.status == 1, 30, one.log)
 
 
+@pytest.mark.ci
 def test_a_restart_releases_only_its_own_lease_and_keeps_what_it_has_used(podling_api):
     lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "other"}}
     podling_api.apply(lease)
@@ -96,6 +102,7 @@ def test_a_restart_releases_only_its_own_lease_and_keeps_what_it_has_used(podlin
         assert "create" in podling_api.rbac.suggest("operator").yaml
 
 
+@pytest.mark.ci
 def test_webhooks_reach_each_of_several_operators_and_are_put_back(podling_api):
     def refusal(_):
         with podling_api.fork() as fork:
@@ -114,7 +121,7 @@ def test_webhooks_reach_each_of_several_operators_and_are_put_back(podling_api):
         assert len({port for ports in threads.map(refusal, range(2)) for port in ports}) == 4
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, replicas=1, nodes=0)
 def test_a_webhook_that_something_real_serves_is_left_alone(podling_cluster):
     metadata = {"name": "guard", "labels": {"kubernetes.io/service-name": "guard"}}
@@ -129,6 +136,7 @@ def test_a_webhook_that_something_real_serves_is_left_alone(podling_cluster):
             second.start()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [

@@ -26,6 +26,7 @@ def namespace(
         yield podling_namespace
 
 
+@pytest.mark.ci
 def test_an_operator_answers_reports_and_says_farewell(namespace: ClusterNamespace) -> None:
     kubectl = namespace.kubectl
     for name in ("Ada", "Grace"):
@@ -42,7 +43,7 @@ def test_an_operator_answers_reports_and_says_farewell(namespace: ClusterNamespa
     kubectl("wait", "--for=delete", "configmap/a", "--timeout=80s")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("namespace", [kopf], indirect=True)
 def test_a_timer_of_an_operator_goes_on(namespace: ClusterNamespace) -> None:
     namespace.kubectl("apply", "-f", "-", stdin=GREETING)

@@ -10,7 +10,7 @@ from podling.cluster.state import cluster_file
 from tests.e2e.shell import PODLING, Shell
 from tests.special_files import every_kind, special
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 
 @pytest.fixture(scope="module")

@@ -13,7 +13,7 @@ from podling.tools.harness.cluster import ClusterNamespace
 from tests import abilities, manifests
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.podling(replicas=3, nodes=3)]
+pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e, pytest.mark.podling(replicas=3, nodes=3)]
 
 ESTABLISHED = "01"
 VOLUMES = 35
@@ -42,7 +42,7 @@ def connections(layout: Layout, process: str) -> int:
     return sum(line[3] == ESTABLISHED and f"socket:[{line[9]}]" in opened for line in lines)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_pod_sees_its_own_files_and_not_the_clusters_keys(
     podling_namespace: ClusterNamespace,
 ) -> None:
@@ -72,6 +72,7 @@ def test_a_pod_sees_its_own_files_and_not_the_clusters_keys(
         assert podling_namespace.kubectl("logs", name) == "2\na\n"
 
 
+@pytest.mark.ci
 def test_no_container_can_change_the_executable_of_its_shim(
     podling_namespace: ClusterNamespace,
 ) -> None:
@@ -81,7 +82,7 @@ def test_no_container_can_change_the_executable_of_its_shim(
     assert not os.access(executable, os.W_OK)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_node_keeps_a_handful_of_connections_whatever_its_pods_mount(
     podling_namespace: ClusterNamespace,
 ) -> None:
@@ -103,7 +104,7 @@ def test_a_node_keeps_a_handful_of_connections_whatever_its_pods_mount(
     assert connections(layout, "node-1") <= CONNECTIONS_MAX
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_release_that_crashes_at_once_takes_no_healthy_pod_away(
     podling_namespace: ClusterNamespace,
 ) -> None:

@@ -10,7 +10,7 @@ import pytest
 from tests.e2e.shell import Shell
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 SCRIPT = """
 import socket, sys, dns.resolver

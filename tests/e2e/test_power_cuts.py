@@ -11,7 +11,7 @@ from tests.e2e.powered_machine import PoweredMachine, powered_machine
 from tests.node.images.made_images import image, layer, programs, write_layout
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.ci_root,
     abilities.needs(abilities.MOUNT),
     pytest.mark.skipif(not Path("/dev/loop-control").exists(), reason="there are no loop devices"),
     pytest.mark.skipif(not shutil.which("mkfs.ext4"), reason="mkfs.ext4 is not installed"),

@@ -34,6 +34,7 @@ def versions(cluster):
     return {k: obj["metadata"]["resourceVersion"] for k, obj in objects if not k.is_a(*heartbeats)}
 
 
+@pytest.mark.ci
 def test_it_names_the_pods_and_the_field_and_only_reads_the_cluster(podling_api, preview):
     podling_api.apply(workload("StatefulSet", replicas=2, minReadySeconds=600))
     podling_api.clock.advance("1h")
@@ -51,7 +52,7 @@ def test_it_names_the_pods_and_the_field_and_only_reads_the_cluster(podling_api,
     assert versions(podling_api) == before
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(kubernetes_version="1.31")
 def test_the_copy_is_faithful_and_changes_nothing_by_itself(podling_api, preview, tmp_path):
     podling_api.pods.unready("web-0")
@@ -77,7 +78,7 @@ def test_the_copy_is_faithful_and_changes_nothing_by_itself(podling_api, preview
     assert copied == real
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_the_copy_connects_to_nothing_and_says_what_it_skipped(podling_api, preview, tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as trap:
         port = trap.getsockname()[1]
@@ -116,7 +117,7 @@ def test_the_copy_connects_to_nothing_and_says_what_it_skipped(podling_api, prev
     }
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_command_that_fails_shows_its_output_without_secrets(podling_api, preview, tmp_path):
     def secret(value):
         named = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}}
@@ -137,7 +138,7 @@ def test_a_command_that_fails_shows_its_output_without_secrets(podling_api, prev
         assert value not in done.stdout + done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
@@ -156,7 +157,7 @@ def test_what_cannot_be_previewed_is_an_error(podling_api, preview, arguments, m
     assert message in done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 def test_a_signal_ends_everything(podling_api, preview, tmp_path, number):
     process = preview.start(podling_api, "--", "sh", "-c", FAMILY, tmp_path / "started")
@@ -167,7 +168,7 @@ def test_a_signal_ends_everything(podling_api, preview, tmp_path, number):
         assert (done.returncode, done.stderr) == (128 + number, "The preview was interrupted.\n")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("helm"), reason="`helm` is not on the PATH")
 @pytest.mark.podling(fresh=True, replicas=1, nodes=2)
 def test_a_helm_upgrade_then_does_what_was_predicted(podling_cluster, preview):
@@ -215,7 +216,7 @@ def test_a_helm_upgrade_then_does_what_was_predicted(podling_cluster, preview):
     assert comparable(predicted) == comparable(json.loads(json.dumps(happened.to_json())))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("helm"), reason="`helm` is not on the PATH")
 def test_no_function_of_helm_discloses_a_value(podling_api, preview, tmp_path):
     ways = "toJson", "quote", "squote", "toYaml", "indent 4", "b64enc", "urlquery", "js", "html"
@@ -243,7 +244,7 @@ def test_no_function_of_helm_discloses_a_value(podling_api, preview, tmp_path):
     assert "QZJ" not in json.dumps(report)
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_secrets_that_are_not_stored_in_the_end_are_hidden_too(podling_api, preview):
     podling_api.apply(config_map(name="look"))
     script = """

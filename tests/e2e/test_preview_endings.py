@@ -9,7 +9,7 @@ from tests.e2e.simulated_objects import pod, template, workload
 
 __all__ = ["preview"]
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 BUSY = {
     "name": "app",
@@ -55,6 +55,7 @@ CASES = {
 }
 
 
+@pytest.mark.ci_root(only=["node"])
 @pytest.mark.parametrize(("obj", "command", "action", "cause"), CASES.values(), ids=CASES)
 def test_it_interrupts(podling_api, preview, obj, command, action, cause):
     podling_api.kubectl("create", "namespace", "shop")

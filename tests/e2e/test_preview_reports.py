@@ -33,6 +33,7 @@ def reported(cluster, before, *after):
     return report
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
 def test_a_new_image_replaces_the_pod(podling_api, kind):
     podling_api.apply(workload(kind))
@@ -48,13 +49,13 @@ def test_a_new_image_replaces_the_pod(podling_api, kind):
     assert not report.warnings
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_same_objects_again_change_nothing(podling_api):
     report = reported(podling_api, [workload("Deployment")], workload("Deployment"))
     assert str(report) == "Objects: no change. Pods: no change."
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(("replicas", "action"), [(1, "deleted"), (3, "added")])
 def test_scaling_and_replacing_have_a_cause_each(podling_api, replicas, action):
     changed = with_image(workload("StatefulSet", replicas=replicas))
@@ -63,6 +64,7 @@ def test_scaling_and_replacing_have_a_cause_each(podling_api, replicas, action):
     assert report.pods[-1].name == f"web-{max(replicas, 2) - 1}"
 
 
+@pytest.mark.ci
 def test_a_rollout_that_is_stuck_still_fails_the_assertion(podling_api):
     huge = workload("Deployment", replicas=3)
     huge["spec"]["template"]["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "999"}}
@@ -72,7 +74,7 @@ def test_a_rollout_that_is_stuck_still_fails_the_assertion(podling_api):
     assert "3 pods counted as replaced" in report.warnings[1]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_partition_keeps_pods_and_says_so(podling_api):
     spec = {"replicas": 3, "updateStrategy": {"rollingUpdate": {"partition": 2}}}
     before = [workload("StatefulSet", **spec)]
@@ -84,7 +86,7 @@ def test_a_partition_keeps_pods_and_says_so(podling_api):
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_resuming_names_the_change_that_was_made_during_the_pause(podling_api):
     podling_api.apply(workload("Deployment"))
     podling_api.clock.wait_until_idle()
@@ -93,7 +95,7 @@ def test_resuming_names_the_change_that_was_made_during_the_pause(podling_api):
     assert summary(report) == [("replaced", IMAGE)]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_bare_pod_is_restarted_or_returns_under_its_name(podling_api):
     report = reported(podling_api, [with_image(pod(), "app:1")], with_image(pod()))
     assert summary(report) == [("restarted", "spec.containers[app].image")]
@@ -105,7 +107,7 @@ def test_a_bare_pod_is_restarted_or_returns_under_its_name(podling_api):
     assert summary(report) == [("replaced", "the Pod is deleted and created again")]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_job_that_is_run_again_interrupts_a_pod_only_if_that_is_running(podling_api):
     def again(image):
         with podling_api.preview(AT_ONCE) as report:
@@ -120,7 +122,7 @@ def test_a_job_that_is_run_again_interrupts_a_pod_only_if_that_is_running(podlin
     assert again("third") == [("replaced", IMAGE)]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_only_a_change_of_a_key_that_a_pod_uses_is_a_warning(podling_api):
     user = pod()
     source = {"configMapKeyRef": {"name": "look", "key": "used"}}
@@ -135,7 +137,7 @@ def test_only_a_change_of_a_key_that_a_pod_uses_is_a_warning(podling_api):
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_pods_that_cannot_be_created_or_started_are_warnings(podling_api):
     quota = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "one"}}
     needy = template("Always", volumes=[{"name": "v", "secret": {"secretName": "absent"}}])
@@ -147,6 +149,7 @@ def test_pods_that_cannot_be_created_or_started_are_warnings(podling_api):
     assert "exceeded quota" in refused
 
 
+@pytest.mark.ci
 def test_a_secret_shows_its_changed_keys_but_no_value(podling_api):
     def secret(value):
         metadata = {"name": "db", "annotations": {"copy": value}}
@@ -166,6 +169,7 @@ def test_a_secret_shows_its_changed_keys_but_no_value(podling_api):
         assert not [each for each in ("zzq", "qqz", "enpx", "cXF6") if each in text]
 
 
+@pytest.mark.ci
 async def test_a_namespace_reports_only_on_itself_and_only_afterwards(podling_api):
     with podling_api.namespace() as namespace, namespace.preview(AT_ONCE) as report:
         podling_api.apply(config_map(name="elsewhere"))
@@ -175,7 +179,7 @@ async def test_a_namespace_reports_only_on_itself_and_only_afterwards(podling_ap
     assert [each.object.name for each in report.objects] == ["here"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_secrets_that_were_refused_or_are_in_another_namespace_are_hidden(podling_api):
     path = "/api/v1/namespaces/kube-system/secrets"
     stored = {"metadata": {"name": "far"}, "stringData": {"a": "stored-value"}}

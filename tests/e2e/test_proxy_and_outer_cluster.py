@@ -13,7 +13,7 @@ from tests import abilities
 from tests.e2e.inner_pytest import inner_pytest
 from tests.e2e.shell import EXAMPLES
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 CLIENTS = """
 import kr8s, kubernetes, lightkube
@@ -127,10 +127,12 @@ def assert_passes(folder, suite, through=()):
     assert inner.returncode == 0, report
 
 
+@pytest.mark.ci_root
 def test_no_client_calls_the_proxy(proxy, tmp_path):
     assert_passes(tmp_path, SUITE)
 
 
+@pytest.mark.ci_root
 @abilities.needs(abilities.CONTAINERS)
 def test_no_client_or_pod_uses_the_outer_cluster(wrong_port, tmp_path, monkeypatch):
     in_a_pod = ["unshare", "--mount", "sh", "-c", MOUNT_AN_ACCOUNT, "sh"]
@@ -139,6 +141,7 @@ def test_no_client_or_pod_uses_the_outer_cluster(wrong_port, tmp_path, monkeypat
     assert_passes(tmp_path, SUITE + ONLY_IN_A_POD, in_a_pod)
 
 
+@pytest.mark.release
 def test_the_commands_of_a_drill_reach_services_without_the_proxy(podling_namespace, proxy):
     shop = podling_namespace
     shop.kubectl("apply", "-k", str(EXAMPLES / "flawed-shop/no-prestop"))
@@ -149,6 +152,7 @@ def test_the_commands_of_a_drill_reach_services_without_the_proxy(podling_namesp
     assert not report.error
 
 
+@pytest.mark.release
 def test_up_says_what_to_export_until_that_is_done(proxy, podling, monkeypatch):
     monkeypatch.setenv("NO_PROXY", "localhost,127.0.0.1")
     said = podling("up", "--replicas=1", "--nodes=0", "--network=loopback")

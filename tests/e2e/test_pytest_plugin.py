@@ -11,6 +11,7 @@ from tests.waiting import eventually
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.ci
 async def test_a_namespace_is_filled_and_deleted_without_kubectl(
     podling_cluster: TestCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -67,6 +68,7 @@ def test_it(podling_api):
 """
 
 
+@pytest.mark.ci
 def test_the_report_of_a_failed_test_has_events_unready_pods_and_logs(tmp_path):
     with inner_pytest(tmp_path, FAILING) as (inner, _):
         report, _ = inner.communicate(timeout=120)
@@ -76,7 +78,7 @@ def test_the_report_of_a_failed_test_has_events_unready_pods_and_logs(tmp_path):
     assert "log of default/web, container app" in report and "\nno database\n" in report
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_each_xdist_worker_forks_its_own_prepared_cluster(tmp_path):
     with inner_pytest(tmp_path, PREPARED, "-n2") as (inner, clusters):
         report, _ = inner.communicate(timeout=120)
@@ -85,6 +87,7 @@ def test_each_xdist_worker_forks_its_own_prepared_cluster(tmp_path):
     assert not list(clusters.root.glob("podling-*"))
 
 
+@pytest.mark.ci
 def test_forks_and_their_files_are_gone_after_pytest_is_killed(tmp_path):
     with inner_pytest(tmp_path, HANGING) as (inner, clusters):
         eventually((tmp_path / "running").exists, 120, lambda: "the inner test")
@@ -115,6 +118,7 @@ def test_passes(podling_api):
 """
 
 
+@pytest.mark.ci
 def test_an_overridden_fixture_and_an_async_preparation_do_no_harm(tmp_path):
     with inner_pytest(tmp_path, UNUSUAL) as (inner, _):
         report, _ = inner.communicate(timeout=120)
@@ -137,7 +141,7 @@ def test_it(podling_namespace):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root(only=["1"])
 @pytest.mark.parametrize("workers", [0, 1])
 def test_the_summary_names_the_images_for_which_another_program_ran(tmp_path, workers):
     code = SUBSTITUTED.replace("FRESH", str(not workers))

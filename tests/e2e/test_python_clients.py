@@ -65,7 +65,7 @@ def official(podling_namespace: ClusterNamespace) -> Iterator[client.ApiClient]:
         yield api
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_official_client_watches_a_deployment_grow(
     official: client.ApiClient, podling_namespace: ClusterNamespace
 ) -> None:
@@ -87,6 +87,7 @@ def test_the_official_client_watches_a_deployment_grow(
     assert error.value.reason == "Conflict"
 
 
+@pytest.mark.ci
 def test_the_official_client_applies_what_it_discovered(
     official: client.ApiClient, podling_namespace: ClusterNamespace
 ) -> None:
@@ -103,7 +104,7 @@ def test_the_official_client_applies_what_it_discovered(
     assert (seen["type"], seen["object"].data.a) == ("ADDED", "1")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_second_candidate_leads_once_the_first_is_gone(
     podling_namespace: ClusterNamespace,
 ) -> None:
@@ -123,6 +124,7 @@ def test_a_second_candidate_leads_once_the_first_is_gone(
             second.kill()
 
 
+@pytest.mark.ci
 def test_kr8s_waits_scales_and_deletes(podling_namespace: ClusterNamespace) -> None:
     api = kr8s.api(kubeconfig=str(podling_namespace.kubeconfig))
     name = podling_namespace.name
@@ -138,7 +140,7 @@ def test_kr8s_waits_scales_and_deletes(podling_namespace: ClusterNamespace) -> N
     deployment.wait("delete", timeout=60)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_lightkube_applies_waits_and_lists(podling_namespace: ClusterNamespace) -> None:
     kubeconfig = lightkube.KubeConfig.from_file(podling_namespace.kubeconfig)
     kube = lightkube.Client(

@@ -61,7 +61,8 @@ async def stored(cluster: TestCluster) -> set[str]:
     return {meta.name(item) for item in listed.items}
 
 
-@pytest.mark.parametrize("blow", ["kill", pytest.param("pause", marks=pytest.mark.slow)])
+@pytest.mark.ci
+@pytest.mark.parametrize("blow", ["kill", pytest.param("pause", marks=pytest.mark.release)])
 async def test_no_acknowledged_write_is_lost_with_the_leader(
     podling_cluster: TestCluster, blow: str
 ) -> None:
@@ -105,7 +106,7 @@ def all_applied(cluster: TestCluster) -> bool:
     return len({replica.applied_index for replica in replicas} - {None}) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_watch_that_is_resumed_sees_every_write(podling_cluster: TestCluster) -> None:
     seen: list[str] = []
     async with writing(podling_cluster) as writer, podling_cluster.client() as client:
@@ -135,7 +136,7 @@ async def test_a_watch_that_is_resumed_sees_every_write(podling_cluster: TestClu
     assert len(seen) == len(set(seen)), "an event was delivered twice"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_kubectl_goes_on_whichever_replica_is_paused(podling_cluster: TestCluster) -> None:
     for replica in ("replica-1", "replica-2", "replica-3"):
         podling_cluster.chaos.pause(replica)
@@ -147,7 +148,7 @@ def test_kubectl_goes_on_whichever_replica_is_paused(podling_cluster: TestCluste
         podling_cluster.chaos.resume(replica)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_without_a_majority_writes_are_refused_and_then_work_again(
     podling_cluster: TestCluster,
 ) -> None:
@@ -164,7 +165,7 @@ def test_without_a_majority_writes_are_refused_and_then_work_again(
     assert "configmap/before" in names
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, replicas=2, nodes=0)
 def test_while_all_replicas_are_down_clients_are_refused_at_once(
     podling_cluster: TestCluster,
@@ -200,7 +201,7 @@ def created(cluster: TestCluster, name: str) -> bool:
     return True
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 async def test_everything_killed_at_once_comes_back_with_every_acknowledged_write(
     podling_cluster: TestCluster,
 ) -> None:

@@ -5,10 +5,13 @@ import pytest
 from podling.tools.harness.cluster import TestCluster
 from tests.e2e.waiting import Load
 
-pytestmark = [pytest.mark.e2e, pytest.mark.podling(fresh=True, replicas=3, nodes=3)]
+pytestmark = [
+    pytest.mark.ci_root,
+    pytest.mark.e2e,
+    pytest.mark.podling(fresh=True, replicas=3, nodes=3),
+]
 
 
-@pytest.mark.slow
 def test_not_one_request_fails_while_the_frontends_are_replaced(
     podling_cluster: TestCluster, guestbook: str
 ) -> None:

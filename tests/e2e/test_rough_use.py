@@ -15,7 +15,7 @@ from podling.launcher.forking import process_lock
 from tests.e2e.shell import SMALL, Shell, pid, run_pod
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 
 def wal(root: Path) -> Path:

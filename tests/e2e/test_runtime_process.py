@@ -57,7 +57,7 @@ def runtime(folder: Path) -> Iterator[tuple[subprocess.Popen[bytes], RuntimeServ
             process.terminate()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_containers_outlive_a_crash_and_end_with_a_stop(folder: Path) -> None:
     seconds = f"600.{os.getpid()}"
     with runtime(folder) as (process, client):

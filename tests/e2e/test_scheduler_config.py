@@ -6,12 +6,11 @@ import pytest
 
 from tests.e2e.shell import Shell
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "scheduling" / "bin-packing.yaml"
 
 
-@pytest.mark.slow
 def test_a_bad_file_is_refused_before_anything_is_made(podling: Shell, tmp_path: Path) -> None:
     bad = tmp_path / "scheduler.yaml"
     bad.write_text(EXAMPLE.read_text().replace("MostAllocated", "Fullest"))
@@ -20,7 +19,6 @@ def test_a_bad_file_is_refused_before_anything_is_made(podling: Shell, tmp_path:
     assert not podling.root.exists()
 
 
-@pytest.mark.slow
 def test_a_running_cluster_takes_a_profile_that_packs_pods_and_allocates_devices(
     podling: Shell,
 ) -> None:

@@ -38,6 +38,7 @@ def files_with(podling, text):
     return [path.name for path in files if text in path.read_bytes()]
 
 
+@pytest.mark.ci
 def test_a_new_cluster_keeps_secrets_off_its_disk_and_logs_who_read_them(podling):
     layout = Layout(podling.root)
     podling("up", *SMALL, "--anonymous-auth=false")
@@ -61,7 +62,7 @@ def test_a_new_cluster_keeps_secrets_off_its_disk_and_logs_who_read_them(podling
     refusal.value.close()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_rotation_that_is_killed_at_any_step_loses_nothing(podling):
     podling("up", "--nodes=0", "--encrypt-secrets=false")
     create(podling, "plain")
@@ -82,7 +83,7 @@ def test_a_rotation_that_is_killed_at_any_step_loses_nothing(podling):
     assert list(values(podling).values()) == [STORED] * 5
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_rotation_stops_if_admission_denies_a_rewrite_as_not_found(podling, tmp_path):
     head = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": "any"}}
     rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"]}
@@ -110,7 +111,7 @@ def test_a_rotation_stops_if_admission_denies_a_rewrite_as_not_found(podling, tm
     podling("kubectl", "get", "secret", "s", "--namespace=left")
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_a_cluster_without_its_key_runs_on_and_recovers(podling, tmp_path):
     keys = Layout(podling.root).encryption
     podling("up", "--replicas=1", "--nodes=1")
@@ -137,7 +138,7 @@ def test_a_cluster_without_its_key_runs_on_and_recovers(podling, tmp_path):
     eventually(lambda: not subprocess.run(get, capture_output=True).returncode, 60, str)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_encrypted_backup_needs_its_passphrase(podling, tmp_path):
     right, wrong, saved = tmp_path / "right", tmp_path / "wrong", tmp_path / "saved"
     right.write_text("open sesame\n")
@@ -156,7 +157,7 @@ def test_an_encrypted_backup_needs_its_passphrase(podling, tmp_path):
     assert not podling("encryption", "status").startswith(before.strip())
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("vault"), reason="no vault in PATH")
 def test_the_key_can_be_kept_in_vault(podling, tmp_path_factory):
     folder, (port,) = tmp_path_factory.mktemp("v"), free_ports(1)

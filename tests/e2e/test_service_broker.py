@@ -13,12 +13,11 @@ from podling.tools.harness.cluster import ClusterNamespace, TestCluster
 from tests.e2e.conftest import service_url
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 EXAMPLE = Path(__file__).resolve().parents[2] / "examples" / "service-broker"
 
 
-@pytest.mark.slow
 @pytest.mark.podling(fresh=True, replicas=1, nodes=1)
 def test_a_service_is_provisioned_bound_used_and_given_back(podling_cluster: TestCluster) -> None:
     pytest.importorskip("openbrokerapi")

@@ -17,7 +17,7 @@ __all__ = ["provider", "published"]
 pytestmark = pytest.mark.e2e
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("option", "words"),
     [
@@ -42,7 +42,7 @@ async def who(podling: Shell, token: str) -> list[str]:
     return [user["username"], *user["groups"]] if user else []
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 async def test_the_cluster_keeps_its_users_until_it_is_given_others(
     podling: Shell, provider: OidcConfig, tmp_path: Path
 ) -> None:

@@ -6,7 +6,7 @@ import pytest
 
 from tests.node.images import made_images
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 NAMES = ("first", "second", "third")
 
 

@@ -9,7 +9,7 @@ from podling.kube.objects import errors, meta
 from tests.e2e.shell import Shell
 from tests.e2e.simulated_objects import CRD, GREETING, config_map
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.ci, pytest.mark.e2e]
 
 SLEEPER = {"name": "app", "image": "busybox", "command": ["sleep", "1000"]}
 CLAIM = config_map(name="data") | {
@@ -44,7 +44,7 @@ def processes(podling_clusters):
         yield cluster
 
 
-@pytest.fixture(params=["in memory", pytest.param("processes", marks=pytest.mark.slow)])
+@pytest.fixture(params=["in memory", pytest.param("processes", marks=pytest.mark.release)])
 def cluster(request):
     if request.param == "in memory":
         return request.getfixturevalue("podling_api")

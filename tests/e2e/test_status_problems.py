@@ -11,7 +11,7 @@ from tests.e2e.shell import Shell
 from tests.node.images.made_images import image, layer, write_layout
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 SMALL = "--replicas=1", "--nodes=1"
 CLAIM = """

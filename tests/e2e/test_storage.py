@@ -7,7 +7,12 @@ import pytest
 from podling.tools.harness.cluster import KubectlError, TestCluster
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.podling(fresh=True, replicas=1, nodes=2)]
+pytestmark = [
+    pytest.mark.also_as_root,
+    pytest.mark.ci,
+    pytest.mark.e2e,
+    pytest.mark.podling(fresh=True, replicas=1, nodes=2),
+]
 
 WRITE = "hostname >> /data/starts; wc -l < /data/starts; exec sleep 1000000"
 """Prints how often the pod was started on this volume."""

@@ -12,9 +12,9 @@ from tests.e2e.store_members import ENVIRONMENT, ETCDCTL, PODLING, StoreCluster,
 from tests.waiting import eventually
 
 pytestmark = [
+    pytest.mark.release,
     pytest.mark.e2e,
     pytest.mark.skipif(ETCDCTL is None, reason="no etcdctl in PATH (apt install etcd-client)"),
-    pytest.mark.slow,
 ]
 
 KEYS = [f"key-{number}" for number in range(5)]

@@ -110,7 +110,7 @@ class Writer:
                 self.failures.append(str(error))
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_members_join_and_leave_while_others_write(one: StoreCluster) -> None:
     with Writer(one, [one.members[0].client_url]).running() as writer:
         writer.wrote(3)
@@ -129,7 +129,7 @@ def test_members_join_and_leave_while_others_write(one: StoreCluster) -> None:
     one.etcdctl("endpoint", "health", "--cluster")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_lone_member_is_killed_when_it_has_added_a_second_one(one: StoreCluster) -> None:
     (first,) = one.members
     one.etcdctl("put", "kept", "value")
@@ -145,7 +145,7 @@ def test_a_lone_member_is_killed_when_it_has_added_a_second_one(one: StoreCluste
     one.etcdctl("put", "more", "value", at=first)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_all_members_are_restarted_one_by_one_while_clients_write(three: StoreCluster) -> None:
     """On SIGTERM a member finishes its requests and transfers leadership."""
     urls = [member.client_url for member in three.members]
@@ -160,7 +160,7 @@ def test_all_members_are_restarted_one_by_one_while_clients_write(three: StoreCl
     assert kept.count("w/") == writer.acknowledged
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_member_that_was_removed_does_not_come_back(three: StoreCluster) -> None:
     removed = three.follower()
     number = number_of(three, removed)
@@ -174,7 +174,7 @@ def test_a_member_that_was_removed_does_not_come_back(three: StoreCluster) -> No
     three.etcdctl("put", "a", "1")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_member_that_is_asked_to_remove_itself_answers_and_ends(
     replacing: StoreCluster,
 ) -> None:
@@ -185,7 +185,7 @@ def test_a_member_that_is_asked_to_remove_itself_answers_and_ends(
     replacing.eventually("put", "a", "1")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_learner_follows_and_is_promoted(one: StoreCluster) -> None:
     one.etcdctl("put", "a", "1")
     learner = join(one, "m2", "--learner")
@@ -212,7 +212,7 @@ def promoted(cluster: StoreCluster, number: str) -> bool:
         return False
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_member_moves_to_another_address(three: StoreCluster) -> None:
     moved = three.follower()
     number = number_of(three, moved)
@@ -225,7 +225,7 @@ def test_a_member_moves_to_another_address(three: StoreCluster) -> None:
     assert three.etcdctl("get", "a", at=moved) == "a\n1\n"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_who_was_not_added_cannot_join(one: StoreCluster) -> None:
     stranger = one.new_member("m2")
     stranger.start(one.members, EXISTING)
@@ -234,7 +234,7 @@ def test_who_was_not_added_cannot_join(one: StoreCluster) -> None:
     assert not (stranger.data_dir / "wal").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_who_was_not_added_is_refused_by_those_who_were(one: StoreCluster) -> None:
     """It begins a cluster of its own making, with the same member in its list."""
     stranger = one.new_member("m2")
@@ -247,7 +247,7 @@ def test_who_was_not_added_is_refused_by_those_who_were(one: StoreCluster) -> No
     assert one.etcdctl("member", "list", at=one.members[0]).count("started") == 1
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_member_that_lost_its_data_does_not_begin_again(three: StoreCluster) -> None:
     lost = three.follower()
     wait_for(
@@ -271,7 +271,7 @@ def test_a_member_that_lost_its_data_does_not_begin_again(three: StoreCluster) -
         assert re.search(reported, lost.said())
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_list_of_members_that_is_not_the_clusters_is_refused(one: StoreCluster) -> None:
     newcomer = one.new_member("m2")
     one.etcdctl("member", "add", "m2", f"--peer-urls={newcomer.peer_url}", at=one.members[0])
@@ -281,7 +281,7 @@ def test_a_list_of_members_that_is_not_the_clusters_is_refused(one: StoreCluster
     assert "member count is unequal" in newcomer.said()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_leader_that_hangs_is_followed_by_another(replacing: StoreCluster) -> None:
     leader = replacing.leader()
     others = [member for member in replacing.members if member is not leader]

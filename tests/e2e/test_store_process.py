@@ -54,6 +54,7 @@ def refused(folder: Path, *flags: str) -> str:
     return done.stderr
 
 
+@pytest.mark.ci
 def test_what_was_acknowledged_is_there_after_a_kill(one: StoreCluster) -> None:
     for number in range(20):
         one.etcdctl("put", f"k{number}", "v")
@@ -62,7 +63,7 @@ def test_what_was_acknowledged_is_there_after_a_kill(one: StoreCluster) -> None:
     assert one.etcdctl("get", "k", "--prefix", "--keys-only").count("k") == 20
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_one_of_three_may_be_killed(tmp_path: Path) -> None:
     with StoreCluster(tmp_path, 3, timing=FAILOVER) as cluster:
         cluster.start().eventually("put", "a", "1")
@@ -73,7 +74,7 @@ def test_one_of_three_may_be_killed(tmp_path: Path) -> None:
         assert cluster.eventually("get", "a", at=leader) == "a\n2\n"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_leader_that_is_signalled_to_stop_hands_over_first(three: StoreCluster) -> None:
     def term_of(member: StoreMember) -> int:
         (reported,) = json.loads(three.etcdctl("endpoint", "status", "-w=json", at=member))
@@ -85,7 +86,7 @@ def test_a_leader_that_is_signalled_to_stop_hands_over_first(three: StoreCluster
     assert term_of(three.leader()) == term + 1, "one election, at once"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_member_that_waits_for_others_stops_when_signalled(tmp_path: Path, number: int) -> None:
     with StoreCluster(tmp_path, 3) as cluster:
@@ -95,7 +96,7 @@ def test_a_member_that_waits_for_others_stops_when_signalled(tmp_path: Path, num
         assert lonely.end(number) == 0
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_watch_ends_when_its_member_stops(one: StoreCluster) -> None:
     member = one.members[0]
     one.etcdctl("put", "a", "1")
@@ -114,7 +115,7 @@ def test_a_watch_ends_when_its_member_stops(one: StoreCluster) -> None:
         watch.communicate()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_data_directory_wins_over_the_flags(one: StoreCluster) -> None:
     """As in etcd, so that a member can be started by flags that describe another beginning."""
     one.etcdctl("put", "a", "1")
@@ -127,7 +128,7 @@ def test_the_data_directory_wins_over_the_flags(one: StoreCluster) -> None:
     assert one.etcdctl("member", "list") == before
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_directory_is_used_by_one_process_at_a_time(one: StoreCluster, tmp_path: Path) -> None:
     (member,) = one.members
     command = [
@@ -142,7 +143,7 @@ def test_a_directory_is_used_by_one_process_at_a_time(one: StoreCluster, tmp_pat
     assert "is in use by another process" in again.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_port_that_is_taken_is_named(one: StoreCluster, tmp_path: Path) -> None:
     taken = one.members[0].client_url
     done = subprocess.run(
@@ -157,18 +158,20 @@ def test_a_port_that_is_taken_is_named(one: StoreCluster, tmp_path: Path) -> Non
     assert taken.removeprefix("http://") in done.stderr
 
 
+@pytest.mark.ci
 def test_flags_that_are_wrong_are_reported_in_a_line(tmp_path: Path) -> None:
     assert refused(tmp_path, "--listen-peer-urls=127.0.0.1:1").startswith(
         "Error: --listen-peer-urls"
     )
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_directory_of_etcd_is_left_alone(tmp_path: Path) -> None:
     (tmp_path / "data" / "member").mkdir(parents=True)
     assert "is a data directory of etcd" in refused(tmp_path)
 
 
+@pytest.mark.ci
 def test_a_stop_is_heard_while_the_log_is_read(tmp_path: Path) -> None:
     """Even before there is an event loop."""
     with StoreCluster(tmp_path) as cluster:
@@ -178,7 +181,7 @@ def test_a_stop_is_heard_while_the_log_is_read(tmp_path: Path) -> None:
         assert member.terminate() in (0, -signal.SIGTERM)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_flags_as_kubeadm_writes_them(tmp_path: Path) -> None:
     """Former names of flags, booleans with a value, probes on an address of their own."""
     (metrics,) = free_ports(1)
@@ -198,7 +201,7 @@ def test_flags_as_kubeadm_writes_them(tmp_path: Path) -> None:
         assert "started:" in (tmp_path / "more.log").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_what_data_cost_in_memory_is_measured(tmp_path: Path) -> None:
     """etcdctl asks the first of its endpoints for metrics, and the others to take the data."""
     (metrics,) = free_ports(1)
@@ -210,7 +213,7 @@ def test_what_data_cost_in_memory_is_measured(tmp_path: Path) -> None:
         assert "PASS: Approximate system memory used" in reported
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_history_is_forgotten_by_itself(tmp_path: Path) -> None:
     with StoreCluster(tmp_path) as cluster:
         cluster.flags = ("--auto-compaction-retention=1s",)

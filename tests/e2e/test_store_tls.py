@@ -37,7 +37,7 @@ def three(tmp_path: Path, pki: Pki) -> Iterator[StoreCluster]:
         yield cluster.start()
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_members_and_clients_show_certificates(
     three: StoreCluster, pki: Pki, tmp_path: Path
 ) -> None:
@@ -52,7 +52,7 @@ def test_members_and_clients_show_certificates(
     three.etcdctl("get", "a", *SOON, fails=True)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_debug_log_says_why_a_handshake_has_failed(tmp_path: Path, pki: Pki) -> None:
     with StoreCluster(tmp_path, 1, "https") as cluster:
         cluster.flags = (*pki.flags("", "server"), *pki.flags("peer-", "member"))
@@ -68,7 +68,7 @@ def test_the_debug_log_says_why_a_handshake_has_failed(tmp_path: Path, pki: Pki)
         assert all("127.0.0.1" in line for line in member.said().splitlines() if reason in line)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_member_joins_by_its_certificate_only(
     three: StoreCluster, pki: Pki, tmp_path: Path
 ) -> None:
@@ -84,7 +84,7 @@ def test_a_member_joins_by_its_certificate_only(
     three.etcdctl("put", "a", "1", at=newcomer)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_member_with_a_strange_certificate_is_no_member(
     three: StoreCluster, pki: Pki, tmp_path: Path
 ) -> None:
@@ -101,7 +101,7 @@ def test_a_member_with_a_strange_certificate_is_no_member(
     assert "deadline exceeded" in three.etcdctl(*here, *SOON, at=stranger, fails=True)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_member_must_have_the_common_name_that_is_allowed(tmp_path: Path, pki: Pki) -> None:
     with StoreCluster(tmp_path, 3, "https") as cluster:
         cluster.flags = (*pki.flags("", "server"), "--peer-cert-allowed-cn=member")
@@ -118,7 +118,7 @@ def test_a_member_must_have_the_common_name_that_is_allowed(tmp_path: Path, pki:
         )
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_client_is_the_user_that_its_certificate_names(tmp_path: Path, pki: Pki) -> None:
     with StoreCluster(tmp_path, 1, "https") as cluster:
         cluster.flags = (*pki.flags("", "server"), *pki.flags("peer-", "member"))
@@ -136,7 +136,7 @@ def test_a_client_is_the_user_that_its_certificate_names(tmp_path: Path, pki: Pk
         assert "permission denied" in cluster.etcdctl("get", "a", fails=True)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_certificates_are_made(tmp_path: Path) -> None:
     with StoreCluster(tmp_path, 3, "https") as cluster:
         cluster.flags = ("--auto-tls", "--peer-auto-tls", "--initial-cluster-token=of our own")
@@ -154,7 +154,7 @@ def test_certificates_are_made(tmp_path: Path) -> None:
         assert "deadline exceeded" in cluster.etcdctl("get", "a", *SOON, at=first, fails=True)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_certificate_that_cannot_be_used_is_named(tmp_path: Path, pki: Pki) -> None:
     certificate, _ = pki.issue("server")
     _, key = pki.issue("another")
@@ -172,7 +172,7 @@ def test_a_certificate_that_cannot_be_used_is_named(tmp_path: Path, pki: Pki) ->
         assert expected in done.stderr and "Traceback" not in done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_probes_are_answered_where_metrics_are(tmp_path: Path, pki: Pki) -> None:
     plain, secure = free_ports(2)
     with StoreCluster(tmp_path, 1, "https") as cluster:
@@ -194,7 +194,7 @@ def test_probes_are_answered_where_metrics_are(tmp_path: Path, pki: Pki) -> None
             assert answer.status == 200
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_certificates_and_keys_may_begin_with_a_byte_order_mark(pki: Pki, tmp_path: Path) -> None:
     def marked(flag: str) -> str:
         name, _, path = flag.partition("=")

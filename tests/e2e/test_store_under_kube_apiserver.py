@@ -14,8 +14,8 @@ from tests import referee
 from tests.e2e.store_members import ETCDCTL, FAILOVER, StoreCluster
 
 pytestmark = [
+    pytest.mark.ci_root,
     pytest.mark.e2e,
-    pytest.mark.slow,
     pytest.mark.timeout(600),
     pytest.mark.skipif(not referee.PROGRAMS, reason=f"${referee.VARIABLE} is not set"),
     pytest.mark.skipif(ETCDCTL is None, reason="no etcdctl in PATH (apt install etcd-client)"),

@@ -15,7 +15,7 @@ from tests.e2e.waiting import fetch
 from tests.ports import free_ports
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e]
 
 POD = """
 apiVersion: v1
@@ -84,6 +84,7 @@ def kubectl(podling_namespace: ClusterNamespace) -> Iterator[Kubectl]:
     yield runner
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("environment", [{}, SPDY], ids=["websocket", "spdy"])
 def test_exec_and_port_forward(kubectl: Kubectl, environment: dict[str, str]) -> None:
     ended = kubectl("exec", "web", "--", "sh", "-c", "echo a; echo b >&2; exit 3", **environment)
@@ -108,7 +109,7 @@ def test_exec_and_port_forward(kubectl: Kubectl, environment: dict[str, str]) ->
             forwarding.kill()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_files_are_copied_there_and_back(kubectl: Kubectl, tmp_path: Path) -> None:
     (tmp_path / "a").write_bytes(os.urandom(2_000_000))
     folder = kubectl("exec", "web", "--", "pwd").stdout.strip()
@@ -117,7 +118,7 @@ def test_files_are_copied_there_and_back(kubectl: Kubectl, tmp_path: Path) -> No
     assert (tmp_path / "a").read_bytes() == (tmp_path / "c").read_bytes()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_run_with_input_and_with_a_terminal(kubectl: Kubectl) -> None:
     run = ["run", "--rm", "--restart=Never", "--image=busybox", "--command"]
     ended = kubectl(*run, "-i", "one", "--", "sh", typed="echo got it; exit 5\n")
@@ -132,7 +133,7 @@ def test_run_with_input_and_with_a_terminal(kubectl: Kubectl) -> None:
     os.close(ours)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_run_attaches_a_terminal(podling_namespace: ClusterNamespace) -> None:
     run = ["run", "-it", "--rm", "--restart=Never", "--image=busybox", "one", "--command", "--"]
     script = "test -t 0 && read -r code && exit $code"
@@ -146,7 +147,7 @@ def test_run_attaches_a_terminal(podling_namespace: ClusterNamespace) -> None:
     os.close(ours)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_command_finishes_its_work_after_its_client_is_killed(kubectl: Kubectl) -> None:
     script = "echo $$; until [ -e go ]; do sleep 0.1; done; touch finished"
     with kubectl.start("exec", "web", "--", "sh", "-c", script) as running:
@@ -158,7 +159,7 @@ def test_a_command_finishes_its_work_after_its_client_is_killed(kubectl: Kubectl
     assert kubectl("exec", "web", "--", "test", "-e", "finished").returncode == 0
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("program", [OFFICIAL, KR8S], ids=["official", "kr8s"])
 def test_python_clients(
     kubectl: Kubectl, podling_namespace: ClusterNamespace, program: str
@@ -175,7 +176,7 @@ def test_python_clients(
     assert ended.stdout == "one\n 9\nhello\n", ended.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_files_arrive_if_the_official_client_closes_at_once(
     kubectl: Kubectl, podling_namespace: ClusterNamespace
 ) -> None:

@@ -14,7 +14,7 @@ from podling.node.runtime.streaming import spdy_frames as frames
 from tests.e2e.shell import Kubectl
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 SIZES = 100, 1_000_000
 # It reads late and slowly, so that input piles up in every hop.

@@ -4,7 +4,7 @@ import pytest
 
 from tests.e2e.inner_pytest import inner_pytest
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 SUITE = '''
 import asyncio
@@ -59,11 +59,13 @@ def outcome(folder, *options):
         return inner.communicate()[0]
 
 
+@pytest.mark.release
 def test_the_controller_passes_without_a_lag(tmp_path):
     output = outcome(tmp_path, "-o", "podling_watch_lag=5m", "--podling-watch-lag=0")
     assert " 3 passed" in output, output
 
 
+@pytest.mark.ci_root
 @pytest.mark.parametrize("option", ["--podling-watch-lag=5m", "-opodling_watch_lag=5m"])
 def test_with_a_lag_it_creates_twice_also_after_faults_were_cleared(tmp_path, option):
     output = outcome(tmp_path, option)
@@ -71,6 +73,7 @@ def test_with_a_lag_it_creates_twice_also_after_faults_were_cleared(tmp_path, op
     assert output.count("AssertionError: it made 2 Secrets") >= 2, output
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("value", ["200", "-1s", "6m", "soon"])
 def test_a_bad_lag_is_refused_before_any_test(tmp_path, capfd, value):
     assert outcome(tmp_path, f"--podling-watch-lag={value}") == ""

@@ -28,7 +28,7 @@ from tests.proxy.certificates import secret, self_signed, trusting
 from tests.proxy.ingress.objects import ingress
 from tests.waiting import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, abilities.needs(abilities.CONTAINERS)]
+pytestmark = [pytest.mark.release, pytest.mark.e2e, abilities.needs(abilities.CONTAINERS)]
 
 DAYS = int(os.environ.get("PODLING_YEAR_DAYS", "365"))
 JOBS_A_DAY = 6

@@ -12,7 +12,7 @@ from tests.faults.members import Member, Members, loopback_places
 from tests.faults.rig import READY_SECONDS, Rig
 from tests.waiting import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 
 def last_segment(member: Member) -> Path:

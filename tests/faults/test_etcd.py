@@ -10,6 +10,7 @@ from tests.faults.members import Members, loopback_places
 from tests.faults.rig import Rig
 
 pytestmark = [
+    pytest.mark.release,
     pytest.mark.e2e,
     pytest.mark.skipif(shutil.which("etcd") is None, reason="there is no etcd (etcd-server)"),
 ]
@@ -21,7 +22,6 @@ def members(folder: Path) -> Iterator[Members]:
         yield made
 
 
-@pytest.mark.slow
 async def test_etcd_loses_nothing_either(members: Members) -> None:
     async with Rig(members, 61) as rig:
         leader = await rig.leader()

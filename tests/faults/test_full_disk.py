@@ -17,7 +17,7 @@ from tests.podling.tools.simulate.recording_client import RecordingClient
 
 DISK_BYTES = 24 * 2**20
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 
 @contextlib.contextmanager
@@ -55,7 +55,6 @@ def fill(member: Member) -> Path:
     return ballast
 
 
-@pytest.mark.slow
 async def test_a_leader_whose_disk_is_full_ends_and_comes_back(members: Members) -> None:
     async with Rig(members, 41) as rig:
         await rig.progress(40)

@@ -7,10 +7,9 @@ import pytest
 from tests.faults.members import Members
 from tests.faults.rig import Rig
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 
-@pytest.mark.slow
 async def test_nothing_is_lost_by_a_few_kills(members: Members) -> None:
     rng = random.Random(11)
     async with Rig(members, 11) as rig:

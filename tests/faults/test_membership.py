@@ -5,10 +5,9 @@ import pytest
 from tests.faults.members import Members, loopback_places
 from tests.faults.rig import READY_SECONDS, Rig
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 
-@pytest.mark.slow
 async def test_a_member_is_replaced_under_load(members: Members) -> None:
     async with Rig(members, 71) as rig:
         await rig.progress()

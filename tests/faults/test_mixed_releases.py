@@ -9,7 +9,7 @@ import pytest
 from tests.faults.members import PODLING_STORE, Members, loopback_places
 from tests.faults.rig import Rig
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 RELEASE = "09cd879a"
 

@@ -36,6 +36,7 @@ def others(members: Members, member: Member) -> list[Member]:
     return [each for each in members if each is not member]
 
 
+@pytest.mark.ci
 async def test_a_leader_that_is_cut_off_from_the_others_is_replaced_and_answers_nothing(
     members: Members, networks: Networks
 ) -> None:
@@ -54,7 +55,7 @@ async def test_a_leader_that_is_cut_off_from_the_others_is_replaced_and_answers_
         await rig.ready()
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 async def test_cuts_of_one_direction_and_a_pulled_plug_lose_nothing(
     members: Members, networks: Networks
 ) -> None:
@@ -83,7 +84,7 @@ async def test_cuts_of_one_direction_and_a_pulled_plug_lose_nothing(
         await rig.ready()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_stale_read_does_not_pass(members: Members, networks: Networks) -> None:
     """What the judgement is worth: a read of a member that is cut off, which it gives to who asks
     for no more, is slipped in as one that asked for the newest."""

@@ -5,10 +5,9 @@ import pytest
 from tests.faults.members import Members
 from tests.faults.rig import Rig
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 
-@pytest.mark.slow
 async def test_who_was_paused_answers_nothing_old(members: Members) -> None:
     async with Rig(members, 51) as rig:
         leader = await rig.leader()

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release
+
 SCRIPT = Path(__file__).parents[2] / "scripts/environment"
 
 

@@ -3,11 +3,14 @@
 import re
 from pathlib import Path
 
+import pytest
+
 TESTS = Path(__file__).resolve().parents[1]
 # An import from `tests` or a relative one. Parsing every file would take seconds.
 OWN_IMPORT = re.compile(r"^ *((?:from|import) (?:tests\b|\.)[^(\n]*(?:\([^)]*\))?)", re.MULTILINE)
 
 
+@pytest.mark.ci
 def test_no_test_file_is_imported() -> None:
     found = [
         f"{path.relative_to(TESTS)}: {statement}"

@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+import pytest
+
 ROOT = Path(__file__).resolve().parents[2]
 FLOORS = ("aiokit", "kube", "controlplane", "node", "proxy", "podling")
 FILE_LINES_MAX = 500
@@ -66,6 +68,7 @@ def functions(nodes: list[ast.AST]) -> Iterator[tuple[str, int]]:
             yield node.name, length
 
 
+@pytest.mark.ci
 def test_no_file_is_longer_than_can_be_held_in_mind() -> None:
     long = {
         str(path.relative_to(ROOT)): lines
@@ -75,6 +78,7 @@ def test_no_file_is_longer_than_can_be_held_in_mind() -> None:
     assert not long, f"split these where a second noun appears: {long}"
 
 
+@pytest.mark.ci
 def test_every_function_fits_a_screen() -> None:
     long = {
         f"{path.relative_to(ROOT)}:{name}": length
@@ -105,6 +109,7 @@ def test_every_package_has_a_charter() -> None:
     assert not without, f"say in the docstring what may live there: {without}"
 
 
+@pytest.mark.ci
 def test_nothing_is_left_to_be_done_in_a_comment() -> None:
     left = [
         f"{path.relative_to(ROOT)}:{number}"
@@ -115,6 +120,7 @@ def test_nothing_is_left_to_be_done_in_a_comment() -> None:
     assert not left, f"do it, or write an issue: {left}"
 
 
+@pytest.mark.ci
 def test_the_product_never_imports_tests() -> None:
     importing = [
         str(path.relative_to(ROOT))

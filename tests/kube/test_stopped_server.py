@@ -71,6 +71,7 @@ async def process(authority: Authority) -> AsyncIterator[tuple[str, int]]:
         await running.communicate()  # closes its pipe, too
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("how", ["by a request", "by its silence"])
 async def test_a_stopped_server_is_left_with_its_watches(tmp_path: Path, how: str) -> None:
     authority = Authority(tmp_path)
@@ -100,7 +101,7 @@ def connections(address: str) -> int:
     return sum((remote[-5:], state) == (port, ESTABLISHED) for _, _, remote, state, *_ in lines)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("what", ["a watch", "a request"])
 async def test_what_is_given_up_while_the_server_is_stopped_is_closed_with_the_transport(
     tmp_path: Path, what: str

@@ -46,7 +46,7 @@ def test_no_expression_is_part_of_a_command():
     assert len(START["env"]) == len(ACTION["inputs"])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_podling_is_installed_beside_the_jobs_python(tmp_path):
     asked = [
         sys.executable,
@@ -67,7 +67,7 @@ def test_podling_is_installed_beside_the_jobs_python(tmp_path):
     assert not list(added.glob("python*"))
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 @pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
 def test_later_steps_get_a_cluster_that_runs_images_and_kind_and_envtest(lan):
     machine = lan[1]
@@ -91,7 +91,7 @@ def test_later_steps_get_a_cluster_that_runs_images_and_kind_and_envtest(lan):
     assert "node-2" in machine("cat podling-report/cluster.log")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [USER], indirect=True)
 def test_it_lifts_ubuntus_restriction_and_fails_if_images_still_cannot_run(lan):
     machine = lan[1]
@@ -104,7 +104,7 @@ def test_it_lifts_ubuntus_restriction_and_fails_if_images_still_cannot_run(lan):
     assert "KUBECONFIG" not in machine("cat env")
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 @pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
 def test_inputs_never_become_shell_code(lan):
     machine = lan[1]
@@ -115,7 +115,7 @@ def test_inputs_never_become_shell_code(lan):
     assert "INJECTED" not in machine("cat env")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_strict_applies_to_the_cluster_and_to_those_of_kind(lan):
     machine = lan[1]
     done = start(machine, strict="true", kind="true")

@@ -6,10 +6,10 @@ import pytest
 
 from tests.machines.lan import Lan, until
 
-pytestmark = pytest.mark.slow
 ADD = "podling machine add-kubelet"
 
 
+@pytest.mark.ci_root
 def test_the_script_gives_a_machine_a_token_routes_and_dns(lan: Lan) -> None:
     (first,), new = lan.cluster(options="--network 10.44.0.0/16"), lan[2]
     script = first(f"{ADD} vm2 {new.address} 2>/dev/null")
@@ -27,6 +27,7 @@ def test_the_script_gives_a_machine_a_token_routes_and_dns(lan: Lan) -> None:
     assert "10.44.0.1" in new(f"busybox nslookup kubernetes.default.svc.cluster.local {server}")
 
 
+@pytest.mark.release
 def test_wrong_input_changes_nothing_and_a_deleted_node_leaves_nothing(lan: Lan) -> None:
     (first,) = lan.cluster(options="--network 10.44.0.0/16")
     state = "podling kubectl get nodes,secrets,clusterrolebindings -A -o name"

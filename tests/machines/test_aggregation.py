@@ -8,7 +8,8 @@ import pytest
 from tests.machines.lan import USER, Lan, Machine
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release
+
 EXAMPLE = Path(__file__).resolve().parents[2] / "examples" / "queue-scaling"
 LENGTH = "/apis/external.metrics.k8s.io/v1beta1/namespaces/queue/queue_length"
 

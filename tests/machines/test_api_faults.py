@@ -4,7 +4,8 @@ import pytest
 
 from tests.machines.lan import Lan
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release
+
 ADD = "podling chaos api add fail --code 503 --resource pods"
 
 

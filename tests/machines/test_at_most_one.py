@@ -4,7 +4,8 @@ import pytest
 
 from tests.machines.lan import USER, Lan, Machine, until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci_root
+
 
 KUBECTL = "podling kubectl"
 # It needs more time to stop than a pod gets that is no longer in the API.

@@ -10,7 +10,6 @@ from tests.machines.claims import CLAIM, CLAIMED
 from tests.machines.lan import ROOTLESS, USER, skip_without_private_network
 
 pytestmark = [
-    pytest.mark.slow,
     pytest.mark.skipif(not shutil.which("busybox"), reason="there is no busybox"),
 ]
 
@@ -32,6 +31,7 @@ def run(machine, name, image, mount=None, **volumes):
     return lambda script: machine(f"podling kubectl exec {name} -- sh -ec '{script}'")
 
 
+@pytest.mark.ci_root(only=["1234-default"])
 @pytest.mark.parametrize(
     ("lan", "mode"),
     [(0, "default"), (USER, "default"), (0, "strict"), (ROOTLESS, "strict")],

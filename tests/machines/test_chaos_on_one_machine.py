@@ -13,7 +13,7 @@ from tests.machines.pod_traffic import deploy
 from tests.proxy.ingress.objects import ingress
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 ECHO = """
 import socketserver

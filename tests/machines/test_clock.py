@@ -4,7 +4,7 @@ import pytest
 
 from tests.machines.lan import Lan
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release
 
 
 def test_an_advance_is_refused(lan: Lan) -> None:

@@ -11,7 +11,7 @@ from tests.machines import server_images
 from tests.machines.lan import ROOTLESS, Lan
 from tests.node.images import made_images
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(2400)]
+pytestmark = pytest.mark.timeout(2400)
 
 AGNHOST_SCRIPT = b"""#!/bin/sh
 [ "$1" = pause ] && echo Paused && exec sleep 3600
@@ -34,10 +34,12 @@ def start(machine, options=""):
     return machine
 
 
+@pytest.mark.ci_root
 def test_three_nodes_conform(lan: Lan) -> None:
     check_all_pass(start(lan[1]))
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("docker-registry"), reason="docker-registry is not installed")
 def test_a_strict_cluster_conforms(lan: Lan) -> None:
     # As in Kubernetes, a loaded image does not satisfy the pull policy Always there.
@@ -60,6 +62,7 @@ def check_all_pass(machine) -> None:
     assert not machine.run("grep -h -B1 -A40 Traceback .podling/logs/node-*.log").stdout
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
 @pytest.mark.parametrize("network", ["auto", "10.44.0.0/16"])
 def test_an_ordinary_users_pods_conform_but_for_cgroups(lan, network):

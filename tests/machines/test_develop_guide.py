@@ -35,7 +35,7 @@ PACKAGES = (
 HAS_PROGRAMS = shutil.which("curl") and any(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.release,
     pytest.mark.skipif(not HAS_PROGRAMS, reason="the guide needs curl and postgresql"),
 ]
 

@@ -10,7 +10,7 @@ from tests.machines.lan import ROOTLESS, Lan, skip_without_private_network, unti
 from tests.waiting import eventually
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.release,
     pytest.mark.skipif(not all(map(shutil.which, ("etcd", "etcdctl"))), reason="needs etcd"),
 ]
 

@@ -16,7 +16,7 @@ from tests.machines.three_nodes import CONTAINER, OneMachine, ThreeMachines
 from tests.proxy.ingress.objects import ingress
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 PRIVATE = "10.44.0.0/16"
 MODES = {
@@ -60,6 +60,7 @@ def publish(nodes, name, pod):
     return address
 
 
+@pytest.mark.ci_root(only=["loopback"])
 def test_an_ingress_keeps_no_client_on_a_node_that_is_cut_off(nodes):
     publish(nodes, "shop", "neighbor")
     with ExitStack() as stack:
@@ -71,6 +72,15 @@ def test_an_ingress_keeps_no_client_on_a_node_that_is_cut_off(nodes):
         assert set(caller.outcomes(caller.ask, kept)) <= {"new", "error"}
 
 
+@pytest.mark.ci_root(
+    only=[
+        "loopback-cut",
+        "loopback-pause",
+        "loopback-kill",
+        "private-as-root-cut",
+        "three-machines-cut",
+    ]
+)
 @pytest.mark.parametrize("fault", ["cut", "pause", "kill"])
 def test_the_clients_of_other_nodes_notice_nothing_and_follow_a_failover(nodes, fault):
     address = publish(nodes, "db", "old")
@@ -90,6 +100,7 @@ def test_the_clients_of_other_nodes_notice_nothing_and_follow_a_failover(nodes, 
     nodes.wait_for("new", None, *INGRESS)
 
 
+@pytest.mark.ci_root(only=["loopback"])
 def test_a_node_that_is_cut_off_serves_its_own_pods_from_its_old_view(nodes):
     point(nodes, "near", "neighbor")
     nodes.wait_for("neighbor", "two", "near")
@@ -104,6 +115,7 @@ def test_a_node_that_is_cut_off_serves_its_own_pods_from_its_old_view(nodes):
     nodes.wait_for("new", "two", "near")
 
 
+@pytest.mark.ci_root(only=["loopback", "private-as-root", "three-machines"])
 def test_a_cut_between_two_nodes_silences_their_pods_and_no_others(nodes):
     one, two, three = (nodes.addresses[name] for name in ("one", "two", "three"))
     point(nodes, "far", "three")
@@ -115,6 +127,7 @@ def test_a_cut_between_two_nodes_silences_their_pods_and_no_others(nodes):
     assert nodes.ask("one", "call", "far") == ["three"]
 
 
+@pytest.mark.ci_root(only=["loopback"])
 def test_open_connections_are_silent_during_a_short_cut_and_go_on_after_it(nodes):
     """Little happens during the cut, because a relay gives up an idle connection after 45 s."""
     three = nodes.addresses["three"]
@@ -150,6 +163,7 @@ def workload(kind, name, node):
     }
 
 
+@pytest.mark.ci_root(only=["loopback-cut"])
 @pytest.mark.parametrize("fault", ["cut", "pause"])
 def test_a_stateful_pod_of_a_silent_node_is_not_replaced_until_the_node_says_so(nodes, fault):
     silent = nodes.nodes[1]

@@ -32,7 +32,7 @@ def leader_first(machines: list[Machine]) -> list[Machine]:
     return sorted(machines, key=lambda each: each.name not in found)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_cluster_survives_the_loss_of_its_leader(three: list[Machine]) -> None:
     lost, second, third = leader_first(three)
     register = Register(three)
@@ -46,9 +46,10 @@ def test_the_cluster_survives_the_loss_of_its_leader(three: list[Machine]) -> No
         register.is_written_from(*three)
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_only_the_larger_side_of_a_cut_accepts_writes(three: list[Machine]) -> None:
-    register, workload = Register(three), Workload(three)
+    register = Register(three, pause=0.25)  # Each write goes to all the watches of every pod.
+    workload = Workload(three)
     with register.under_load():
         for how in ("", "--one-way"):
             alone, *rest = leader_first(three)
@@ -73,7 +74,7 @@ def test_only_the_larger_side_of_a_cut_accepts_writes(three: list[Machine]) -> N
             workload.answers_among(*three)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_every_machine_writes_over_slow_and_broken_links(three: list[Machine]) -> None:
     leader, second, third = leader_first(three)
     register = Register(three)
@@ -88,7 +89,7 @@ def test_every_machine_writes_over_slow_and_broken_links(three: list[Machine]) -
         register.is_written_from(*three)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_all_machines_reboot_at_once(three: list[Machine]) -> None:
     register, workload = Register(three), Workload(three)
     with register.under_load():
@@ -110,7 +111,7 @@ def test_all_machines_reboot_at_once(three: list[Machine]) -> None:
     assert "supervise" not in three[0].run("cat /proc/[0-9]*/cmdline").stdout
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [0, USER], ids=["root", "user"], indirect=True)
 def test_a_lost_machine_is_replaced_and_cannot_come_back(lan: Lan, three: list[Machine]) -> None:
     lost, second, third = three
@@ -136,7 +137,7 @@ def test_a_lost_machine_is_replaced_and_cannot_come_back(lan: Lan, three: list[M
         register.is_written_from(third)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_machines_are_upgraded_one_by_one_while_pods_run(three: list[Machine]) -> None:
     major, minor, _ = podling.__version__.split(".")
     newer = f"{major}.{int(minor) + 1}.0"

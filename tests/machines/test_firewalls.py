@@ -11,8 +11,6 @@ from tests.machines.firewalls import follow, needs_packages
 from tests.machines.lan import Lan, Machine, until
 from tests.machines.pod_traffic import deploy, in_pod, python, serve, wait_for_answer
 
-pytestmark = pytest.mark.slow
-
 UP = "podling up --replicas 1 --nodes 1 --timings upstream"
 
 
@@ -32,6 +30,7 @@ def doctor(machine: Machine, prefix: str = "") -> dict[str, dict]:
     return {each["check"]: each for each in json.loads(printed)["checks"]}
 
 
+@pytest.mark.ci_root
 def test_status_and_doctor_notice_a_later_firewall(lan: Lan) -> None:
     machine = lan[1]
     machine(UP)
@@ -51,6 +50,7 @@ def test_status_and_doctor_notice_a_later_firewall(lan: Lan) -> None:
     assert_pods_work(machine, lan[2])
 
 
+@pytest.mark.release
 def test_there_is_no_false_alarm(lan: Lan) -> None:
     machine = lan[1]
     machine(f"{UP} --nodes 2")
@@ -74,6 +74,7 @@ def test_there_is_no_false_alarm(lan: Lan) -> None:
     assert "podling" not in machine("ip link")
 
 
+@pytest.mark.release
 @needs_packages
 @pytest.mark.parametrize(
     ("names", "lasts"),
@@ -111,6 +112,7 @@ def test_the_remedy_is_whole_and_says_whether_it_lasts(lan: Lan, names: str, las
     assert_pods_work(machine, lan[2])
 
 
+@pytest.mark.release
 @needs_packages
 @pytest.mark.parametrize(
     ("name", "admit"),

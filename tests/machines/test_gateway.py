@@ -7,7 +7,7 @@ from tests.machines.lan import USER, Lan
 from tests.proxy.gateway import objects
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 
 @pytest.mark.parametrize("lan", [0, USER], indirect=True)

@@ -13,13 +13,14 @@ from tests.waiting import eventually
 GUIDE = (Path(__file__).parents[2] / "docs/guide/machines.md").read_text()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("section", "lan"),
     [
-        pytest.param("Three machines", 0, marks=pytest.mark.slow),
+        pytest.param("Three machines", 0, marks=pytest.mark.release),
         ("Two machines", USER),
-        pytest.param("Three machines", USER, marks=pytest.mark.slow),
-        pytest.param("Two machines", 0, marks=pytest.mark.slow),
+        pytest.param("Three machines", USER, marks=pytest.mark.ci_root),
+        pytest.param("Two machines", 0, marks=pytest.mark.release),
     ],
     indirect=["lan"],
 )

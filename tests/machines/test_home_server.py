@@ -10,7 +10,7 @@ from tests.machines.lan import USER, until
 from tests.proxy.certificates import secret, self_signed
 from tests.proxy.ingress.objects import ingress
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 DAY = 86400
 LIVES = {"gone": (-90, -1), "soon": (-77, 13), "later": (-75, 15), "brief": (-4, 2)}

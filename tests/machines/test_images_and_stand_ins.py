@@ -14,8 +14,6 @@ from tests.machines.lan import ROOTLESS, USER, Lan, Machine
 from tests.node.images import made_images
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
-
 UP = "podling up --replicas 1 --nodes 1"
 MIRROR = "--registry-mirror http://127.0.0.1:5000"
 SERVE = """
@@ -53,6 +51,7 @@ def shows(machine: Machine, arguments: str, text: str) -> None:
     )
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("nginx"), reason="nginx is not installed")
 @pytest.mark.parametrize("lan", [USER], indirect=True)
 def test_with_one_id_only_images_that_switch_users_get_a_stand_in(lan: Lan) -> None:
@@ -72,6 +71,7 @@ def test_with_one_id_only_images_that_switch_users_get_a_stand_in(lan: Lan) -> N
     shows(machine, "events --types=Warning --for pod/shop", "apt install uidmap")
 
 
+@pytest.mark.ci_root
 @pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
 def test_an_existing_cluster_keeps_its_stand_ins_until_it_is_switched(lan: Lan) -> None:
     machine = lan[1]
@@ -93,6 +93,7 @@ def test_an_existing_cluster_keeps_its_stand_ins_until_it_is_switched(lan: Lan) 
     assert checks["isolation"]["ok"] and checks["user IDs"]["ok"]
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not glob.glob("/usr/lib/postgresql/*"), reason="PostgreSQL is not installed")
 @pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
 def test_a_database_that_began_offline_keeps_its_stand_in_and_its_data(lan: Lan) -> None:
@@ -125,6 +126,7 @@ def test_a_database_that_began_offline_keeps_its_stand_in_and_its_data(lan: Lan)
     shows(machine, "get pod typo -o jsonpath={..waiting.message}", "not found")
 
 
+@pytest.mark.ci_root
 @pytest.mark.parametrize("lan", [USER], indirect=True)
 def test_without_namespaces_a_pod_of_a_loaded_image_waits_until_it_is_mapped(lan: Lan) -> None:
     machine = lan[1]
@@ -143,6 +145,7 @@ def test_without_namespaces_a_pod_of_a_loaded_image_waits_until_it_is_mapped(lan
     shows(machine, "logs shop", "on the host")
 
 
+@pytest.mark.release
 def test_sleep_in_busybox_uses_its_grace_period_but_does_not_delay_down(lan: Lan) -> None:
     machine = lan[1]
     machine(UP)

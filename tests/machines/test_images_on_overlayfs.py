@@ -10,8 +10,6 @@ from tests.manifests import pod
 from tests.node.images import made_images
 from tests.node.images.made_images import layer, programs
 
-pytestmark = pytest.mark.slow
-
 OLD = ["d/file", "d/kept", "d/tree/old", "d/opaque/old", "d/back/old", "top"]
 DELETING = ["d/.wh.file", "d/.wh.tree", "d/opaque/.wh..wh..opq", "d/opaque/new", "d/.wh.back"]
 SCRIPT = """
@@ -27,6 +25,7 @@ def image(last):
     return made_images.image([programs("sh", "rm"), *above], Cmd=["/bin/sh", "-ec", SCRIPT])
 
 
+@pytest.mark.ci_root(only=["subordinate"])
 @pytest.mark.parametrize(
     "lan", [0, USER, ROOTLESS], ids=["root", "one-id", "subordinate"], indirect=True
 )

@@ -8,7 +8,8 @@ from tests.machines.pod_traffic import wait_for_page
 from tests.proxy.ingress.objects import ingress
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release
+
 
 ADDRESSES = "podling kubectl get ingress/web -o jsonpath='{.status.loadBalancer.ingress[*].ip}'"
 

@@ -9,7 +9,7 @@ import pytest
 from tests.machines.lan import USER, Lan
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 CLASSES = Path(__file__).parents[2] / "examples" / "runtime-classes.yaml"
 READ_ONLY = {"readOnlyRootFilesystem": True}

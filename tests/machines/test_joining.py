@@ -26,7 +26,7 @@ from tests.machines.lan import Lan, Machine, join_line
 from tests.machines.removal import wait_until_locked_out
 from tests.waiting import eventually
 
-slow = pytest.mark.slow
+release = pytest.mark.release
 
 
 @pytest.fixture(scope="module")
@@ -57,7 +57,7 @@ NAT = (
 )
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("line", "error"),
     [
@@ -74,21 +74,21 @@ NAT = (
         pytest.param(
             f"iptables -A INPUT -p udp --dport 8472 -j DROP; {JOIN}",
             "UDP port 8472, which",
-            marks=slow,
+            marks=release,
         ),
         pytest.param(
             f"iptables -A OUTPUT -p udp --dport 8472 -j DROP; {JOIN}",
             "UDP port 8472, which",
-            marks=slow,
+            marks=release,
         ),
         (f"{NAT}; {JOIN}", "without NAT"),
         (
             f"mkdir -p other/data/replica-1 other/logs other/pki other/run; {JOIN} --dir other",
             "use another --dir",
         ),
-        pytest.param(JOIN.replace("77.1", "77.99"), "TCP port 6445 is open", marks=slow),
+        pytest.param(JOIN.replace("77.1", "77.99"), "TCP port 6445 is open", marks=release),
         pytest.param(
-            f"iptables -A INPUT -m length --length 1451:65535 -j DROP; {JOIN}", "MTU", marks=slow
+            f"iptables -A INPUT -m length --length 1451:65535 -j DROP; {JOIN}", "MTU", marks=release
         ),
         ("podling up --advertise 127.0.0.1", "other machines cannot reach"),
         ("podling up --advertise 192.168.77.3 --replicas 3", "one replica"),
@@ -99,7 +99,7 @@ def test_what_cannot_work_is_refused(newcomer: Machine, token: str, line: str, e
     assert error in newcomer.refuses(line.format(**parts))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(("offset", "word"), [(3600, "ahead of"), (-3600, "behind")])
 def test_a_clock_that_is_off_is_refused(
     newcomer: Machine, token: str, offset: int, word: str
@@ -117,15 +117,14 @@ def test_a_clock_that_is_off_is_refused(
         )
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_a_revoked_token_is_refused(two: Lan, newcomer: Machine) -> None:
     join = join_line(two[1]("podling token create"))
     two[1](f"podling token revoke {join.split()[-1]}")
     assert "revoked" in newcomer.refuses(join)
 
 
-@pytest.mark.slow
-@slow
+@pytest.mark.release
 def test_an_overlapping_pod_range_is_refused(two: Lan, newcomer: Machine, token: str) -> None:
     stale = {"metadata": {"name": "node-stale"}, "spec": {"podCIDR": "10.44.66.0/25"}}
     two[1].apply({"apiVersion": "v1", "kind": "Node", **stale})
@@ -134,14 +133,14 @@ def test_an_overlapping_pod_range_is_refused(two: Lan, newcomer: Machine, token:
     two[1]("podling kubectl delete node node-stale")
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_a_machine_joins_once(two: Lan, token: str) -> None:
     join = f"podling join 192.168.77.1 --token {token}"
     assert "start it with: podling up" in two[2].refuses(join)
     assert "is in use" in two[2].refuses(f"{join} --dir again")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_status_names_the_cluster_version_and_a_port_that_was_closed_later(two: Lan) -> None:
     rule, status = "INPUT -p tcp --dport 10250 -j REJECT", partial(two[2], "podling status")
     two[2].root(f"iptables -A {rule}")
@@ -150,14 +149,14 @@ def test_status_names_the_cluster_version_and_a_port_that_was_closed_later(two: 
     two[2].root(f"iptables -D {rule}")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_commands_for_images_name_their_machine(two: Lan) -> None:
     assert "on vm2 only" in two[2]("podling image map web:1 -- sleep 1")
     listed = two[1]("podling image list")
     assert "on vm1 only" in listed and "web:1" not in listed
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_a_node_has_no_power_over_the_cluster(two: Lan) -> None:
     assert not two[2].layout.key("ca").exists()
     assert "Forbidden" in two[2].run("podling kubectl get secrets -A").stdout
@@ -174,7 +173,7 @@ def test_a_node_has_no_power_over_the_cluster(two: Lan) -> None:
             two[2].call(probe.send, method, two[1].address, AGENT_PORT, path, b"{}", 30)
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_a_token_does_not_give_the_identity_of_another_machine(
     two: Lan, token: str, tmp_path: Path
 ) -> None:
@@ -196,7 +195,7 @@ def test_a_token_does_not_give_the_identity_of_another_machine(
         )
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_machine_that_is_removed_loses_access_and_stops(two: Lan, newcomer: Machine) -> None:
     join = join_line(two[1]("podling token create --nodes-only --uses 2"))
     newcomer(f"ip address add 192.168.77.33/24 dev eth0; {join} --advertise 192.168.77.33")

@@ -8,7 +8,7 @@ import pytest
 from tests.machines.lan import Lan, join_line
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release
 
 
 def test_two_replicas_join_at_once(lan: Lan) -> None:

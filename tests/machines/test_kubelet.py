@@ -14,7 +14,7 @@ from tests.machines.lan import USER, Lan, Machine
 from tests.waiting import eventually
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.release,
     pytest.mark.skipif(not shutil.which("busybox"), reason="busybox is not installed"),
 ]
 

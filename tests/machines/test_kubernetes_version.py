@@ -6,7 +6,7 @@ import pytest
 
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release
 
 
 def get(machine, kind):

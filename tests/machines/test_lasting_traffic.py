@@ -24,8 +24,6 @@ from tests.proxy.ingress.objects import ingress
 from tests.proxy.policy.objects import named, policy
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
-
 REQUEST = b"GET / HTTP/1.0\r\nHost: shop\r\n\r\n"
 HOST_PORT = 8081
 NODE_PORT = "podling kubectl get service %s -o jsonpath='{.spec.ports[0].nodePort}'"
@@ -75,6 +73,7 @@ def serve_shop(lan, machines):
     return int(one(NODE_PORT % "web")), http
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [0, USER], indirect=True)
 def test_a_rolling_upgrade_refuses_no_connection(lan: Lan) -> None:
     """Run it with -s to see the figures."""
@@ -95,6 +94,7 @@ def test_a_rolling_upgrade_refuses_no_connection(lan: Lan) -> None:
     assert all(outcomes["200"] for outcomes, _ in results)
 
 
+@pytest.mark.ci_root(only=["0"])
 @pytest.mark.parametrize("lan", [0, USER], indirect=True)
 def test_a_node_serves_in_an_upgrade_and_without_the_api(lan: Lan) -> None:
     one, two = lan.cluster("node")

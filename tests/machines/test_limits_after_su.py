@@ -7,7 +7,8 @@ import pytest
 
 from tests.machines.lan import ROOTLESS, until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci_root
+
 
 RUNTIME = f"/run/user/{ROOTLESS}"
 FINDING = """

@@ -15,8 +15,6 @@ from tests.machines.pod_traffic import deploy
 from tests.proxy.ingress.objects import ingress
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
-
 MODES = {"root": (0, ""), "rootless": (ROOTLESS, ""), "kernel": (0, "--endpoint-failover=false")}
 NODE_1, NODE_2, NODE_3 = (f"10.44.254.{number}" for number in (1, 2, 3))
 NODE_PORT, LOCAL_PORT, HOST_PORT = 30001, 30002, 7001
@@ -112,6 +110,7 @@ def scene(shared_scene: Scene) -> Iterator[Scene]:
     shared_scene.chaos("heal")
 
 
+@pytest.mark.ci_root(only=["rootless"])
 def test_a_cut_silences_every_way_between_two_nodes_and_no_other(scene: Scene) -> None:
     assert scene.chaos("cut node-1 node-2") == "cut between node-1 and node-2\n"
     for prober, ways in scene.across.items():
@@ -123,6 +122,7 @@ def test_a_cut_silences_every_way_between_two_nodes_and_no_other(scene: Scene) -
     scene.wait_until_nothing_is_left()
 
 
+@pytest.mark.ci_root(only=["rootless"])
 def test_a_delay_applies_once_on_every_way(scene: Scene) -> None:
     scene.chaos("delay node-1 node-2 --by 300ms")
     for prober, ways in scene.across.items():
@@ -130,6 +130,7 @@ def test_a_delay_applies_once_on_every_way(scene: Scene) -> None:
     scene.near.reaches(*scene.elsewhere, below=0.29)
 
 
+@pytest.mark.release
 def test_open_connections_wait_for_the_end_of_a_cut(scene: Scene) -> None:
     callers = {"direct": scene.at["far"], "proxied": "far"}
     scene.machine.apply(*(caller(name, "node-1", host) for name, host in callers.items()))
@@ -139,11 +140,13 @@ def test_open_connections_wait_for_the_end_of_a_cut(scene: Scene) -> None:
             until(scene.machine, f"podling kubectl logs {name} --tail=1", word)
 
 
+@pytest.mark.release
 def test_a_delayed_link_carries_much_data_at_once(scene: Scene) -> None:
     scene.chaos("delay node-1 node-2 --by 100ms")
     scene.near.run(BULK)
 
 
+@pytest.mark.release
 def test_a_one_way_cut_lets_requests_arrive_and_loses_their_responses(scene: Scene) -> None:
     ways = [f"{way}:one-way" for way in scene.to_far if way.startswith("udp")]
     scene.chaos("cut node-2 node-1 --one-way")
@@ -152,12 +155,14 @@ def test_a_one_way_cut_lets_requests_arrive_and_loses_their_responses(scene: Sce
         until(scene.machine, "podling kubectl logs far", way)
 
 
+@pytest.mark.release
 def test_loss_takes_some_datagrams(scene: Scene) -> None:
     scene.chaos("delay node-1 node-2 --by 0s --loss 15")
     ways = (f"udp:{scene.at['far']}:7000:{number}" for number in range(50))
     assert 0 < list(scene.near.times(*ways).values()).count(SILENCE) < 50
 
 
+@pytest.mark.release
 def test_a_pod_is_an_end_of_a_link(scene: Scene) -> None:
     assert scene.chaos("cut pod/near pod/far") == "cut between pod/near and pod/far\n"
     scene.near.hears_nothing(*scene.to_far, *both(NODE_3, NODE_PORT))
@@ -172,6 +177,7 @@ def test_a_pod_is_an_end_of_a_link(scene: Scene) -> None:
     assert "no pod other/far" in scene.machine.refuses("podling chaos cut -n other pod/far")
 
 
+@pytest.mark.release
 def test_a_cut_off_pod_is_still_probed_and_its_fault_ends_with_it(scene: Scene) -> None:
     machine, brief = scene.machine, probed_pod("brief", "node-1")
     brief["metadata"]["namespace"] = "kube-public"
@@ -187,12 +193,14 @@ def test_a_cut_off_pod_is_still_probed_and_its_fault_ends_with_it(scene: Scene) 
     scene.wait_until_nothing_is_left()
 
 
+@pytest.mark.release
 def test_a_fault_ends_by_itself(scene: Scene) -> None:
     scene.chaos("cut node-1 node-2 --for 2s")
     scene.wait_until_nothing_is_left()
     scene.near.reaches(*scene.to_far)
 
 
+@pytest.mark.release
 def test_a_replica_calls_a_webhook_over_its_own_link(scene: Scene, tmp_path: Path) -> None:
     secret, server, entrance, hook = webhook_pod.objects(tmp_path)
     server["spec"]["nodeName"] = "node-2"
@@ -207,6 +215,7 @@ def test_a_replica_calls_a_webhook_over_its_own_link(scene: Scene, tmp_path: Pat
     until(scene.machine, create, "not today")
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("openssl"), reason="openssl is not installed")
 def test_a_replica_calls_an_aggregated_api_over_its_own_link(scene: Scene) -> None:
     ask = f"podling kubectl get --raw {METRIC} --request-timeout=2s"
@@ -218,6 +227,7 @@ def test_a_replica_calls_an_aggregated_api_over_its_own_link(scene: Scene) -> No
     until(scene.machine, ask, "value")
 
 
+@pytest.mark.release
 def test_a_fault_outlasts_every_process_but_not_down(lan: Lan) -> None:
     machine = lan[1]
     machine("podling up --replicas 1 --nodes 3 --timings upstream")
@@ -238,6 +248,7 @@ def test_a_fault_outlasts_every_process_but_not_down(lan: Lan) -> None:
     assert machine("cat /proc/net/netfilter/nfnetlink_queue") == ""
 
 
+@pytest.mark.release
 def test_a_pod_is_an_end_of_a_link_on_several_machines(lan: Lan) -> None:
     one, two = lan.cluster("both")
     pods = (

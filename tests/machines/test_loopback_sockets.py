@@ -7,7 +7,7 @@ import pytest
 from tests import manifests
 from tests.machines.lan import USER, Lan, Machine, until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 SERVER = """
 import socket, socketserver, threading

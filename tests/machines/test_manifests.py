@@ -30,7 +30,7 @@ WRITES_PER_POD = 20
 """In that time: a container that crashes costs some for each restart, a hot loop hundreds."""
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.release,
     pytest.mark.timeout(1800),
     pytest.mark.skipif(not FOLDER, reason="$MANIFESTS names no folder"),
 ]

@@ -63,7 +63,7 @@ def is_accepted(address: str, port: int, certificate: Certificate) -> bool:
             return False
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [0, USER], ids=["private", "loopback"], indirect=True)
 def test_calls_cross_in_mutual_tls_and_never_without_it(lan: Lan) -> None:
     one, two = lan.cluster("node")

@@ -21,7 +21,7 @@ from tests.machines.lan import USER, Lan
 from tests.machines.register import Register
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.release, pytest.mark.timeout(1800)]
 needs_compiler = pytest.mark.skipif(not shutil.which("cc"), reason="clock steps need a C compiler")
 
 FIRST, LAST = map(int, os.environ.get("MISHAP_SEEDS", "0-1").split("-"))

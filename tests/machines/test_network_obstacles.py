@@ -10,7 +10,8 @@ from tests.machines.lan import USER, Lan, Machine, join_line
 from tests.machines.pod_traffic import LIKE_A_CLOUD, deploy, in_pod, wait_for_answer
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release
+
 without_root = pytest.mark.parametrize("lan", [USER], indirect=True)
 
 PASSIVE_SERVER = """

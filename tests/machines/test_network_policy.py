@@ -14,7 +14,8 @@ from tests.proxy.ingress.objects import ingress
 from tests.proxy.policy.objects import named, policy
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release
+
 
 THROUGH_INGRESS = """
 import http.client

@@ -10,7 +10,7 @@ from tests.places.peer_objects import PEER, listed, pod, service
 from tests.places.servers import PORTS, Servers
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 
 def expect(machine, caller, answer, ports, *hosts):
@@ -29,6 +29,7 @@ def address_of(machine, name):
     return until(machine, f"podling kubectl get {name} -o jsonpath={paths}", ".")
 
 
+@pytest.mark.ci_root
 @pytest.mark.parametrize("lan", [USER], indirect=True)
 def test_machines_with_different_servers_reach_each_other_s_pods(lan):
     one, two = lan.cluster("node")
@@ -47,6 +48,7 @@ def test_machines_with_different_servers_reach_each_other_s_pods(lan):
         assert "PodPortUnreachable" not in one("podling kubectl get events -A")
 
 
+@pytest.mark.release
 def test_the_machine_gets_every_port_that_a_private_cluster_uses(lan):
     machine = lan[1]
     machine("podling up --replicas 1 --nodes 1 --network private")
@@ -62,6 +64,7 @@ def test_the_machine_gets_every_port_that_a_private_cluster_uses(lan):
         assert servers.take_calls() == []
 
 
+@pytest.mark.release
 def test_root_s_loopback_cluster_comes_back_after_the_machine_took_its_ports(lan):
     machine = lan[1]
     machine("podling up --replicas 1 --nodes 1 --network loopback")
@@ -85,6 +88,7 @@ def test_root_s_loopback_cluster_comes_back_after_the_machine_took_its_ports(lan
         servers.start()
 
 
+@pytest.mark.ci_root(only=["1234-loopback"])
 @pytest.mark.parametrize(
     ("lan", "network"),
     [(USER, "loopback"), (0, "private"), (ROOTLESS, "private")],

@@ -10,10 +10,10 @@ from tests.machines.lan import ROOTLESS, Lan, skip_without_private_network, unti
 from tests.machines.link_probes import Prober, probed_pod
 from tests.machines.pod_traffic import deploy
 
-pytestmark = pytest.mark.slow
 CAPTURE = "import socket; socket.socket(socket.AF_PACKET, socket.SOCK_RAW).bind(('eth0', 3))"
 
 
+@pytest.mark.ci_root(only=["rootless"])
 @pytest.mark.skipif(not shutil.which("busybox"), reason="busybox is not installed")
 @pytest.mark.parametrize("lan", [0, ROOTLESS], ids=["root", "rootless"], indirect=True)
 def test_pods_ping_and_capture_as_far_as_their_capabilities_allow(lan: Lan) -> None:

@@ -16,7 +16,7 @@ from tests.machines.pod_traffic import (
 from tests.waiting import eventually
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_with_encryption_the_cable_shows_nothing_of_the_pods(lan: Lan) -> None:
     lan[2].root("iptables -A INPUT -p udp --dport 8472 -j DROP")  # It needs no VXLAN port.
     one, two = lan.cluster("node", options="--pod-encryption tls")

@@ -10,15 +10,13 @@ from tests.machines.pod_traffic import BULK, LIKE_A_CLOUD, MIRROR, deploy, in_po
 from tests.waiting import eventually
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root(only=["vxlan"])
 @pytest.mark.parametrize(
     ("lan", "way", "flags"),
     [
-        pytest.param(0, "dev eth0", "", id="routes", marks=pytest.mark.slow),
-        pytest.param(
-            0, "dev eth0", "--endpoint-failover=false", id="kernel", marks=pytest.mark.slow
-        ),
-        pytest.param(0, "dev podling", "", id="vxlan", marks=pytest.mark.slow),
+        pytest.param(0, "dev eth0", "", id="routes"),
+        pytest.param(0, "dev eth0", "--endpoint-failover=false", id="kernel"),
+        pytest.param(0, "dev podling", "", id="vxlan"),
         pytest.param(USER, "dev lo", "", id="link"),
     ],
     indirect=["lan"],
@@ -47,7 +45,7 @@ def test_pods_reach_pods_and_services_on_other_machines(lan: Lan, way: str, flag
     eventually(lambda: two.root(state) == before, 60, lambda: two.root(state))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_outside_reaches_services_also_when_a_machine_is_lost(lan: Lan) -> None:
     one, two = lan.cluster("node", options="--load-balancer-pool 192.168.77.240/28")
     outside, shared, own = lan[9], "192.168.77.242", "192.168.77.250"
@@ -80,7 +78,7 @@ def test_the_outside_reaches_services_also_when_a_machine_is_lost(lan: Lan) -> N
     wait_for_answer(outside, shared, 80, "a ")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [USER], indirect=True)
 def test_without_root_node_ports_work_and_events_say_what_does_not(lan: Lan) -> None:
     one, two = lan.cluster("node", options="--load-balancer-pool 192.168.77.240/28")
@@ -95,7 +93,7 @@ def test_without_root_node_ports_work_and_events_say_what_does_not(lan: Lan) -> 
     eventually(lambda: all(map(events().count, reasons)), 60, events)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("network", ["auto", "loopback"])
 def test_on_each_side_of_a_cut_a_service_answers_from_what_is_there(lan: Lan, network: str) -> None:
     one, two = lan.cluster("node", options=f"--network {network}")
@@ -119,7 +117,7 @@ def test_on_each_side_of_a_cut_a_service_answers_from_what_is_there(lan: Lan, ne
     wait_for_pods(one, "ab")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("lan", [0, USER], ids=["root", "user"], indirect=True)
 def test_the_network_of_two_machines_conforms(lan: Lan) -> None:

@@ -9,7 +9,6 @@ from tests import manifests
 from tests.machines.lan import ROOTLESS, USER
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
 every_user = pytest.mark.parametrize("lan", [0, USER, ROOTLESS], indirect=True)
 
 SECONDS = 90
@@ -48,6 +47,7 @@ def wait_for(machine, command, pattern):
     eventually(lambda: not machine.run(line).returncode, SECONDS, lambda: machine(command))
 
 
+@pytest.mark.release
 @every_user
 def test_a_project_is_live_and_read_only_and_its_venv_comes_first(machine):
     private = machine("mktemp -d").strip()
@@ -80,6 +80,7 @@ def check_project(machine, name, project, venv):
     assert inside(f"touch file {venv}/file").count("Read-only file system") == 2
 
 
+@pytest.mark.ci_root(only=["1234"])
 @every_user
 def test_a_writable_project_keeps_a_pod_s_files_private_and_shows_every_edit(machine):
     machine("mkdir -p shop/src shop/.venv/bin; cd shop; echo old | tee edited src/saved gone own")
@@ -100,6 +101,7 @@ def test_a_writable_project_keeps_a_pod_s_files_private_and_shows_every_edit(mac
     wait_for(machine, "podling kubectl get events", "ReadOnlyProject.*/mnt/shop.*--writable")
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [0], indirect=True)
 def test_a_project_with_a_mount_point_stays_complete_and_read_only(machine):
     machine("mkdir -p shop/disk; mount -t tmpfs none shop/disk; echo shown >shop/disk/file")
@@ -109,6 +111,7 @@ def test_a_project_with_a_mount_point_stays_complete_and_read_only(machine):
     assert "Read-only file system" in inside("touch file")
 
 
+@pytest.mark.release
 @every_user
 def test_a_writable_project_hides_credentials_and_clusters(lan):
     machine = lan[1]
@@ -120,6 +123,7 @@ def test_a_writable_project_hides_credentials_and_clusters(lan):
     assert inside("touch shop/file; grep -rlsE 'PRIVATE KEY|client-key-data' .") == "./shop/shown"
 
 
+@pytest.mark.ci_root
 @pytest.mark.parametrize("lan", [USER], indirect=True)
 def test_a_task_over_its_memory_limit_is_killed_with_a_warning(lan):
     machine = lan[1]
@@ -131,6 +135,7 @@ def test_a_task_over_its_memory_limit_is_killed_with_a_warning(lan):
     wait_for(machine, "podling kubectl get events", "MemoryLimitExceeded.*its limit is 32Mi")
 
 
+@pytest.mark.ci_root(only=["1235"])
 @every_user
 def test_credentials_and_the_cluster_stay_hidden_if_the_project_is_the_home(machine):
     machine("mkdir .ssh src; echo secret | tee .ssh/key .netrc; echo old | tee page src/page")
@@ -143,6 +148,7 @@ def test_credentials_and_the_cluster_stay_hidden_if_the_project_is_the_home(mach
     assert machine("cat page") == "old\n"
 
 
+@pytest.mark.release
 @every_user
 def test_a_cluster_inside_the_project_is_hidden(lan):
     machine = lan[1]
@@ -151,6 +157,7 @@ def test_a_cluster_inside_the_project_is_hidden(lan):
     assert start(machine, pod("app"))("find .") == ".\n./cluster"
 
 
+@pytest.mark.release
 def test_without_namespaces_a_project_runs_and_a_warning_says_what_is_not_enforced(lan):
     machine = lan[1]
     # This limit applies only inside the new user namespace.
@@ -162,6 +169,7 @@ def test_without_namespaces_a_project_runs_and_a_warning_says_what_is_not_enforc
     assert inside("pwd; which python") == "/mnt/shop\n/mnt/shop/.venv/bin/python"
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
 def test_watch_replaces_pods_at_once_and_outlives_a_moved_project(machine):
     def edit(script, expected):
@@ -198,6 +206,7 @@ def test_watch_replaces_pods_at_once_and_outlives_a_moved_project(machine):
     edit("echo back; exec sleep 600", "back")
 
 
+@pytest.mark.ci_root(only=["1235"])
 @every_user
 def test_the_keys_of_other_clusters_are_hidden_wherever_they_are(machine):
     def create(directory):
@@ -212,6 +221,7 @@ def test_the_keys_of_other_clusters_are_hidden_wherever_they_are(machine):
     assert inside("grep -rlsE 'PRIVATE KEY|client-key-data' /mnt") == "/mnt/shop/shown"
 
 
+@pytest.mark.release
 def test_a_cluster_hides_the_credentials_of_its_own_home_after_one_with_another(machine):
     machine("podling down --purge; mkdir -p second/.kube; echo secret >second/.kube/config")
     machine("HOME=$PWD/second podling --dir .podling up --replicas 1 --nodes 1")
@@ -220,6 +230,7 @@ def test_a_cluster_hides_the_credentials_of_its_own_home_after_one_with_another(
     assert inside("grep -hs . /mnt/second/.kube/config /mnt/second/page; true") == "shown"
 
 
+@pytest.mark.release
 def test_watch_leaves_alone_what_a_pod_writes_to_a_volume_in_the_project(machine):
     machine("mkdir -p shop/data; podling image map shop --project shop -- sleep 600")
     machine("podling image watch >log 2>&1 &")

@@ -12,7 +12,7 @@ from tests.machines.lan import ROOTLESS, USER, Lan, Machine, until
 
 HAS_PROGRAMS = shutil.which("restic") and any(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.release,
     pytest.mark.skipif(not HAS_PROGRAMS, reason="the guide needs restic and postgresql"),
 ]
 

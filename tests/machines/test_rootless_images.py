@@ -14,8 +14,6 @@ from tests.manifests import pod
 from tests.node.images import made_images
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
-
 KUBECTL = "podling kubectl"
 STATE = f"{KUBECTL} get pods; {KUBECTL} events --types=Warning; {KUBECTL} logs -l app --tail 9"
 
@@ -61,6 +59,7 @@ def sql(statement):
     return f"{KUBECTL} exec postgres-0 -- psql postgres://app:s3cret@postgres/shop -c '{statement}'"
 
 
+@pytest.mark.ci_root(only=["auto-*"])
 @pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
 @pytest.mark.parametrize("network", ["auto", "10.44.0.0/16"])
 def test_they_run_keep_their_data_and_leave_nothing(images, lan, network):

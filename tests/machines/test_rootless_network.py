@@ -22,7 +22,6 @@ from tests.proxy.policy.objects import named, policy
 from tests.waiting import eventually
 
 pytestmark = [
-    pytest.mark.slow,
     pytest.mark.parametrize("lan", [ROOTLESS], indirect=True),
     pytest.mark.skipif(not shutil.which("pasta"), reason="needs the package passt"),
     pytest.mark.skipif(not Path("/dev/net/tun").exists(), reason="needs /dev/net/tun"),
@@ -78,6 +77,7 @@ def wait_for_no_sockets(machine: Machine) -> None:
     eventually(lambda: not left(), 60, left)
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("helper", ["pasta", "slirp4netns"])
 def test_pods_reach_other_hosts_but_not_the_machines_loopback(lan: Lan, helper: str) -> None:
     if not shutil.which(helper):
@@ -109,6 +109,7 @@ def test_pods_reach_other_hosts_but_not_the_machines_loopback(lan: Lan, helper: 
     assert f"{helper}, which exited with -9" in here.layout.log("network").read_text()
 
 
+@pytest.mark.ci_root
 def test_the_user_reaches_workloads_and_policies_hold(lan: Lan, tmp_path_factory) -> None:
     here = lan[1]
     here(UP)
@@ -132,6 +133,7 @@ def test_the_user_reaches_workloads_and_policies_hold(lan: Lan, tmp_path_factory
     assert "NetworkPolicyBestEffort" not in here("podling kubectl get events")
 
 
+@pytest.mark.release
 def test_nodes_pull_from_a_later_registry_on_the_machines_loopback(lan: Lan) -> None:
     here, made = lan[1], made_images.image([made_images.programs("sleep")], Cmd=["sleep", "999"])
     here(f"{UP} --registry-mirror http://127.0.0.1:5000")
@@ -148,6 +150,7 @@ def test_nodes_pull_from_a_later_registry_on_the_machines_loopback(lan: Lan) -> 
     assert deploy(here, *pods).keys() == images.keys()
 
 
+@pytest.mark.release
 def test_it_survives_kills_and_leaves_nothing(lan: Lan) -> None:
     here = lan[1]
     here(UP)
@@ -167,10 +170,12 @@ def test_it_survives_kills_and_leaves_nothing(lan: Lan) -> None:
     assert not here.layout.root.exists()
 
 
+@pytest.mark.release
 def test_the_client_of_a_test_cluster_reaches_its_replicas(lan: Lan) -> None:
     assert "kube-system" in lan[1](shlex.join([sys.executable, "-c", TEST_CLUSTER]))
 
 
+@pytest.mark.release
 def test_what_is_missing_is_named_and_nothing_is_created(lan: Lan) -> None:
     here = lan[1]
     assert "excludes --advertise" in here.refuses(f"{UP} --advertise {here.address}")
@@ -185,6 +190,7 @@ def test_what_is_missing_is_named_and_nothing_is_created(lan: Lan) -> None:
     assert not here.layout.root.exists()
 
 
+@pytest.mark.release
 def test_joining_a_private_network_needs_root(lan: Lan) -> None:
     first = lan[1]
     up = f"HOME={HOME} {sys.executable} -m {UP} --advertise {first.address}"

@@ -4,7 +4,8 @@ import pytest
 
 from tests.machines.lan import Lan
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release
+
 READ = "podling kubectl get secret s -o jsonpath={.data.a} --server"
 
 

@@ -13,7 +13,8 @@ from tests.machines.server_images import image_of
 from tests.node.images import made_images
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release
+
 
 MANIFESTS = Path(__file__).with_name("servers")
 CLIENTS = {

@@ -10,7 +10,7 @@ from tests.machines.lan import USER, Lan, Machine, until
 from tests.machines.pod_traffic import deploy
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 SERVER = """
 import concurrent.futures, grpc, socketserver, sys
@@ -88,6 +88,7 @@ def sees(machine: Machine, wanted: dict[str, str]) -> None:
     eventually(lambda: wanted.items() <= seen().items(), 130, lambda: f"{wanted}, not {seen()}")
 
 
+@pytest.mark.ci_root(only=["loopback"])
 @pytest.mark.parametrize(
     ("lan", "failover", "ending"),
     [(USER, "true", "up"), (0, "true", "chaos heal node-2"), (0, "false", "chaos restart node-2")],

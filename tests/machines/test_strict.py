@@ -9,7 +9,6 @@ import pytest
 from tests import manifests
 from tests.machines.lan import ROOTLESS, USER, Lan, Machine, until
 
-pytestmark = pytest.mark.slow
 needs_helper = pytest.mark.skipif(
     not (shutil.which("pasta") or shutil.which("slirp4netns")), reason="needs a network helper"
 )
@@ -62,6 +61,7 @@ def client_sees(machine: Machine, script: str, expected: str) -> None:
     until(machine, f"{KUBECTL} exec client -- python -c {shlex.quote(script)}", expected)
 
 
+@pytest.mark.ci_root(only=["1235"])
 @needs_helper
 @pytest.mark.parametrize("lan", [0, ROOTLESS], indirect=True)
 def test_nothing_is_hidden_until_the_switch_is_turned_off(lan: Lan) -> None:
@@ -99,6 +99,7 @@ def test_nothing_is_hidden_until_the_switch_is_turned_off(lan: Lan) -> None:
     client_sees(machine, UDP_FLOWS, "[True]")
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [USER], indirect=True)
 def test_it_fails_at_the_start_unless_real_pods_can_be_isolated(lan: Lan) -> None:
     machine = lan[1]
@@ -112,6 +113,7 @@ def test_it_fails_at_the_start_unless_real_pods_can_be_isolated(lan: Lan) -> Non
     assert not machine.status()["strict"]
 
 
+@pytest.mark.release
 @needs_helper
 @pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
 def test_the_marker_and_kind_give_an_ordinary_user_a_private_network(lan: Lan) -> None:

@@ -13,8 +13,6 @@ from tests.machines.pod_traffic import deploy, in_pod, python, serve
 from tests.proxy.policy.objects import named, policy
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
-
 CREATE = """podling kind create cluster --config - <<END
 kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4
@@ -41,6 +39,7 @@ for host in sys.argv[1:]:
 """
 
 
+@pytest.mark.ci_root(only=["0"])
 @pytest.mark.parametrize("lan", [0, ROOTLESS], indirect=True)
 def test_traffic_and_policies_work_in_the_subnets(lan: Lan) -> None:
     if lan.user and not (shutil.which("pasta") and Path("/dev/net/tun").exists()):
@@ -78,6 +77,7 @@ def test_traffic_and_policies_work_in_the_subnets(lan: Lan) -> None:
     assert outside(python(REACH, "10.100.0.15:80")).strip() == NO
 
 
+@pytest.mark.release
 def test_a_subnet_never_hides_the_machines_network(lan: Lan) -> None:
     up = "podling up --network 10.44.0.0/16 --pod-subnet"
     assert "this machine or another cluster uses" in lan[1].refuses(f"{up} 192.168.64.0/18")

@@ -8,7 +8,6 @@ from tests.machines.one_shot_pods import output, write_image
 from tests.waiting import eventually
 
 pytestmark = [
-    pytest.mark.slow,
     pytest.mark.parametrize("lan", [ROOTLESS], indirect=True),
 ]
 
@@ -17,6 +16,7 @@ TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token"
 CLOSE = "mkdir -m 700 /data/d; echo kept >/data/d/f; chown -R 999 /data/d"
 
 
+@pytest.mark.ci_root
 def test_users_groups_and_owners_are_as_under_root(lan):
     machine = lan[1]
     write_image(machine)
@@ -44,6 +44,7 @@ def test_users_groups_and_owners_are_as_under_root(lan):
     eventually(lambda: not machine.root(left), 60, lambda: machine.root(left))
 
 
+@pytest.mark.ci_root
 def test_a_mapped_command_reads_a_closed_home_as_any_user(lan):
     machine = lan[1]
     machine(f"chmod 700 .; umask 77; echo mine >note; podling image map app -- sh; {UP}")
@@ -52,6 +53,7 @@ def test_a_mapped_command_reads_a_closed_home_as_any_user(lan):
     assert output(machine, "app", script, container={"runAsNonRoot": True}) == f"{ROOTLESS}\nmine\n"
 
 
+@pytest.mark.ci_root
 def test_a_privileged_pod_sees_neither_keys_nor_credentials(lan):
     machine = lan[1]
     machine(f"mkdir .ssh; echo PRIVATE KEY >.ssh/key; {UP}")
@@ -63,6 +65,7 @@ def test_a_privileged_pod_sees_neither_keys_nor_credentials(lan):
     assert output(machine, "busybox", script, None, {"capabilities": {"add": ["ALL"]}}) == "tried\n"
 
 
+@pytest.mark.release
 def test_an_existing_cluster_keeps_its_one_id_until_it_is_switched(lan):
     machine = lan[1]
     write_image(machine)
@@ -75,6 +78,7 @@ def test_an_existing_cluster_keeps_its_one_id_until_it_is_switched(lan):
     assert "belong to subordinate IDs" in machine.refuses("podling up --user-ids single")
 
 
+@pytest.mark.release
 def test_a_cluster_whose_ranges_were_taken_away_says_so_and_keeps_its_volumes(lan):
     machine = lan[1]
     machine(UP)
@@ -89,6 +93,7 @@ def test_a_cluster_whose_ranges_were_taken_away_says_so_and_keeps_its_volumes(la
     assert not machine.layout.root.exists()
 
 
+@pytest.mark.release
 def test_a_layer_beyond_the_ranges_loads_once_they_are_longer(lan):
     machine = lan[1]
     write_image(machine, owner=70000)
@@ -99,6 +104,7 @@ def test_a_layer_beyond_the_ranges_loads_once_they_are_longer(lan):
     assert output(machine, "tools:1", "stat -c %u /own") == "70000\n"
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("damage", "cause"),
     [
@@ -114,6 +120,7 @@ def test_ids_that_cannot_be_used_are_refused_with_the_cause(lan, damage, cause):
     assert not machine.layout.cluster_file.exists()
 
 
+@pytest.mark.release
 def test_unshare_removes_what_a_plain_rm_has_left(lan):
     machine = lan[1]
     machine(UP)
@@ -124,6 +131,7 @@ def test_unshare_removes_what_a_plain_rm_has_left(lan):
     assert not machine.layout.root.exists()
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("mounted", ["true", "mount --bind /etc/hostname /etc/hostname"])
 def test_a_pod_keeps_its_resolver_when_the_machine_replaces_its_own(lan, mounted):
     machine = lan[1]

@@ -20,7 +20,6 @@ from tests.waiting import eventually
 SYSTEMD = "/lib/systemd/systemd"
 CHECKOUT = shlex.quote(str(Path(__file__).resolve().parents[2]))
 pytestmark = [
-    pytest.mark.slow,
     pytest.mark.skipif(
         not (
             os.path.exists("/usr/bin/dbus-daemon")
@@ -115,6 +114,7 @@ def machine(lan: Lan) -> Iterator[SystemdMachine]:
         cgroup.rmdir()
 
 
+@pytest.mark.ci_root(only=["root"])
 @pytest.mark.parametrize("lan", [0, USER], ids=["root", "user"], indirect=True)
 def test_the_service_has_the_cluster_also_after_down_and_a_reboot(
     lan: Lan, machine: SystemdMachine
@@ -166,6 +166,7 @@ def test_the_service_has_the_cluster_also_after_down_and_a_reboot(
     assert "no service is installed" in machine("podling uninstall")
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [0, USER], ids=["root", "user"], indirect=True)
 def test_pods_outlive_the_supervisor(lan: Lan, machine: SystemdMachine) -> None:
     systemctl = f"XDG_RUNTIME_DIR=/run/user/{USER} systemctl --user" if lan.user else "systemctl"

@@ -18,10 +18,10 @@ from tests.machines.removal import wait_until_locked_out
 from tests.vm.service import diary_pod
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
 DAY = 24 * 3600
 
 
+@pytest.mark.release
 def test_certificates_rotate_by_themselves(lan: Lan) -> None:
     machines = lan.cluster("node")
     first, now = machines[0].layout, system_wall_clock()
@@ -46,6 +46,7 @@ def test_certificates_rotate_by_themselves(lan: Lan) -> None:
         machine.wait_until_well()
 
 
+@pytest.mark.release
 def test_a_volume_is_on_the_machine_of_its_pod(lan: Lan) -> None:
     first, second = lan.cluster("node")
     size = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
@@ -79,6 +80,7 @@ def test_a_volume_is_on_the_machine_of_its_pod(lan: Lan) -> None:
     eventually(lambda: not file.parent.exists(), 60, lambda: "the volume to be removed")
 
 
+@pytest.mark.ci_root
 def test_a_backup_is_restored_on_new_machines(lan: Lan) -> None:
     (old,) = lan.cluster()
     address = "-o jsonpath={.spec.clusterIP}"
@@ -107,6 +109,7 @@ def test_a_backup_is_restored_on_new_machines(lan: Lan) -> None:
         )
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("busybox"), reason="there is no busybox (apt install busybox)")
 def test_a_restore_admits_no_later_machine_and_replaces_no_image(lan: Lan) -> None:
     first, later, image = lan[1], lan[2], busybox_image.IMAGE
@@ -137,6 +140,7 @@ def test_a_restore_admits_no_later_machine_and_replaces_no_image(lan: Lan) -> No
     until(first, "podling kubectl exec old -- cat /www/index.html", "hello")
 
 
+@pytest.mark.release
 def test_an_old_majority_learns_of_the_restored_cluster(lan: Lan) -> None:
     first, second, _ = lan.cluster("both", "both")
     first("podling backup saved && podling down --purge")
@@ -150,6 +154,7 @@ def test_an_old_majority_learns_of_the_restored_cluster(lan: Lan) -> None:
     second.wait_until_well()
 
 
+@pytest.mark.release
 def test_new_keys_end_all_credentials_and_keep_the_objects(lan: Lan) -> None:
     (first,) = lan.cluster()
     token = first("podling kubectl create token default").strip()
@@ -168,6 +173,7 @@ def test_new_keys_end_all_credentials_and_keep_the_objects(lan: Lan) -> None:
     eventually(lambda: first(published) == authority, 60, lambda: first(published))
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("etcd"), reason="there is no etcd (apt install etcd-server)")
 def test_replicas_share_a_real_etcd_over_mutual_tls(lan: Lan) -> None:
     url, pki = f"https://{lan[9].address}:2379", Pki(lan.folder, "etcd")
@@ -201,6 +207,7 @@ def test_replicas_share_a_real_etcd_over_mutual_tls(lan: Lan) -> None:
     assert "kept" in lan[9](f"{etcdctl} get /registry/configmaps/default/kept")
 
 
+@pytest.mark.release
 def test_the_survivor_of_a_lost_quorum_begins_again_with_its_data(lan: Lan) -> None:
     survivor, lost = lan.cluster("both")
     lost("podling kubectl create configmap last")
@@ -217,6 +224,7 @@ def test_the_survivor_of_a_lost_quorum_begins_again_with_its_data(lan: Lan) -> N
     assert (survivor.layout.volumes / "kept").exists()
 
 
+@pytest.mark.release
 def test_shared_volumes_are_in_the_folder_that_all_must_mount(lan: Lan) -> None:
     first = lan[1]
     join = join_line(
@@ -239,6 +247,7 @@ def test_shared_volumes_are_in_the_folder_that_all_must_mount(lan: Lan) -> None:
     eventually(lambda: any(first.home.glob("nfs/*/pvc-*")), 60, lambda: "the volume")
 
 
+@pytest.mark.release
 def test_a_machine_whose_address_has_changed_is_told_what_to_do(lan: Lan) -> None:
     machine = lan[1]
     machine(f"podling up --advertise {machine.address} --nodes 0 && podling down")
@@ -253,6 +262,7 @@ def test_a_machine_whose_address_has_changed_is_told_what_to_do(lan: Lan) -> Non
     machine(f"podling up --advertise 192.168.77.9 --name {machine.name} --restore saved")
 
 
+@pytest.mark.ci_root
 def test_an_old_export_neither_expels_a_machine_nor_admits_a_removed_one(lan: Lan) -> None:
     (first,) = lan.cluster()
     kubectl = "podling kubectl -n kube-system"
@@ -272,6 +282,7 @@ def test_an_old_export_neither_expels_a_machine_nor_admits_a_removed_one(lan: La
     assert [each.name for each in roster.load(first.layout).machines] == ["vm1"]
 
 
+@pytest.mark.release
 def test_up_repairs_a_cluster_whose_virtual_environment_was_replaced(lan: Lan) -> None:
     machine = lan[1]
     packages = Path(sysconfig.get_path("purelib"))
@@ -293,6 +304,7 @@ def test_up_repairs_a_cluster_whose_virtual_environment_was_replaced(lan: Lan) -
     assert machine("cat diaries/before").split() == ["started"]
 
 
+@pytest.mark.ci_root
 def test_the_names_of_the_api_can_be_changed(lan: Lan) -> None:
     (machine,) = lan.cluster(options="--tls-san old.test --cluster-domain home.test")
     ask = "podling kubectl get nodes --tls-server-name"

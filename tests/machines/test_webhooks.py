@@ -5,7 +5,7 @@ import pytest
 from tests.machines.webhook_pod import objects
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release
 
 
 def test_a_replica_without_a_node_reaches_a_webhook_too(lan, tmp_path_factory):

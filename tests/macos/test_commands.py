@@ -19,7 +19,7 @@ from podling.launcher.cluster_processes import ClusterProcesses
 from tests.ports import free_ports
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 UP = Path(__file__).resolve().parents[2] / "scripts" / "up"
 
@@ -29,6 +29,7 @@ def leader(mac):
     return next((each["name"] for each in replicas if each["role"] == "leader"), None)
 
 
+@pytest.mark.release
 def test_a_plain_cluster_has_hollow_nodes_and_survives_chaos(mac):
     mac.environment["PODLING_VENV"] = str(mac.folder)
     assert "the nodes are hollow" in mac.run(UP)
@@ -51,6 +52,7 @@ def test_a_plain_cluster_has_hollow_nodes_and_survives_chaos(mac):
     assert "web" in mac.podling("kubectl get deployments")
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not portable.IS_LINUX, reason="makes its backup on Linux")
 def test_a_backup_from_linux_is_restored_without_its_real_nodes(mac):
     def on_linux(line):
@@ -67,6 +69,7 @@ def test_a_backup_from_linux_is_restored_without_its_real_nodes(mac):
     assert "kept" in mac.podling("kubectl get services")
 
 
+@pytest.mark.release
 def test_clients_are_refused_without_a_replica_and_a_killed_fork_server_is_replaced(mac):
     said = mac.podling("up --replicas 1 --hollow-nodes 1")
     port = urlsplit(said.partition("is up at ")[2].split()[0]).port
@@ -85,6 +88,7 @@ def test_clients_are_refused_without_a_replica_and_a_killed_fork_server_is_repla
     assert "needs Linux" in mac.podling("up --nodes 2", fails=True)
 
 
+@pytest.mark.ci_root
 def test_two_clusters_run_at_once_and_the_page_opens_by_its_ticket(mac):
     mac.podling("up --in-memory")
     try:
@@ -105,6 +109,7 @@ def test_two_clusters_run_at_once_and_the_page_opens_by_its_ticket(mac):
             ui.terminate()
 
 
+@pytest.mark.ci_root
 def test_the_store_serves_and_syncs_its_log_fully(mac):
     clients, peers, http = (f"http://127.0.0.1:{port}" for port in free_ports(3))
     mac.environment["FULL_SYNCS"] = str(syncs := mac.home / "syncs")
@@ -131,6 +136,7 @@ def test_the_store_serves_and_syncs_its_log_fully(mac):
         assert logs & set(syncs.read_text().split())
 
 
+@pytest.mark.ci_root
 def test_simulations_the_help_and_the_doctor_run(mac):
     mac.podling("simulate store --seeds 1 --steps 50")
     mac.podling("simulate cluster --scenario jobs --seeds 1")
@@ -138,6 +144,7 @@ def test_simulations_the_help_and_the_doctor_run(mac):
     assert "Linux VM" in mac.podling("doctor")
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     "line",
     ["up --nodes 1", "up --max-nodes 4", "up --network 10.44.0.0/16", "runtime", "image list"],
@@ -148,6 +155,7 @@ def test_what_needs_real_nodes_is_refused_in_one_sentence(mac, line):
     assert not mac.root.exists()
 
 
+@pytest.mark.ci_root
 def test_kind_creates_nothing_and_names_a_linux_vm(mac):
     kind = mac.podling("kind --path").strip()
     (mac.home / "kind.yaml").write_text(
@@ -161,6 +169,7 @@ def test_kind_creates_nothing_and_names_a_linux_vm(mac):
     assert [*mac.home.glob(".podling-kind"), *mac.home.glob(".kube")] == []
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     "start", ["import podling.__main__", "import podling.cli.entry as e; e.main()"]
 )

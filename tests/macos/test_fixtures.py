@@ -56,17 +56,18 @@ def run_tests(mac, code, fails=False):
     return mac.run(mac.python, "-m", "pytest", "-p", "no:cacheprovider", "test_it.py", fails=fails)
 
 
+@pytest.mark.ci
 def test_podling_api_runs_a_deployment_in_a_fork_and_leaves_nothing(mac):
     assert "1 passed" in run_tests(mac, DEPLOY)
     assert not list(mac.temporary.glob("podling-*"))
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_a_fork_looks_up_names_and_a_fixture_with_real_nodes_is_refused(mac):
     assert "2 passed" in run_tests(mac, WEBHOOK_BY_NAME % free_ports(1)[0])
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_the_fork_of_a_fork_ends_with_a_killed_pytest(mac):
     run_tests(mac, KILLED, fails=True)
     pid = int((mac.home / "pid").read_text())
@@ -74,7 +75,7 @@ def test_the_fork_of_a_fork_ends_with_a_killed_pytest(mac):
     eventually(lambda: not list(mac.temporary.glob("podling-*")), 60, lambda: "the removal")
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_the_programs_of_envtest_serve(mac):
     assets, (etcd, port) = Path(mac.podling("envtest --path").strip()), free_ports(2)
     mac.environment["PODLING_ENVTEST_CONTROLLERS"] = "true"

@@ -9,7 +9,7 @@ from tests.places.bundle import CHECKOUT
 from tests.places.catalog import PLACES
 from tests.places.visit import visit
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 GUIDE = (CHECKOUT / "docs/guide/getting-started.md").read_text()
 USUAL_EXPORT = "$ export KUBECONFIG=~/.podling/kubeconfig"
@@ -74,13 +74,16 @@ def reader(place, tmp_path):
         yield reader
 
 
+@pytest.mark.ci_root
 def test_getting_started(place, reader):
     reader.follow(GUIDE if place.home else GUIDE.replace(USUAL_EXPORT, PRINTED_EXPORT))
 
 
+@pytest.mark.release
 def test_an_application_passes_a_drill_and_survives_a_killed_node(reader):
     reader.follow(SHOP + DRILL + KILL)
 
 
+@pytest.mark.ci_root(only=["container-user"])
 def test_both_pytest_fixtures_work(reader):
     reader.follow(FIXTURES)

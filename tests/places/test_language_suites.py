@@ -18,7 +18,7 @@ from tests.places.bundle import CHECKOUT
 from tests.places.catalog import PLACES
 from tests.places.visit import obstacle, visit
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 PYTHON = "/usr/bin/python3"
 TRIES = 3
@@ -86,6 +86,7 @@ def compare(sides, command, at_least):
     assert not new, "\n".join(f"{name}: {inside.get(name)}" for name in new)
 
 
+@pytest.mark.ci_root
 def test_cpython_s_tests_pass(sides, folder):
     if subprocess.run([PYTHON, "-Ic", "import test.test_ftplib"], check=False).returncode:
         pytest.skip("needs the test suite of the system's Python; see .ci/install")
@@ -93,6 +94,7 @@ def test_cpython_s_tests_pass(sides, folder):
     compare(sides, command, at_least=700)
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
 def test_go_s_tests_pass(sides, folder):
     build = ["go", "test", "-c", "-vet=off", "net"]
@@ -104,6 +106,7 @@ def test_go_s_tests_pass(sides, folder):
     compare(sides, [*command, folder / "net.test"], at_least=200)
 
 
+@pytest.mark.ci_root
 def test_each_known_difference_has_its_row_in_the_manual():
     manual = (CHECKOUT / "docs/reference/network.md").read_text()
     assert [subject for subject in KNOWN.values() if f"\n| {subject} |" not in manual] == []

@@ -19,7 +19,7 @@ from tests.places.servers import PORTS, Servers
 from tests.places.visit import obstacle, visit
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 GUIDE = (CHECKOUT / "docs/guide/getting-started.md").read_text()
 DEPLOY, STOP = GUIDE.index("## Deploy a web server"), GUIDE.index("## Stop the cluster")
@@ -127,24 +127,29 @@ def _no_calls_remain(machine):
     machine.assert_undisturbed()
 
 
+@pytest.mark.ci_root(only=["lived-in-user"])
 def test_a_pod_reaches_the_machine_by_its_name(machine):
     network = machine.field(".status.podIP", "pod/caller").rsplit(".", 2)[0]
     machine.expect("machine", "host.podling.internal", allowed=(f"{network}.253.1", "127.0.0.1"))
 
 
+@pytest.mark.ci_root
 def test_a_pod_reaches_another_host_at_ports_that_the_machine_has_too(machine):
     machine.expect("gateway", gateway.ADDRESS, ports=gateway.PORTS)
 
 
+@pytest.mark.ci_root
 def test_an_in_cluster_client_reaches_the_api(machine):
     assert set(machine.until(lambda: machine.ask("api")).values()) == {"v1"}
 
 
+@pytest.mark.ci_root(only=["lived-in-user"])
 def test_getting_started(machine):
     port = 8080 if machine.place.is_privileged else 18080
     machine.reader.follow(GUIDE[DEPLOY:STOP].replace("$WEB:8080", f"$WEB:{port}"))
 
 
+@pytest.mark.ci_root
 def test_a_pod_with_probes_and_its_service_have_all_the_machine_s_ports(machine):
     probes = {
         "startupProbe": PROBE | {"tcpSocket": {"port": 5432}, "failureThreshold": 300},
@@ -163,6 +168,7 @@ def test_a_pod_with_probes_and_its_service_have_all_the_machine_s_ports(machine)
     )
 
 
+@pytest.mark.ci_root
 def test_events_and_the_status_tell_the_shell_where_a_port_is(machine):
     told = pod("told", "node-2", [5432])
     told["spec"]["containers"][0]["ports"] = [{"containerPort": 5432}]
@@ -182,17 +188,20 @@ def test_events_and_the_status_tell_the_shell_where_a_port_is(machine):
     assert 7000 not in {each["port"] for each in moved}
 
 
+@pytest.mark.ci_root
 def test_nobody_answers_for_a_service_without_endpoints(machine):
     machine.apply(service("empty", "none"))
     machine.expect("nobody", "empty")
 
 
+@pytest.mark.ci_root
 def test_nobody_answers_at_a_port_that_a_service_does_not_have(machine):
     machine.apply(service("narrow", "caller", [7000]))
     machine.expect("caller", "narrow", ports=[7000])
     machine.expect("nobody", "narrow")
 
 
+@pytest.mark.ci_root
 def test_nobody_answers_a_pod_a_proxy_or_a_probe_where_a_pod_does_not_listen(machine):
     deaf = pod("deaf", "node-3", [7000], readinessProbe=PROBE | {"tcpSocket": {"port": 5432}})
     machine.apply(deaf, service("deaf", "deaf", [*PORTS, 7000], publishNotReadyAddresses=True))
@@ -202,6 +211,7 @@ def test_nobody_answers_a_pod_a_proxy_or_a_probe_where_a_pod_does_not_listen(mac
     machine.until(lambda: "Readiness probe failed" in machine.kubectl("events", "--for=pod/deaf"))
 
 
+@pytest.mark.ci_root(only=["lived-in-user"])
 def test_a_service_survives_a_killed_node(machine):
     machine.until(lambda: machine.kubectl("label", "nodes", "node-2", "node-3", "mortal=yes"))
     machine.apply(deployment("moving"), service("moving", "moving"))
@@ -217,6 +227,7 @@ def test_a_service_survives_a_killed_node(machine):
     machine.expect("moving", "moving")
 
 
+@pytest.mark.ci_root
 def test_the_machine_s_servers_get_their_ports_back_after_a_pause(machine):
     """This comes last, because a failure leaves the servers stopped."""
     machine.servers.stop()

@@ -13,8 +13,6 @@ import pytest
 from tests.places.catalog import PLACES
 from tests.places.visit import obstacle, visit
 
-pytestmark = pytest.mark.slow
-
 WORKLOADS = Path(__file__).with_name("shop.yaml")
 DENY_ALL = """
 {apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny-all},
@@ -110,6 +108,7 @@ def shop(request):
         assert "podling-pod-" not in shop.run("podling down --purge; ls /tmp")
 
 
+@pytest.mark.ci_root(only=["container-user*", "ubuntu*"])
 def test_each_pod_has_its_own_ports_also_as_another_user(shop):
     counts = shop.field("pods", ".items[*].status.containerStatuses[0].restartCount")
     assert counts == "0 0 0 0"
@@ -118,6 +117,7 @@ def test_each_pod_has_its_own_ports_also_as_another_user(shop):
     assert "share their ports" not in shop.said
 
 
+@pytest.mark.ci_root(only=["container-user*", "ubuntu*"])
 def test_each_pod_s_localhost_is_not_the_machine_s(shop):
     assert "exit code 7" in shop.run("""
         python -m http.server 8099 >/dev/null 2>&1 &
@@ -126,11 +126,13 @@ def test_each_pod_s_localhost_is_not_the_machine_s(shop):
         ! k exec sleeper -- curl -s localhost:8099""")
 
 
+@pytest.mark.ci_root(only=["container-user*", "ubuntu*"])
 @pytest.mark.skipif(not shutil.which("busybox"), reason="needs busybox")
 def test_each_pod_has_the_programs_of_its_stand_in_also_as_another_user(shop):
     assert "/image/bin/httpd" in shop.run("k exec sleeper -c tools -- sh -c 'command -v httpd'")
 
 
+@pytest.mark.ci_root(only=["container-user*", "ubuntu*"])
 @pytest.mark.parametrize("variables", ["", "-u LOCALDOMAIN -u RES_OPTIONS"], ids=["libc", "bare"])
 def test_each_pod_resolves_short_names(shop, variables):
     for pod in ("sleeper", "db-0"):
@@ -138,11 +140,13 @@ def test_each_pod_resolves_short_names(shop, variables):
         assert shop.run(f"k exec {pod} -- {command}").split() == shop.expected_addresses()
 
 
+@pytest.mark.ci_root(only=["container-user*", "ubuntu*"])
 def test_each_pod_leaves_an_absolute_name_as_it_is(shop):
     shop.run("k exec sleeper -- getent ahosts web.shop web.shop.svc.cluster.local.")
     assert "exit code 2" in shop.run("! k exec sleeper -- getent ahosts web.shop.")
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("file", ["go names.go", "node names.js", "java Names.java"])
 def test_other_languages_resolve_them_too(shop, file):
     language, source = file.split()
@@ -156,6 +160,7 @@ def test_other_languages_resolve_them_too(shop, file):
     assert shop.run(f"k exec db-0 -- {command} {NAMES}").split() == shop.expected_addresses()
 
 
+@pytest.mark.ci_root(only=["container-user*", "ubuntu*"])
 def test_each_pod_obeys_a_policy_through_a_service(shop):
     assert "Warning" not in shop.run("k apply -f -", DENY_ALL)
     for pod in ("sleeper", "db-0"):
@@ -166,6 +171,7 @@ def test_each_pod_obeys_a_policy_through_a_service(shop):
     assert shop.run(f"k exec -i sleeper -- python - {web}", SEND_ON_COPIES) == "refused\n" * 3
 
 
+@pytest.mark.ci_root
 def test_below_another_listener_the_user_is_told_and_no_pod_is_ready_by_mistake():
     with opened("wsl-mirrored") as shop:
         assert "pods share their ports" in shop.said

@@ -21,7 +21,7 @@ PATIENCE_SECONDS = 300
 QUIET = "--output=jsonpath={''}"
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.ci_root,
     pytest.mark.timeout(3 * PATIENCE_SECONDS),
     pytest.mark.skipif(not UNPACKED.exists(), reason="needs .ci/install"),
 ]

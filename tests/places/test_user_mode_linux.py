@@ -18,8 +18,8 @@ from tests.twin.nodes import image
 from tests.waiting import eventually
 
 pytestmark = [
+    pytest.mark.release,
     pytest.mark.e2e,
-    pytest.mark.slow,
     pytest.mark.skipif(not shutil.which("linux.uml"), reason="needs the package user-mode-linux"),
 ]
 

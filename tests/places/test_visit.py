@@ -14,7 +14,8 @@ from tests.places.bundle import CHECKOUT
 from tests.places.catalog import PLACES
 from tests.places.visit import visit
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci_root
+
 
 LIVED_IN = [name for name, place in PLACES.items() if place.is_lived_in]
 

@@ -41,7 +41,7 @@ def wheel(tmp_path_factory):
     return build(source, "wheel", scratch / "wheel")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_wheel_of_the_sdist_has_every_file_and_the_version(wheel):
     floors = ("aiokit", "kube", "controlplane", "node", "proxy")
     tracked = {f"podling/{name}" for name in run("git", "ls-files", *floors, cwd=ROOT).split()}
@@ -66,7 +66,7 @@ def without_links(tmp_path_factory):
     return source
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_a_source_without_symbolic_links_gives_the_same_wheel(wheel, without_links, tmp_path):
     def package(built):
         with zipfile.ZipFile(built) as archive:
@@ -75,7 +75,7 @@ def test_a_source_without_symbolic_links_gives_the_same_wheel(wheel, without_lin
     assert package(build(without_links, "wheel", tmp_path)) == package(wheel)
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_a_checkout_without_symbolic_links_can_be_imported(without_links):
     code = "from podling.kube import kinds; print(kinds.__file__, kinds.POD.plural)"
     printed = run(sys.executable, "-B", "-c", code, cwd=without_links)
@@ -122,8 +122,8 @@ def runs_a_pod(python, directory):
         command("down", "--purge")
 
 
+@pytest.mark.ci_root
 @pytest.mark.e2e
-@pytest.mark.slow
 def test_the_wheel_runs_a_pod(wheel, tmp_path):
     """It borrows the dependencies of the tests, so that nothing is downloaded."""
     run(sys.executable, "-m", "venv", "--without-pip", tmp_path / "venv")
@@ -135,7 +135,7 @@ def test_the_wheel_runs_a_pod(wheel, tmp_path):
     runs_a_pod(tmp_path / "venv/bin/python", tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("source", ["wheel", "git"])
 def test_pip_installs_it_for_the_python_of_the_system(wheel, tmp_path, source):

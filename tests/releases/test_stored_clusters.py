@@ -38,6 +38,9 @@ def assert_whole(podling, release):
     assert (finished["state"]["terminated"]["exitCode"], finished["restartCount"]) == (0, 0)
 
 
+@pytest.mark.timeout(600)
+@pytest.mark.also_as_root(only=["3fcbfcc7", "b2aa0b54"])
+@pytest.mark.ci
 @pytest.mark.parametrize("release", RELEASES)
 def test_a_cluster_directory_opens(podling, release):
     podling.root.mkdir(mode=0o700)
@@ -96,7 +99,7 @@ def assert_other_formats_are_in_force(podling, release):
     podling("up", "--config", str(RELEASES[release] / "config.yaml"))
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 @pytest.mark.parametrize("path", sorted(record.HERE.glob("*/backup.tar.gz.enc")))
 def test_a_backup_with_a_passphrase_is_restored(podling, path, tmp_path):
     (tmp_path / "passphrase").write_text(record.PASSPHRASE)
@@ -104,19 +107,21 @@ def test_a_backup_with_a_passphrase_is_restored(podling, path, tmp_path):
     assert_whole(podling, path.parent.name)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("release", BACKUPS)
 def test_a_backup_is_restored(podling, release):
     podling("up", f"--restore={RELEASES[release] / 'backup.tar.gz'}", "--nodes=0")
     assert_whole(podling, release)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("path", sorted(record.HERE.glob("*/machines.json")))
 def test_a_roster_of_machines_is_read(path):
     (machine,) = roster.load(Layout(path.parent)).machines
     assert (machine.name, machine.address, machine.has_replica) == ("vm1", "192.168.77.1", True)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_upgraded_cluster_says_what_begins_to_act_and_can_encrypt_its_secrets(podling):
     podling.root.mkdir(mode=0o700)
     archive = RELEASES["57fb068f"] / "cluster.tar.gz"
@@ -136,7 +141,7 @@ def test_an_upgraded_cluster_says_what_begins_to_act_and_can_encrypt_its_secrets
     assert_whole(podling, "57fb068f")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_upgraded_cluster_lists_the_network_policies_that_begin_to_act(podling, tmp_path):
     (tmp_path / "policy.json").write_text(json.dumps(policy("closed", {}, ingress=[])))
     podling("up", "--replicas=1", "--nodes=0", "--disable=mesh")
@@ -150,7 +155,7 @@ def test_an_upgraded_cluster_lists_the_network_policies_that_begin_to_act(podlin
     assert advice not in podling("up")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_encrypted_backup_of_format_2_is_restored(podling, tmp_path):
     (tmp_path / "passphrase").write_text("fixture")
     backup = record.HERE / "formats" / "backup-2.tar.gz.enc"
@@ -159,7 +164,7 @@ def test_an_encrypted_backup_of_format_2_is_restored(podling, tmp_path):
     assert_whole(podling, "57fb068f")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_webhook_that_keeps_an_upgraded_cluster_from_starting_is_named(podling, tmp_path):
     everything = dict.fromkeys(("apiGroups", "apiVersions", "operations", "resources"), ("*",))
     webhook = {

@@ -20,7 +20,6 @@ from tests.waiting import until
 
 EVERYTHING = os.environ.get("TWIN") == "all"
 MARKS = [
-    pytest.mark.slow,
     pytest.mark.timeout(7200 if EVERYTHING else 900),
     pytest.mark.skipif(not referee.PROGRAMS, reason=f"${referee.VARIABLE} is not set"),
 ]

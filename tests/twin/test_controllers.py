@@ -27,6 +27,7 @@ SAMPLE = """
 SAMPLE_SEEDS = range(2000, 2010)
 
 
+@pytest.mark.ci_root
 async def test_a_sample_agrees():
     by_name = {each.script.__name__: each for each in written()}
     scenarios = [by_name[name] for name in SAMPLE.split()]
@@ -35,12 +36,14 @@ async def test_a_sample_agrees():
         assert not await report(comparison, scenarios)
 
 
+@pytest.mark.release
 @if_everything
 async def test_all_written_scenarios_agree():
     async with comparing() as comparison:
         assert not await report(comparison, written())
 
 
+@pytest.mark.release
 @if_everything
 async def test_new_seeds_agree():
     first = int.from_bytes(os.urandom(4))

@@ -1,9 +1,13 @@
 """What generated scenarios have found, with the results of the real programs."""
 
+import pytest
+
 from tests.twin.generator import BARE, PARALLEL
 from tests.twin.objects import HOLD, meta, nodes, stateful_set
 from tests.twin.simulation import play
 from tests.twin.steps import Scenario, become, create, delete, set_image
+
+pytestmark = pytest.mark.ci
 
 
 def after(*steps):

@@ -9,6 +9,8 @@ from tests.twin.scenarios.volumes import claim_of_an_in_tree_provisioner
 from tests.twin.simulation import play
 from tests.twin.steps import Scenario
 
+pytestmark = pytest.mark.ci
+
 
 def after(scenario, steps=None):
     """Return the stage after all steps of a scenario, or after its first ones."""

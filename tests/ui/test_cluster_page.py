@@ -34,6 +34,7 @@ def leader_of(page):
     return leaders.get_attribute("data-replica")
 
 
+@pytest.mark.ci
 @pytest.mark.podling(fresh=True, replicas=3, nodes=0)
 def test_a_killed_leader_is_replaced_and_a_lost_quorum_is_shown(browser, podling_cluster):
     with shown(podling_cluster) as link, opened(browser, link) as page:
@@ -58,7 +59,7 @@ def test_a_killed_leader_is_replaced_and_a_lost_quorum_is_shown(browser, podling
         assert serious_violations(page) == []
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, replicas=3, nodes=2)
 def test_pods_move_off_a_killed_node_while_a_replica_is_cut_off(browser, podling_cluster):
     create_web(podling_cluster, 4)
@@ -79,7 +80,7 @@ def test_pods_move_off_a_killed_node_while_a_replica_is_cut_off(browser, podling
         expect(page.locator(".story")).to_contain_text("node-2 is Ready")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_only_members_are_targets_and_read_only_has_no_buttons_or_routes(browser, podling_cluster):
     with shown(podling_cluster) as link, opened(browser, link) as page:
         expect(page.get_by_role("button", name="Kill replica-1")).to_be_visible()
@@ -95,7 +96,7 @@ def test_only_members_are_targets_and_read_only_has_no_buttons_or_routes(browser
     assert podling_cluster.chaos.list() == ()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_user_without_rights_is_told_so(browser, podling_namespace):
     flags = "--kubeconfig", podling_namespace.kubeconfig_for("default")
     with shown(podling_namespace.cluster, *flags) as link, opened(browser, link) as page:
@@ -103,7 +104,7 @@ def test_a_user_without_rights_is_told_so(browser, podling_namespace):
         expect(page.get_by_role("main")).to_contain_text("forbidden")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(nodes=0, hollow_nodes=30)
 def test_many_nodes_in_memory_have_a_map_and_no_raft(browser, podling_api):
     create_web(podling_api, 30)

@@ -8,7 +8,7 @@ from playwright.sync_api import expect
 from podling.tools.ui.export_of_test import Recording
 from tests.ui.browser import opened, serious_violations
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e]
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 START = 1_800_000_000
 MARKUP = "<img src=x></script>"

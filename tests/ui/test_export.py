@@ -48,7 +48,7 @@ def test_data_cannot_end_its_element():
     assert not re.search(r"^(import|export) ", page, re.MULTILINE)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.e2e
 def test_each_failed_test_leaves_its_own_writes_with_their_causes(tmp_path):
     with inner_pytest(tmp_path, TESTS, "--podling-timeline", "timelines") as (inner, _):
@@ -65,7 +65,7 @@ def test_each_failed_test_leaves_its_own_writes_with_their_causes(tmp_path):
         assert (created[kind]["cause"], created[kind]["inferred"]) == (created[cause]["id"], False)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.e2e
 def test_a_file_that_cannot_be_written_is_an_error_of_one_line(podling_api, tmp_path):
     place = ["--dir", podling_api.directory, "--kubeconfig", podling_api.kubeconfig]
@@ -75,7 +75,7 @@ def test_a_file_that_cannot_be_written_is_an_error_of_one_line(podling_api, tmp_
     assert re.fullmatch(r".*cannot write .*: No such file or directory\n", done.stderr)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.e2e
 def test_the_cluster_does_not_have_to_wait_for_a_slow_filter(podling_api, tmp_path):
     """The filter ends the cluster, which stands for any timeout that it could cause."""

@@ -10,7 +10,7 @@ from podling.kube.client.transport import TransportError
 from podling.tools.ui import session
 from podling.tools.ui.views import all_endpoints, traffic
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 ROUTES = """
 apiVersion: apiextensions.k8s.io/v1

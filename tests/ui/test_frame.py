@@ -13,6 +13,7 @@ from tests.ui.browser import opened, serious_violations, shown
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.ci
 def test_every_view_is_reached_by_keyboard_and_accessible_while_empty(browser, podling_api):
     with shown(podling_api) as link, opened(browser, link) as page:
         for title in ("Workloads", "Timeline", "Traffic", "Cluster"):
@@ -23,7 +24,7 @@ def test_every_view_is_reached_by_keyboard_and_accessible_while_empty(browser, p
         assert serious_violations(page) == []
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_terminal_stays_quiet_while_the_cluster_is_down(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as broken:
         cluster = {"server": f"http://127.0.0.1:{broken.getsockname()[1]}"}

@@ -41,6 +41,7 @@ async def test_the_link_for_the_browser_works_once(links):
     assert [await status(links.once), await status(links.once)] == [302, 403]
 
 
+@pytest.mark.ci
 @abilities.needs(abilities.OTHER_USERS)
 async def test_another_user_cannot_take_the_link_for_the_browser(links):
     """It is in the browser's arguments, and the browser takes a while to start."""

@@ -49,6 +49,7 @@ def steps(page, text):
     return chain.get_by_role("listitem").filter(has_text=re.compile(text))
 
 
+@pytest.mark.ci
 def test_scaling_a_deployment_leads_to_pods_bindings_and_endpoints(browser, podling_api):
     podling_api.apply(WEB)
     podling_api.apply(SERVICE)
@@ -69,7 +70,7 @@ def test_scaling_a_deployment_leads_to_pods_bindings_and_endpoints(browser, podl
         assert serious_violations(page) == []
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_markup_stays_text_and_secrets_stay_hidden_also_in_the_export(
     browser, podling_api, tmp_path
 ):
@@ -104,7 +105,7 @@ def test_markup_stays_text_and_secrets_stay_hidden_also_in_the_export(
         assert [each for each in (*PASSWORDS, *PASSWORDS.values()) if each in text] == []
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_loop_of_creations_and_deletions_stands_out(browser, podling_api):
     maps = "/api/v1/namespaces/default/configmaps"
     with shown(podling_api) as link, opened(browser, f"{link}#/timeline") as page:
@@ -115,7 +116,7 @@ def test_a_loop_of_creations_and_deletions_stands_out(browser, podling_api):
         expect(writes(page, "keeps changing")).to_have_count(16)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_busy_object_stands_out_and_the_slider_shows_its_past(browser, podling_api):
     with shown(podling_api) as link, opened(browser, f"{link}#/timeline") as page:
         for number in range(30):
@@ -137,7 +138,7 @@ def test_a_busy_object_stands_out_and_the_slider_shows_its_past(browser, podling
         expect(writes(page).first).to_contain_text("n29 → last")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.podling(fresh=True, replicas=3, nodes=0, hollow_nodes=1)
 def test_writes_and_causes_go_on_after_the_loss_of_a_replica(browser, podling_cluster):
     cluster = podling_cluster
@@ -156,7 +157,7 @@ def test_writes_and_causes_go_on_after_the_loss_of_a_replica(browser, podling_cl
         expect(steps(page, "Pod.*bound to")).to_have_class("recorded effect")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_user_who_is_no_administrator_is_told_so(browser, podling_api):
     podling_api.kubectl("create", "serviceaccount", "guest")
     config = json.loads(podling_api.kubeconfig.read_text())

@@ -11,7 +11,7 @@ from tests.e2e.web_pods import web
 from tests.proxy.ingress.objects import ingress
 from tests.ui.browser import opened, serious_violations, shown
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.ci_root, pytest.mark.e2e]
 
 ENTRANCE = f"{PROXY_NAME_LABEL}={PROXY_NAME}"
 CALLER = """
@@ -39,7 +39,6 @@ def listed(page, service, side):
     return page.get_by_role("region", name=f"Service default/{service}").get_by_label(side)
 
 
-@pytest.mark.slow
 @pytest.mark.podling(fresh=True, replicas=1, nodes=2)
 def test_rates_errors_ejections_and_denials_are_shown(browser, podling_cluster):
     cluster, (deployment, service) = podling_cluster, web("meshed")

@@ -5,7 +5,7 @@ from playwright.sync_api import expect
 
 from tests.ui.browser import opened, serious_violations, shown
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.release, pytest.mark.e2e]
 
 PROJECTOR = {"width": 1280, "height": 720}
 

@@ -53,6 +53,7 @@ def go_to(page, link, kind, name):
     return page.get_by_role("complementary", name=f"{kind} {name}")
 
 
+@pytest.mark.ci
 def test_markup_stays_text_and_a_secret_never_reaches_the_page(browser, podling_api):
     value, received = "hunter2-hunter2", []
     about = {"kind": "ConfigMap", "name": "page", "namespace": "default"}
@@ -85,7 +86,7 @@ def test_markup_stays_text_and_a_secret_never_reaches_the_page(browser, podling_
     assert base64.b64encode(value.encode()).decode() not in traffic
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_rollout_is_followed_and_a_collapsed_owner_says_why_it_hangs(browser, podling_api):
     podling_api.pods.run(logs="serving\n")
     podling_api.apply(deployment("web", 3))
@@ -116,7 +117,7 @@ def test_a_rollout_is_followed_and_a_collapsed_owner_says_why_it_hangs(browser, 
         expect(page.get_by_text("No workloads yet")).to_be_visible()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_custom_resource_has_a_tree_while_its_definition_exists(browser, podling_api):
     with shown(podling_api) as link, opened(browser, f"{link}#/workloads") as page:
         expect(page.get_by_text("No workloads yet")).to_be_visible()
@@ -141,7 +142,7 @@ def test_a_custom_resource_has_a_tree_while_its_definition_exists(browser, podli
         expect(page.get_by_text("Nothing matches")).to_be_visible()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_user_of_one_namespace_sees_that_and_is_told_what_is_forbidden(browser, podling_api):
     podling_api.apply(deployment("web", 1))
     podling_api.kubectl(
@@ -157,7 +158,7 @@ def test_a_user_of_one_namespace_sees_that_and_is_told_what_is_forbidden(browser
         expect(page.get_by_text("You may not list pods here")).to_be_visible()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_real_logs_are_followed_through_a_crash(browser, podling_namespace):
     script = "echo run $(ls /mark | wc -l); [ -e /mark/a ] && exec sleep 999; touch /mark/a; exit 3"
     mounts = [{"name": "mark", "mountPath": "/mark"}]

@@ -1,5 +1,7 @@
 """How the tree becomes rows."""
 
+import pytest
+
 from podling.tools.ui.views.workloads.owner_summary import State
 from podling.tools.ui.views.workloads.picture import CHILDREN, PAGE, ROWS_MAX, Selection, picture
 from podling.tools.ui.views.workloads.pod_summary import RUNNING, Summary
@@ -75,6 +77,7 @@ def test_the_rows_of_a_large_cluster_are_bounded():
     assert outline(bare, page="9") == [f"p{PAGE:03}"]
 
 
+@pytest.mark.ci
 def test_nothing_is_kept_of_what_was_removed():
     tree = shop()
     for uid in list(tree.items):

@@ -118,6 +118,7 @@ def test_the_status_of_a_custom_resource_may_have_any_shape(status):
     assert owner_summary.state(owner("Shop", 1, status)).summary == owner_summary.UNKNOWN
 
 
+@pytest.mark.ci
 def test_log_lines_are_joined_across_pieces_and_cut_at_a_limit():
     lines = log_lines.Lines()
     assert lines.feed(b"2026-01-01T00:00:00.5Z \x1b[31mcaf\xc3") == []

@@ -79,7 +79,7 @@ async def test_a_slow_and_lossy_link_keeps_every_byte_of_a_stream(rig):
     assert (await asyncio.gather(send(), read_all(client)))[1] == data
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_new_connection_goes_to_an_endpoint_that_its_client_can_reach(rig):
     rig.break_link(SERVER, CLIENT, CUT)
     await rig.connect("TCP")

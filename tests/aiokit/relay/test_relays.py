@@ -147,7 +147,7 @@ async def test_connections_that_have_ended_leave_no_descriptors(relayed: Relayed
     assert set(os.listdir("/proc/self/fd")) <= before
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_listener_rests_while_there_are_no_descriptors(
     relayed: Relayed, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -163,7 +163,7 @@ async def test_a_listener_rests_while_there_are_no_descriptors(
     assert await read_all(await relayed.accept()) == b""
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_an_endpoint_that_does_not_answer_is_reported_and_skipped(relayed: Relayed) -> None:
     with listen(HOST, 0, "TCP") as full:
         full.listen(0)
@@ -199,7 +199,7 @@ async def test_a_flood_of_one_listener_leaves_room_for_another() -> None:
         stack.enter_context((await loop.sock_accept(server))[0])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_last_endpoint_is_waited_for_while_its_backlog_is_full() -> None:
     loop, relays = asyncio.get_running_loop(), Relays("test")
     async with asyncio.timeout(60), AsyncExitStack() as stack:

@@ -101,7 +101,8 @@ async def test_the_longest_silent_flow_gives_up_its_socket(rig: Rig) -> None:
     assert len(set(rig.sources[::2])) == 1
 
 
-@pytest.mark.parametrize("clients", [601, pytest.param(5001, marks=pytest.mark.slow)])
+@pytest.mark.ci
+@pytest.mark.parametrize("clients", [601, pytest.param(5001, marks=pytest.mark.release)])
 async def test_many_clients_keep_their_endpoints_and_source_ports(rig: Rig, clients: int) -> None:
     with file_limit(16384):
         first = await rig.ask_from_many(clients)

@@ -158,7 +158,7 @@ def server() -> Iterator[Server]:
         runner.run(running.__aexit__(None, None, None))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("what", TEXTS)
 def test_any_text_gets_a_status(server: Server, what: str) -> None:
     texts, request_with = TEXTS[what]

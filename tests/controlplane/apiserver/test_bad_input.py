@@ -18,7 +18,7 @@ from tests.controlplane.apiserver.catalogue import CATALOGUE
 from tests.controlplane.apiserver.custom_resources.definitions import crontab, define, definition
 from tests.controlplane.apiserver.smallest import smallest
 
-pytestmark = pytest.mark.whole_api
+pytestmark = [pytest.mark.release, pytest.mark.whole_api]
 
 TEMPLATE: Object = {
     "metadata": {"labels": {"app": "web"}},
@@ -123,7 +123,6 @@ def encode(value: Any, rng: random.Random) -> bytes:
     return body
 
 
-@pytest.mark.slow
 async def test_damaged_requests_for_a_custom_kind_get_a_status(api: Api) -> None:
     await define(api)
     resource = api.core.catalogue.find("stable.example.com", "v1", "crontabs")
@@ -131,7 +130,6 @@ async def test_damaged_requests_for_a_custom_kind_get_a_status(api: Api) -> None
     await check_damaged_requests(api, resource)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("resource", tuple(CATALOGUE), ids=lambda each: each.kind.resource)
 async def test_damaged_requests_get_a_status(api: Api, resource: Resource) -> None:
     await check_damaged_requests(api, resource)
@@ -168,7 +166,6 @@ async def check_damaged_requests(api: Api, resource: Resource) -> None:
             await api.post(kind.path(namespace), body_of(kind, "good"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("resource", tuple(CATALOGUE), ids=lambda each: each.kind.resource)
 async def test_objects_that_lack_a_part_get_a_status(api: Api, resource: Resource) -> None:
     kind = resource.kind

@@ -198,7 +198,7 @@ async def test_an_object_is_counted_with_its_defaults() -> None:
     assert "must not have more than 3000 values" in reply.json["message"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_an_object_that_has_too_many_values_can_be_made_smaller(api: Api) -> None:
     """It may come from another API server on the same store."""
     data = {f"k{n}": "v" for n in range(MANY + 1)}

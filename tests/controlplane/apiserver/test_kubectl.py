@@ -46,6 +46,7 @@ async def kubectl(tmp_path: Path) -> AsyncIterator[Kubectl]:
         yield Kubectl(PROGRAM, server.kubeconfig(tmp_path / "kubeconfig"), home)
 
 
+@pytest.mark.ci
 async def test_apply_creates_changes_and_leaves_alone(kubectl: Kubectl) -> None:
     created = await kubectl("apply", "-f", "-", stdin=DEPLOYMENT)
     assert created.splitlines() == ["deployment.apps/web created", "service/web created"]
@@ -57,7 +58,7 @@ async def test_apply_creates_changes_and_leaves_alone(kubectl: Kubectl) -> None:
     assert await kubectl("get", "deployment", "web", "-o", image) == "nginx:2"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_get_prints_the_servers_tables(kubectl: Kubectl) -> None:
     await kubectl("apply", "-f", "-", stdin=DEPLOYMENT)
     lines = (await kubectl("get", "deploy,svc")).splitlines()
@@ -68,7 +69,7 @@ async def test_get_prints_the_servers_tables(kubectl: Kubectl) -> None:
     assert "deployment.apps/web" in everything
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_describe_label_scale_delete(kubectl: Kubectl) -> None:
     await kubectl("apply", "-f", "-", stdin=DEPLOYMENT)
     assert "RollingUpdate" in await kubectl("describe", "deployment", "web")
@@ -83,6 +84,7 @@ async def test_describe_label_scale_delete(kubectl: Kubectl) -> None:
     assert await kubectl("get", "deployment", "web", "--ignore-not-found") == ""
 
 
+@pytest.mark.ci
 async def test_create_sends_protobuf(kubectl: Kubectl) -> None:
     await kubectl("create", "deployment", "web", "--image=nginx", "--replicas=3")
     await kubectl("create", "namespace", "shop")
@@ -95,6 +97,7 @@ async def test_create_sends_protobuf(kubectl: Kubectl) -> None:
     ] == "127.9."
 
 
+@pytest.mark.ci
 async def test_api_resources_and_explain_what_is_served(kubectl: Kubectl) -> None:
     resources = await kubectl("api-resources", "-o", "name")
     assert {"pods", "deployments.apps", "leases.coordination.k8s.io"} <= set(resources.split())
@@ -103,6 +106,7 @@ async def test_api_resources_and_explain_what_is_served(kubectl: Kubectl) -> Non
     assert "apiserver_request_total" in await kubectl("get", "--raw", "/metrics")
 
 
+@pytest.mark.ci
 async def test_get_watch_shows_changes(kubectl: Kubectl) -> None:
     await kubectl("create", "configmap", "one", "--from-literal=a=1")
     watching = await kubectl.start("get", "configmaps", "-w")
@@ -120,7 +124,7 @@ async def test_get_watch_shows_changes(kubectl: Kubectl) -> None:
         await watching.communicate()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_wait_for_deletion(kubectl: Kubectl) -> None:
     await kubectl("create", "configmap", "one")
     await kubectl(
@@ -141,7 +145,7 @@ async def test_wait_for_deletion(kubectl: Kubectl) -> None:
         await waiting.communicate()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_mistakes_are_explained(kubectl: Kubectl) -> None:
     code, _, errors = await kubectl.run("get", "pod", "nobody")
     assert (code, errors) == (1, 'Error from server (NotFound): pods "nobody" not found\n')
@@ -156,7 +160,7 @@ async def test_mistakes_are_explained(kubectl: Kubectl) -> None:
     assert (code, "may not be deleted" in errors) == (1, True)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_diff_and_dry_run_change_nothing(kubectl: Kubectl) -> None:
     await kubectl("apply", "-f", "-", stdin=DEPLOYMENT)
     await kubectl("apply", "--dry-run=server", "-f", "-", stdin=DEPLOYMENT.replace("nginx", "n:2"))
@@ -181,7 +185,7 @@ subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: bob}]
 """
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_reconcile_changes_what_can_i_lists(kubectl: Kubectl) -> None:
     for verb, options, expected in (
         ("get", (), {"get"}),

@@ -24,7 +24,7 @@ from tests.controlplane.apiserver.catalogue import CATALOGUE
 from tests.controlplane.apiserver.custom_resources.definitions import until
 from tests.controlplane.apiserver.largest import largest
 
-pytestmark = pytest.mark.whole_api
+pytestmark = [pytest.mark.release, pytest.mark.whole_api]
 
 RESOURCES = tuple(CATALOGUE)
 CHANGES: dict[str, Callable[[str], Any]] = {
@@ -43,7 +43,6 @@ NOT_IN_PROTOBUF = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("resource", RESOURCES, ids=lambda each: each.kind.resource)
 async def test_the_largest_object_is_kept_whole(api: Api, resource: Resource) -> None:
     kind, sent = resource.kind, largest(resource.kind)
@@ -62,7 +61,6 @@ async def test_the_largest_object_is_kept_whole(api: Api, resource: Resource) ->
     assert list(lost(created, decoded, NOT_IN_PROTOBUF.get(kind.kind, ()))) == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("resource", RESOURCES, ids=lambda each: each.kind.resource)
 async def test_what_changes_nothing_writes_nothing(api: Api, resource: Resource) -> None:
     kind, sent = resource.kind, largest(resource.kind)
@@ -80,7 +78,6 @@ async def test_what_changes_nothing_writes_nothing(api: Api, resource: Resource)
     assert (await api.apply(path, sent)).json == applied.json
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("resource", RESOURCES, ids=lambda each: each.kind.resource)
 async def test_a_patch_changes_what_it_names(api: Api, resource: Resource) -> None:
     kind, sent = resource.kind, largest(resource.kind)

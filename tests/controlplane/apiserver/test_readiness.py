@@ -35,6 +35,7 @@ async def test_readyz_names_the_error_of_the_store(api: Api) -> None:
         assert (await api.get(path)).status == 200
 
 
+@pytest.mark.ci
 async def test_without_a_quorum_a_server_is_alive_but_not_ready() -> None:
     store = PartitionedStorage()
     async with running_api(store) as api:

@@ -63,7 +63,7 @@ async def first_rescale(world: World) -> str:
             "value",
             ["4"],
             "4; reason: Deployment metric load",
-            marks=pytest.mark.slow,
+            marks=pytest.mark.release,
         ),
         (
             "External",
@@ -93,7 +93,7 @@ async def test_an_autoscaler_follows_the_metrics_of_an_adapter(
         assert "verb=get" in extension.last(f"/apis/{path}/load").query.values()
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 async def test_an_autoscaler_scales_to_zero_and_back(tmp_path: Path) -> None:
     extension, path = Extension(tmp_path), f"/apis/{EXTERNAL}/v1beta1/namespaces/default/load"
     async with beside(extension) as world:

@@ -19,6 +19,8 @@ from podling.tools.simulate.cluster.scenarios.apps import rolled_out
 from podling.tools.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import events, simulated
 
+pytestmark = pytest.mark.release
+
 MINUTES = 60.0
 
 
@@ -65,7 +67,6 @@ def reasons(obj: Object) -> list[str]:
     return [one.get("reason") for one in obj["status"].get("conditions") or ()]
 
 
-@pytest.mark.slow
 @simulated()
 async def test_bad_input_is_reported_and_comes_to_rest(user: User) -> None:
     await user.create(DEPLOYMENT, "web", workload("web"))
@@ -88,7 +89,6 @@ async def test_bad_input_is_reported_and_comes_to_rest(user: User) -> None:
         await asyncio.wait_for(user.evict(meta.name(bystanders[0])), 1 * MINUTES)
 
 
-@pytest.mark.slow
 @simulated()
 async def test_what_a_quota_refuses_is_reported_and_created_when_it_is_lifted(user: User) -> None:
     none = dict.fromkeys(("count/replicasets.apps", "persistentvolumeclaims"), "0")
@@ -106,7 +106,6 @@ async def test_what_a_quota_refuses_is_reported_and_created_when_it_is_lifted(us
     await user.until_condition(DEPLOYMENT, "web", "Progressing")
 
 
-@pytest.mark.slow
 @simulated()
 async def test_metrics_that_no_api_serves_are_reported(user: User) -> None:
     source = {"metric": {"name": "load"}, "target": {"type": "AverageValue", "averageValue": "1"}}

@@ -154,7 +154,7 @@ async def test_nodes_get_networks_by_their_number() -> None:
         await world.until("both have their networks", both)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_pods_of_a_silent_node_are_unready_then_replaced() -> None:
     async with running() as world, TaskSet("agents") as tasks:
         agents = Agents(world, tasks)
@@ -213,7 +213,7 @@ async def test_pods_of_a_silent_node_are_unready_then_replaced() -> None:
         await world.until("the node is as before", healed)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_nobody_is_evicted_while_every_node_is_silent() -> None:
     async with running() as world, TaskSet("agents") as tasks:
         agents = Agents(world, tasks)
@@ -298,7 +298,7 @@ async def test_slices_that_lost_their_owner_are_replaced() -> None:
         await world.until("another has taken its place", replaced)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_custom_objects_go_with_their_owners_and_their_namespace() -> None:
     async with running() as world:
         await world.client.create(kinds.CUSTOM_RESOURCE_DEFINITION, definition())

@@ -30,7 +30,8 @@ def stays(user: User, pod: Object) -> bool:
     return meta.uid(user.state.get(POD, "db-0")) == meta.uid(pod)
 
 
-@pytest.mark.parametrize("grace", [0, pytest.param(30, marks=pytest.mark.slow)])
+@pytest.mark.ci
+@pytest.mark.parametrize("grace", [0, pytest.param(30, marks=pytest.mark.release)])
 @two_nodes
 async def test_a_stateful_set_waits_for_the_word_of_the_node(user: User, grace: int) -> None:
     template = specs.template("db", terminationGracePeriodSeconds=grace)
@@ -41,6 +42,7 @@ async def test_a_stateful_set_waits_for_the_word_of_the_node(user: User, grace: 
     await user.until("it is replaced", lambda: user.ready("db-0") and not stays(user, pod))
 
 
+@pytest.mark.ci
 @two_nodes
 async def test_a_bare_pod_with_a_claim_waits_for_the_out_of_service_taint(user: User) -> None:
     await user.create(PERSISTENT_VOLUME_CLAIM, "data", specs.claim())
@@ -52,6 +54,7 @@ async def test_a_bare_pod_with_a_claim_waits_for_the_out_of_service_taint(user: 
     await user.until_count(POD, "db-0", 0)
 
 
+@pytest.mark.ci
 @two_nodes
 async def test_deleting_the_node_object_is_no_proof_while_its_machine_runs(user: User) -> None:
     await user.create(STATEFUL_SET, "db", specs.workload("db"))
@@ -63,6 +66,7 @@ async def test_deleting_the_node_object_is_no_proof_while_its_machine_runs(user:
     await user.until("it is replaced", lambda: user.ready("db-0") and not stays(user, pod))
 
 
+@pytest.mark.ci
 @two_nodes
 async def test_the_silence_of_a_node_that_podling_does_not_run_is_no_proof(user: User) -> None:
     status = {

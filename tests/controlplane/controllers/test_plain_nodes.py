@@ -134,7 +134,7 @@ async def test_a_namespace_counts_no_contents_while_it_has_pods(user: User) -> N
     await user.until_condition(kinds.NAMESPACE, "old", "NamespaceContentRemaining", "False")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @without_kubelets
 async def test_a_pod_waits_silently_for_its_resource_claim_which_is_made_again(user: User) -> None:
     wanted = [{"name": "gpu", "resourceClaimTemplateName": "gpu"}]

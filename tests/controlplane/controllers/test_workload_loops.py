@@ -44,7 +44,7 @@ async def test_a_deployment_gets_its_pods_and_says_so() -> None:
         assert len(await world.list(kinds.POD)) == 3
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_new_template_rolls_out_and_back_again() -> None:
     async with running() as world:
         world.run_pods()
@@ -68,6 +68,7 @@ async def test_a_new_template_rolls_out_and_back_again() -> None:
         assert numbers == {"2", "3"}
 
 
+@pytest.mark.ci
 async def test_a_broken_template_stops_at_what_may_be_unavailable() -> None:
     async with running() as world:
         world.run_pods()

@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from podling.kube.kinds import CRON_JOB, JOB, POD, STATEFUL_SET
 from podling.kube.kinds import POD_DISRUPTION_BUDGET as BUDGET
 from podling.kube.objects import meta
@@ -12,6 +14,7 @@ from tests.controlplane.controllers.simulated import events, simulated
 WEB = {"labels": {"app": "web"}}
 
 
+@pytest.mark.ci
 @simulated()
 async def test_a_stateful_set_leaves_foreign_pods_alone_and_reports_until_it_is_gone(
     user: User,
@@ -29,6 +32,7 @@ async def test_a_stateful_set_leaves_foreign_pods_alone_and_reports_until_it_is_
     assert not events(user, "web", "FailedCreate")
 
 
+@pytest.mark.ci
 @simulated()
 async def test_a_new_schedule_waits_for_its_next_time(user: User) -> None:
     await user.create(CRON_JOB, "web", specs.cron_job("0 9 * * *", successfulJobsHistoryLimit=0))

@@ -21,7 +21,8 @@ from tests.controlplane.raft.simulation import Simulation
 STEPS = 4000
 
 
-@pytest.mark.parametrize("seeds", [30, pytest.param(120, marks=pytest.mark.slow)])
+@pytest.mark.ci
+@pytest.mark.parametrize("seeds", [30, pytest.param(120, marks=pytest.mark.release)])
 def test_invariants_hold_under_many_seeds(seeds: int) -> None:
     happened: Counter[str] = Counter()
     for seed in range(seeds):
@@ -127,7 +128,7 @@ FIRST_SEEDS = {
 """Where to begin, to keep the test short; a few thousand seeds in a row find each."""
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("inject", FIRST_SEEDS, ids=lambda inject: inject.__name__)
 def test_an_injected_bug_is_found(
     inject: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch

@@ -90,6 +90,7 @@ def size_of(folder: Path) -> int:
     return size
 
 
+@pytest.mark.ci
 async def test_the_stream_goes_on_where_it_broke(
     tmp_path: Path, ways: dict[int, BreakingWay], caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -41,7 +41,7 @@ async def test_reads_are_linearizable_on_every_replica(group: Group) -> None:
         assert group.ledgers[reader].commands[-1] == b"%d" % number
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_all_survives_a_restart_of_every_member(group: Group) -> None:
     for number in range(20):
         await (await group.leader()).propose(b"%d" % number)
@@ -53,6 +53,7 @@ async def test_all_survives_a_restart_of_every_member(group: Group) -> None:
     assert len(await group.equal()) == 21
 
 
+@pytest.mark.ci
 async def test_a_follower_gets_a_snapshot_over_the_wire(group: Group) -> None:
     group.settings |= {"snapshot_count": 20, "catch_up_entries": 5}
     await group.stop()
@@ -69,7 +70,7 @@ async def test_a_follower_gets_a_snapshot_over_the_wire(group: Group) -> None:
     assert group.ledgers[away].restored >= 1
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_stopping_the_leader_costs_no_write(group: Group) -> None:
     leader = await group.leader_id()
     survivors = [replica for number, replica in group.replicas.items() if number != leader]

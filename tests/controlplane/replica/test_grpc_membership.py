@@ -46,7 +46,7 @@ async def removed(group: Group, number: int) -> None:
     await group.replicas.pop(number).stop()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_member_that_was_added_finds_the_cluster_and_gets_a_snapshot(
     group: Group, peers: Peers
 ) -> None:
@@ -105,6 +105,7 @@ async def test_a_leader_that_removes_itself_ends_and_the_others_go_on(group: Gro
     assert await group.equal() == [b"before", b"after"]
 
 
+@pytest.mark.ci
 async def test_a_member_finds_those_who_came_while_it_was_away(group: Group) -> None:
     group.settings["strict_reconfiguration"] = False
     await group.stop()

@@ -4,6 +4,8 @@ import asyncio
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.controlplane.replica.group import PATIENCE, QUICK_ELECTIONS, Group
 from tests.controlplane.replica.linked_peers import Peers
 from tests.waiting import until
@@ -11,6 +13,7 @@ from tests.waiting import until
 ROOT = Path(__file__).resolve().parents[3]
 
 
+@pytest.mark.ci
 async def test_nothing_acknowledged_is_lost_when_the_leader_is_killed(tmp_path: Path) -> None:
     certificates = tmp_path / "certificates"
     peers = Peers.create(certificates)

@@ -93,7 +93,7 @@ async def test_a_member_joins_and_gets_all_that_was_written(tmp_path: Path) -> N
         await all_know(group, 1, 2, 3, 4)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_cluster_grows_from_one_to_five_and_shrinks_again(tmp_path: Path) -> None:
     async with changing_group(tmp_path, size=1) as (group, _):
         for number in range(2, 6):
@@ -392,7 +392,7 @@ async def test_a_member_that_was_away_while_all_others_were_replaced_finds_them(
         await all_know(group, *sorted([away, 4, 5]))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_nothing_is_lost_while_members_change_under_load(tmp_path: Path) -> None:
     async with changing_group(tmp_path, **SMALL_LOG) as (group, _), TaskSet("load") as tasks:
         written: list[bytes] = []

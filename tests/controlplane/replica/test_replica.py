@@ -109,7 +109,7 @@ async def test_a_follower_that_was_away_too_long_gets_a_snapshot(tmp_path: Path)
         assert len(await group.equal()) == 101
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_restart_from_a_snapshot_finds_the_same_state(tmp_path: Path) -> None:
     settings = {"snapshot_count": 20, "catch_up_entries": 5}
     async with memory_group(tmp_path, **settings) as (group, _):

@@ -90,7 +90,7 @@ async def test_members_are_upgraded_one_after_another_and_no_write_is_lost(
     await until(lambda: spoken(group, 1) == {2: wire.VERSION, 3: wire.VERSION}, "all new")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_members_are_not_changed_before_all_know_how(upgrading: Upgrading) -> None:
     group = upgrading.group
     await upgrading.upgrade(2)
@@ -106,7 +106,7 @@ async def test_members_are_not_changed_before_all_know_how(upgrading: Upgrading)
     assert await group.equal() == [b"welcome"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_who_cannot_read_a_snapshot_gets_it_when_it_is_upgraded(
     upgrading: Upgrading, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -57,7 +57,7 @@ async def test_a_pod_waits_for_all_that_its_claim_needs_and_leaves_its_device_to
     await world.until("its claim goes", lambda: world.gone(kinds.RESOURCE_CLAIM, meta.name(claim)))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_pods_that_are_decided_at_once_share_a_claim_but_never_a_device(world: World) -> None:
     client = world.client
     sharing = [user(f"shares{number}", resourceClaimName="claim") for number in range(4)]
@@ -84,7 +84,7 @@ async def test_pods_that_are_decided_at_once_share_a_claim_but_never_a_device(wo
     await world.until("the claim is released", is_released)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_an_unused_allocation_that_keeps_a_pod_from_every_node_is_replaced(
     world: World,
 ) -> None:
@@ -97,7 +97,7 @@ async def test_an_unused_allocation_that_keeps_a_pod_from_every_node_is_replaced
     await bound(world.client, late="n2")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("key", "spec"),
     [

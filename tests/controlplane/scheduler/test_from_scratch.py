@@ -1,5 +1,7 @@
 """After each single change, a newly started scheduler has the same cache and binds no more pods."""
 
+import pytest
+
 from podling.controlplane.scheduler.domain_counts import PodQuery
 from podling.kube.objects import meta
 from tests import manifests
@@ -71,6 +73,7 @@ def compare(bench, step):
     assert cache_of(bench.scheduler) == cache_of(fresh), step
 
 
+@pytest.mark.ci
 @on_bench("scheduler")
 def test_no_pod_waits_that_a_new_scheduler_would_bind(bench):
     pods = {name: a.pod(name, **{"labels": {}} | spec) for name, spec in WAITING.items()}

@@ -215,7 +215,7 @@ async def test_a_pod_is_not_kept_out_by_an_earlier_one_whose_deletion_was_missed
         await bound(client, db="n1")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_many_pods_are_bound_within_the_bound_of_bindings_in_flight(
     client: Client, server: Server
 ) -> None:

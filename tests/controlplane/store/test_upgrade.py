@@ -47,7 +47,7 @@ def test_today_is_the_newest_version() -> None:
     assert commands.VERSION == TODAY, "a new version: let this file upgrade to it"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_newer_commands_are_proposed_when_the_last_member_is_upgraded(
     members: Members,
 ) -> None:

@@ -132,7 +132,7 @@ def is_prefix(found: LogContents) -> bool:
     return found.entries == WHOLE.entries[: len(found.entries)]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_bit_that_flips_anywhere_is_noticed() -> None:
     data = bytearray(LOG)
     for offset in range(len(data)):
@@ -149,7 +149,7 @@ def test_a_bit_that_flips_anywhere_is_noticed() -> None:
         data[offset] ^= 1 << offset % 8
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_log_that_is_cut_anywhere_ends_there_and_says_so() -> None:
     for size in range(len(LOG)):
         if size < RECORD_ENDS[0]:

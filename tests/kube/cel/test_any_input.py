@@ -2,6 +2,7 @@
 
 from typing import Any
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -54,6 +55,7 @@ EXPRESSIONS = st.lists(st.sampled_from(WORDS.split()), max_size=12).map(" ".join
 )
 
 
+@pytest.mark.ci
 @given(SCHEMAS, DATA, DATA, EXPRESSIONS)
 @settings(deadline=None)
 def test_an_expression_has_a_value_or_an_error(

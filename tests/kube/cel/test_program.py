@@ -117,7 +117,7 @@ def test_an_error_shows_where_it_is(expression: str, error: str) -> None:
     assert error in str(raised.value)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_long_loop_runs_in_parts_and_an_endless_one_ends() -> None:
     listed = {"type": "array", "items": TEXT}
     unique = compile_rule(

@@ -67,7 +67,7 @@ def value_of(expression: str) -> Any:
         return {"error": str(error)}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_costs_are_estimated_as_upstream() -> None:
     wrong = {}
     for expression, schema, expected in table("costs"):

@@ -77,7 +77,7 @@ async def test_a_server_that_is_away_for_a_moment_gets_the_event_later(
     await recording.stop()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_too_much_is_dropped_and_said(
     client: Client, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -104,7 +104,7 @@ def batching(server: MemoryApiServer, client: Client, user: User = ADMIN) -> Eve
 pod = partial(manifests.pod, namespace="default", uid=lambda name: name)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_burst_is_written_whole_with_a_revision_for_each_event(
     server: MemoryApiServer, client: Client
 ) -> None:

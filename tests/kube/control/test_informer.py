@@ -101,7 +101,7 @@ async def test_it_says_nothing_about_a_copy_it_does_not_have_yet(
     await factory.stop()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_long_list_is_read_in_pages(client: Client, rng: Random) -> None:
     await make(client, *(f"n{number}" for number in range(1100)))
     async with following(client, rng) as informer:

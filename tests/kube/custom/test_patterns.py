@@ -3,6 +3,7 @@ import pytest
 from podling.kube.custom import patterns
 
 
+@pytest.mark.ci
 def test_a_pattern_may_repeat_a_unicode_class() -> None:
     """As those for host names do; it makes too large a program for a set of patterns."""
     matches = patterns.matcher(r"^\pL{1,200}$")

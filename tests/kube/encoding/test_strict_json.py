@@ -59,6 +59,7 @@ def test_the_refusal_is_worded_as_upstream_does() -> None:
     )
 
 
+@pytest.mark.ci
 @given(VALUES, st.booleans())
 def test_what_json_writes_is_read_back_without_duplicates(value: Any, spaced: bool) -> None:
     body = json.dumps(value, indent=2 if spaced else None).encode()

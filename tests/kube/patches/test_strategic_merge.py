@@ -269,6 +269,7 @@ DIRECTIVES = st.dictionaries(
 )  # fmt: skip
 
 
+@pytest.mark.ci
 @given(
     st.fixed_dictionaries({}, optional={"spec": DIRECTIVES, "metadata": OBJECTS}),
     st.fixed_dictionaries({}, optional={"spec": DIRECTIVES, "metadata": OBJECTS}) | VALUES,

@@ -80,7 +80,7 @@ async def test_a_pod_lives_on_its_node_alone_and_leaves_nothing_on_the_machine(
     assert [record.message for record in complaints if ".kubelet." in record.name] == []
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_pod_of_a_job_completes(world: World, nodes: HollowNodes) -> None:
     spec = {"nodeName": "hollow-1", "containers": [{"name": "work", "image": "busybox"}]}
     spec |= {"restartPolicy": "Never", "tolerations": [{"operator": "Exists"}]}
@@ -92,7 +92,7 @@ async def test_the_pod_of_a_job_completes(world: World, nodes: HollowNodes) -> N
     await world.until("the pod has succeeded", has_succeeded)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_leases_of_many_nodes_are_renewed_at_an_even_and_bounded_rate() -> None:
     many = HollowNodesConfig(tuple(map(str, range(5000))), "hollow", lease_renew_interval=1)
     configs = list(kubelet_configs(many))

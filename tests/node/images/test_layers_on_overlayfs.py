@@ -62,7 +62,7 @@ def load(store, folder, *lists):
         ([[link("l", "d")], ["l/.wh.b", ".wh.l", "l/n"]], "a d/e/c l/n"),
         ([[link("a", "", tarfile.CHRTYPE)]], "d/b d/e/c"),
         ([[".wh.a", layer_deletions.NAME, f".wh.{layer_deletions.NAME}"]], "d/b d/e/c"),
-        pytest.param([[".wh.a"]] * 126, "d/b d/e/c", marks=pytest.mark.slow),
+        pytest.param([[".wh.a"]] * 126, "d/b d/e/c", marks=pytest.mark.release),
     ],
 )
 def test_the_kernel_and_our_readers_see_only_what_is_left(tmp_path, above, expected):

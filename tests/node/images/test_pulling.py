@@ -103,7 +103,7 @@ async def test_a_moved_name_leaves_the_old_image_until_it_is_removed(
     assert not list((tmp_path / "images/blobs/sha256").iterdir())
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_pulls_of_one_image_at_once_agree(
     registry: TestRegistry, store: ImageStore, puller: Puller
 ) -> None:
@@ -147,7 +147,7 @@ async def test_a_mirror_is_asked_first_and_gets_no_password(
         assert (await puller.pull(name, login)).manifest.digest == SHOP.digest
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("encrypted", [False, True])
 async def test_plain_http_or_an_unknown_authority_takes_an_insecure_registry(
     store: ImageStore, executor: Executor, tmp_path: Path, encrypted: bool

@@ -190,14 +190,14 @@ async def test_the_next_pull_goes_on_where_one_failed(registry, store, puller, i
     assert asked == (["bytes=1000-"] if intact else ["bytes=1000-", None])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_nodes_that_share_a_store_download_a_layer_once(registry, store, executor) -> None:
     pullers = [Puller(ImageStore(store.folder), executor) for _ in range(2)]
     await asyncio.gather(*(each.pull(push(registry)) for each in pullers * 3))
     assert registry.count("GET", LAYER) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("status", [401, 403, 404])
 async def test_an_image_that_was_found_never_counts_as_absent(store, executor, status) -> None:
     async with serving() as registry:
@@ -247,7 +247,7 @@ async def test_a_proxy_without_a_scheme_is_used_with_its_login(
     assert all("Proxy-Authorization" in each.headers for each in registry.seen)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_registry_on_loopback_may_speak_tls(puller, tmp_path: Path) -> None:
     pair, tls = certificates.make(tmp_path).server, ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(pair.certificate, pair.key)

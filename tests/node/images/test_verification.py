@@ -113,7 +113,7 @@ async def test_a_registry_that_is_not_allowed_is_not_contacted(
     assert not registry.seen
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.skipif(COSIGN is None, reason="cosign is not installed")
 @pytest.mark.parametrize("way", ["bundle-by-tag", "bundle-by-referrers", "simple-signing", "rsa"])
 async def test_what_cosign_signs_is_accepted(

@@ -25,7 +25,7 @@ async def test_a_container_that_ends_after_a_step_back_is_restarted(ready_node: 
     await until_restarted(ready_node, 1)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_step_back_does_not_prolong_a_crash_loop_delay(idle_node: Node) -> None:
     node = idle_node
     node.changes = {"crash_loop": DelayRange(initial=0.5, cap=60)}
@@ -39,7 +39,7 @@ async def test_a_step_back_does_not_prolong_a_crash_loop_delay(idle_node: Node) 
     await until_restarted(node, 2)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_containers_that_were_all_restarted_after_a_step_back_stay(ready_node: Node) -> None:
     rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [88]}}]
     await ready_node.create(pod(container={"restartPolicy": "Never", "restartPolicyRules": rules}))
@@ -52,7 +52,7 @@ async def test_containers_that_were_all_restarted_after_a_step_back_stay(ready_n
     assert not ready_node.runtime.calls["StopContainer"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_deadline_that_passed_during_sleep_is_noticed_on_waking(ready_node: Node) -> None:
     await ready_node.create(pod(activeDeadlineSeconds=HOUR))
     await ready_node.until_ready()
@@ -60,7 +60,7 @@ async def test_a_deadline_that_passed_during_sleep_is_noticed_on_waking(ready_no
     await ready_node.until_pod(phase_is("Failed"), "the deadline")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("jump", [4 * HOUR, -2 * HOUR])
 async def test_a_token_that_a_jump_made_invalid_is_renewed(idle_node: Node, jump: int) -> None:
     node = idle_node

@@ -23,6 +23,7 @@ async def restart(node: Node, **changes: object) -> None:
     await node.ready_with(CIDR)
 
 
+@pytest.mark.ci
 async def test_a_log_is_rotated_and_its_oldest_files_are_removed(real: Node) -> None:
     await restart(real, log_rotation=LogPolicy(max_size=1000, max_files=2, interval=0.05))
     script = "while seq 100; do sleep 0.05; done"
@@ -38,7 +39,7 @@ async def test_a_log_is_rotated_and_its_oldest_files_are_removed(real: Node) -> 
     await real.until(rotated_twice, "two rotations")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_only_images_that_are_unused_and_can_be_pulled_again_go(
     real: Node, tmp_path: Path
 ) -> None:

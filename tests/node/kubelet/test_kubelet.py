@@ -40,7 +40,7 @@ async def test_a_bound_pod_runs_and_is_reported(ready_node: Node) -> None:
         await ready_node.until_event(reason)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_container_is_ready_when_it_was_seen_to_live_for_a_moment(idle_node: Node) -> None:
     idle_node.changes = {"settle_time": 3600.0}
     await idle_node.ready()
@@ -55,7 +55,7 @@ async def test_a_container_is_ready_when_it_was_seen_to_live_for_a_moment(idle_n
     await idle_node.until_ready()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_with_upstream_timings_a_pod_is_ready_as_soon_as_it_runs(idle_node: Node) -> None:
     idle_node.changes = {"settle_time": 0.3, "report_unsettled": False}
     await idle_node.ready()
@@ -78,7 +78,7 @@ async def test_a_container_that_ends_is_restarted_and_its_end_kept(ready_node: N
     assert last["reason"] == "Error"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_deleted_pod_is_stopped_gracefully_and_disappears(ready_node: Node) -> None:
     await ready_node.create(pod())
     await ready_node.until_running()
@@ -89,7 +89,7 @@ async def test_a_deleted_pod_is_stopped_gracefully_and_disappears(ready_node: No
     await ready_node.until_event("Killing")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_readiness_is_kept_while_a_pod_takes_its_time_to_end(ready_node: Node) -> None:
     ready_node.runtime.stubborn.add("app")
     await ready_node.create(pod(terminationGracePeriodSeconds=1))
@@ -102,7 +102,7 @@ async def test_readiness_is_kept_while_a_pod_takes_its_time_to_end(ready_node: N
     await ready_node.until_gone()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_forced_deletion_does_not_wait_for_a_long_grace_period(ready_node: Node) -> None:
     ready_node.runtime.stubborn.add("app")
     await ready_node.create(pod(terminationGracePeriodSeconds=3600))
@@ -113,7 +113,7 @@ async def test_a_forced_deletion_does_not_wait_for_a_long_grace_period(ready_nod
     await ready_node.until_gone()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_init_containers_run_first(ready_node: Node) -> None:
     await ready_node.create(pod(initContainers=[container_spec("setup")]))
     await ready_node.until(lambda: ready_node.runtime.running("web") == ["setup"], "the init")
@@ -127,7 +127,7 @@ async def test_init_containers_run_first(ready_node: Node) -> None:
     assert condition(running, "Initialized") == "True"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_missing_config_map_is_named_and_waited_for(ready_node: Node) -> None:
     spec = container_spec(envFrom=[{"configMapRef": {"name": "settings"}}])
     await ready_node.create(pod(container=spec))
@@ -152,7 +152,7 @@ async def test_a_missing_config_map_is_named_and_waited_for(ready_node: Node) ->
     assert ("POD_IP", b"127.9.64.2") in {(env.key, env.value) for env in made.envs}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_many_pods_at_once_all_run(ready_node: Node) -> None:
     for number in range(40):
         await ready_node.create(pod(name=f"p{number}"))
@@ -160,7 +160,7 @@ async def test_many_pods_at_once_all_run(ready_node: Node) -> None:
         await ready_node.until_running(f"p{number}")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_volume_shows_an_object_that_came_while_the_volume_was_made(
     ready_node: Node,
 ) -> None:
@@ -183,7 +183,7 @@ async def test_a_volume_shows_an_object_that_came_while_the_volume_was_made(
         await node.client.create(kinds.CONFIG_MAP, config_map("one"))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_pod_that_names_its_node_is_refused_what_another_one_has(ready_node: Node) -> None:
     node = ready_node
     spec = container_spec(ports=[{"containerPort": 80, "hostPort": 8080}])
@@ -219,7 +219,7 @@ async def test_labels_that_the_kubelet_has_not_heard_of_yet_count(ready_node: No
     await node.until_running()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_sidecar_starts_first_and_ends_last(ready_node: Node) -> None:
     sidecar = container_spec("mesh", restartPolicy="Always")
     await ready_node.create(pod(initContainers=[sidecar], restartPolicy="Never"))

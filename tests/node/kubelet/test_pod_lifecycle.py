@@ -46,7 +46,7 @@ async def test_rules_and_policy_of_a_container_come_before_the_pod_s(
     assert found["status"]["phase"] == phase
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_rule_restarts_all_containers_in_the_same_sandbox(ready_node: Node) -> None:
     watcher = container_spec("watch", **rule("RestartAllContainers", "NotIn", 0, policy="Always"))
     init = [container_spec("setup"), watcher]
@@ -63,7 +63,7 @@ async def test_a_rule_restarts_all_containers_in_the_same_sandbox(ready_node: No
     assert ready_node.runtime.calls["RunPodSandbox"] == 1
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_an_ephemeral_container_joins_its_target_and_runs_once(ready_node: Node) -> None:
     await ready_node.create(pod())
     await ready_node.until_ready()
@@ -82,7 +82,7 @@ async def test_an_ephemeral_container_joins_its_target_and_runs_once(ready_node:
     assert (status["state"]["terminated"]["exitCode"], status["restartCount"]) == (1, 0)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_sidecars_run_their_hooks_at_once_and_end_in_reverse_order(ready_node: Node) -> None:
     runtime, hook = ready_node.runtime, {"preStop": {"exec": {"command": ["drain"]}}}
     runtime.stubborn |= {"app", "b"}
@@ -98,7 +98,7 @@ async def test_sidecars_run_their_hooks_at_once_and_end_in_reverse_order(ready_n
     await ready_node.until_gone()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_pod_deleted_by_force_is_killed_after_a_short_grace(ready_node: Node) -> None:
     ready_node.runtime.stubborn.add("app")
     await ready_node.create(pod(terminationGracePeriodSeconds=600))
@@ -141,6 +141,7 @@ def runs(found: Object, restarts: int) -> bool:
     )
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("policy", "phase"), [("OnFailure", "Running"), ("Never", "Succeeded")])
 async def test_a_failed_liveness_probe_is_a_failure_whatever_the_exit_code(
     ready_node: Node, policy: str, phase: str
@@ -156,7 +157,7 @@ async def test_a_failed_liveness_probe_is_a_failure_whatever_the_exit_code(
     assert found["status"]["phase"] == phase
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_sleep_hook_ends_with_its_container(ready_node: Node) -> None:
     spec = container_spec(lifecycle={"preStop": {"sleep": {"seconds": 500}}})
     await ready_node.create(pod(container=spec, terminationGracePeriodSeconds=600))

@@ -116,7 +116,7 @@ spec:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_kubectl_sees_the_whole_life_of_a_pod(cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     await kubectl("create", "configmap", "settings", "--from-literal=greeting=hello")
@@ -144,7 +144,7 @@ async def test_kubectl_sees_the_whole_life_of_a_pod(cluster: Cluster) -> None:
     assert "NotFound" in errors
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_kubectl_follows_a_log_until_its_container_ends(cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     pod = POD.replace("readinessProbe", "x-readinessProbe").split("    env:")[0]
@@ -166,7 +166,7 @@ async def test_kubectl_follows_a_log_until_its_container_ends(cluster: Cluster) 
     assert 'previous terminated container "app" in pod "web" not found' in errors
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_token_of_a_pod_is_renewed_while_it_runs(cluster: Cluster) -> None:
     client = cluster.client
     await client.create(kinds.SERVICE_ACCOUNT, {"metadata": {"name": "default"}}, "default")
@@ -202,6 +202,7 @@ async def _registered(cluster: Cluster) -> bool:
     return bool((await cluster.client.list(kinds.NODE)).items)
 
 
+@pytest.mark.ci
 async def test_a_token_opens_what_its_owner_may_get(cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     await kubectl("create", "clusterrole", "scraper", "--verb=get", "--resource=nodes/metrics")

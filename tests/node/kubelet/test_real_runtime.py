@@ -37,6 +37,7 @@ def pod_with(directory: Path, spec: Object, **more: object) -> Object:
     return pod(container={**spec, "volumeMounts": mounts}, volumes=volumes, **more)
 
 
+@pytest.mark.ci
 async def test_a_server_runs_is_probed_and_serves(real: Node, tmp_path: Path) -> None:
     ready = tmp_path / "ready"
     spec = container_spec(
@@ -65,6 +66,7 @@ async def test_a_server_runs_is_probed_and_serves(real: Node, tmp_path: Path) ->
         assert await response.text() == f"hello from {address}"
 
 
+@pytest.mark.ci
 async def test_output_and_exit_code_are_kept(real: Node) -> None:
     await real.create(pod(container=shell("echo out; echo err >&2; exit 3"), restartPolicy="Never"))
     failed = await real.until_pod(phase_is("Failed"), "the pod to fail")
@@ -76,6 +78,7 @@ async def test_output_and_exit_code_are_kept(real: Node) -> None:
     assert sorted(text.splitlines()) == [b"err", b"out"]
 
 
+@pytest.mark.ci
 async def test_sigterm_comes_first_and_sigkill_after_the_grace_period(
     real: Node, tmp_path: Path
 ) -> None:
@@ -91,7 +94,7 @@ async def test_sigterm_comes_first_and_sigkill_after_the_grace_period(
     await real.until_gone()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_crashing_container_is_restarted(real: Node, tmp_path: Path) -> None:
     seen = tmp_path / "seen"
     await real.create(
@@ -107,6 +110,7 @@ async def test_a_crashing_container_is_restarted(real: Node, tmp_path: Path) -> 
     assert steady["status"]["phase"] == "Running"
 
 
+@pytest.mark.ci
 async def test_exec_probes_and_hooks_run_in_the_container(real: Node, tmp_path: Path) -> None:
     started, stopped = tmp_path / "started", tmp_path / "stopped"
     lifecycle = {
@@ -133,6 +137,7 @@ async def test_exec_probes_and_hooks_run_in_the_container(real: Node, tmp_path: 
     assert stopped.read_text() == "bye\n"
 
 
+@pytest.mark.ci
 async def test_a_secrets_bytes_arrive_as_they_are(real: Node) -> None:
     """Upstream, an environment may hold any but a zero byte."""
     key = bytes(range(1, 256))
@@ -151,7 +156,7 @@ async def test_a_secrets_bytes_arrive_as_they_are(real: Node) -> None:
     assert state_of(failed)["terminated"]["message"] == 3 * checksum
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_pod_without_anything_to_run_waits_with_a_reason(real: Node) -> None:
     await real.create(pod(image="example.com/unknown:1"))
     waiting = await real.until_pod(
@@ -168,7 +173,7 @@ async def test_a_pod_without_anything_to_run_waits_with_a_reason(real: Node) -> 
     assert "example.com/unknown:1" in state["message"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_config_maps_are_mounted_and_follow_their_object(real: Node) -> None:
     abilities.require(abilities.PRIVATE_MOUNTS)
     config_map = {
@@ -190,7 +195,7 @@ async def test_config_maps_are_mounted_and_follow_their_object(real: Node) -> No
     await real.until(lambda: _log_of(real, b"green"), "the second colour")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("script", "policy", "message"),
     [
@@ -221,6 +226,7 @@ async def test_a_container_says_why_it_ended_and_leaves_nothing_on_the_host(
     await real.until(lambda: not any(pods.iterdir()), "the pod's files to be removed")
 
 
+@pytest.mark.ci
 async def test_a_restarted_kubelet_sees_the_exit_of_a_process_it_did_not_start(
     real: Node, tmp_path: Path
 ) -> None:
@@ -242,7 +248,7 @@ async def test_a_restarted_kubelet_sees_the_exit_of_a_process_it_did_not_start(
     assert state_of(failed)["terminated"]["exitCode"] == 143
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_twenty_pods_run_at_once(real: Node) -> None:
     for number in range(20):
         await real.create(pod(name=f"p{number}", container=shell("exec sleep 60")))
@@ -264,7 +270,7 @@ async def _log_of(real: Node, text: bytes) -> bool:
     return text in b"".join([piece async for piece in logs.read(log, logs.options({}))])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_what_pods_use_is_measured(real: Node) -> None:
     """A busy pod uses about a core, or what the machine has left for it; a sleeping one nothing."""
     certificates = real.certificates
@@ -286,7 +292,7 @@ async def test_what_pods_use_is_measured(real: Node) -> None:
     assert summary["node"]["cpu"]["usageNanoCores"] >= total
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_pod_finds_itself_and_its_host_aliases(real: Node) -> None:
     abilities.require(abilities.PRIVATE_MOUNTS)
     spec = shell("getent hosts $(hostname) db.local >/dev/termination-log")

@@ -28,7 +28,7 @@ async def test_a_restarted_kubelet_adopts_its_pods_and_sees_their_later_exits(
     await ready_node.until_pod(lambda p: "'exitCode': 4" in str(p["status"]), "the exit")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_an_exit_while_the_kubelet_was_away_is_seen_when_it_is_back(
     ready_node: Node,
 ) -> None:
@@ -41,7 +41,7 @@ async def test_an_exit_while_the_kubelet_was_away_is_seen_when_it_is_back(
     assert state_of(failed)["terminated"]["exitCode"] == 5
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_pod_deleted_while_the_kubelet_was_away_is_ended(ready_node: Node) -> None:
     await ready_node.create(pod())
     await ready_node.until_running()
@@ -51,7 +51,7 @@ async def test_a_pod_deleted_while_the_kubelet_was_away_is_ended(ready_node: Nod
     await ready_node.until(lambda: not ready_node.runtime.sandboxes, "the sandbox to be removed")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_runtime_that_was_away_is_listed_again(ready_node: Node) -> None:
     await ready_node.create(pod(restartPolicy="Never"))
     await ready_node.until_running()
@@ -61,7 +61,7 @@ async def test_a_runtime_that_was_away_is_listed_again(ready_node: Node) -> None
     await ready_node.until_pod(phase_is("Succeeded"), "the end to be seen")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_pod_whose_runtime_lost_everything_starts_again(ready_node: Node) -> None:
     await ready_node.create(pod())
     await ready_node.until_running()

@@ -15,6 +15,8 @@ from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
 from tests.contract.container_runtime import RuntimeContract
 from tests.node.runtime.launched import PATH, ShimProcess
 
+pytestmark = pytest.mark.ci
+
 
 @dataclass(slots=True)
 class RunningReal:

@@ -28,7 +28,7 @@ def test_many_trials_at_once_find_nothing(machine, tmp_path):
     assert shared_router.borrow(NETWORK, tmp_path) is None
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 @pytest.mark.skipif(not (shutil.which("nft") and shutil.which("iptables")), reason="no firewalls")
 @pytest.mark.parametrize(
     ("script", "commands"),

@@ -198,7 +198,7 @@ sys.stdin.read()
 """
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_network_lasts_until_its_last_holder_is_killed(
     machine: Namespace, tmp_path: Path
 ) -> None:

@@ -265,6 +265,7 @@ async def test_a_pod_without_a_namespace_reaches_every_endpoint(node, kind):
             assert await ask(calling) == name
 
 
+@pytest.mark.ci
 async def test_a_pod_calls_itself_after_docker_has_loaded_the_bridge_filter(node):
     keeper = RouteKeeper(node.network)
     await keeper.start()
@@ -336,6 +337,7 @@ async def test_the_relay_serves_and_that_is_said_if_the_kernel_refuses_the_rules
     assert "the relay serves all Services" in node.failures.pop()
 
 
+@pytest.mark.ci
 async def test_a_thousand_services_come_and_go(node):
     ports = range(1, 1001)
     node.offload({Frontend(SERVICE[0], port): node.route("near") for port in ports})

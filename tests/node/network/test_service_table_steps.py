@@ -44,6 +44,7 @@ def rules(router):
     return sorted(re.findall(r"^\t\w.*?^\t\}", text, re.DOTALL | re.MULTILINE))
 
 
+@pytest.mark.ci
 @pytest.mark.skipif(not shutil.which("nft"), reason="no firewalls")
 @pytest.mark.parametrize("seed", range(2))
 def test_a_table_that_follows_changes_and_restarts_equals_a_new_one(machine, seed):

@@ -13,6 +13,8 @@ from podling.node.runtime.official_images.catalogue import IMAGES
 from podling.node.runtime.official_images.stand_in import NotInstalled, StandIn, find_program
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 
+pytestmark = pytest.mark.also_as_root
+
 
 def stand_in(
     name: str, root: Path, volumes: dict[str, Path]

@@ -6,6 +6,8 @@ import pytest
 
 from podling.node.runtime import open_folders
 
+pytestmark = pytest.mark.also_as_root
+
 
 @pytest.mark.parametrize(
     ("name", "is_own", "stays"),

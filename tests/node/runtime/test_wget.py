@@ -13,6 +13,8 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.official_images.catalogue import IMAGES
 from podling.node.runtime.official_images.stand_in import StandIn
 
+pytestmark = pytest.mark.also_as_root
+
 HEAD = b"HTTP/1.0 200 OK\r\n\r\n"
 PATIENCE = 60
 
@@ -73,7 +75,7 @@ def test_a_signal_ends_the_download(wget):
     assert result(process)[2]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_only_silence_counts_toward_the_timeout(wget):
     process, connection = wget("-T3")
     connection.sendall(HEAD)
@@ -84,7 +86,7 @@ def test_only_silence_counts_toward_the_timeout(wget):
     assert result(process) == (b"x" * 20, b"wget: download timed out\n", 1)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_slow_reader_of_the_output_causes_no_timeout(wget):
     process, connection = wget("-T2")
     connection.sendall(HEAD + bytes(100_000))

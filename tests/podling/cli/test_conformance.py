@@ -33,7 +33,7 @@ def said(folder: Path, **environment: str) -> tuple[int, list[str]]:
     return done.returncode, (done.stdout + done.stderr).strip().split("\n")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_one_line_says_that_no_cluster_answers(tmp_path: Path) -> None:
     (port,) = free_ports(1)
     (tmp_path / "config").write_text(KUBECONFIG.format(port=port))
@@ -43,7 +43,7 @@ def test_one_line_says_that_no_cluster_answers(tmp_path: Path) -> None:
     assert f"no cluster answers at http://127.0.0.1:{port}" in lines[0]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_one_line_says_that_there_is_no_kubeconfig(tmp_path: Path) -> None:
     code, lines = said(tmp_path)
     assert code != 0

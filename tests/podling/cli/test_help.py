@@ -86,7 +86,7 @@ def test_names_are_completed_from_the_chosen_cluster(tmp_path):
     assert completions(f"podling --dir {tmp_path} chaos kill le") == []  # There is no cluster.
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.e2e
 @pytest.mark.skipif(not shutil.which("bash"), reason="needs bash")
 def test_bash_completes_with_the_printed_script():

@@ -46,17 +46,20 @@ def install(path: Path, script: str) -> None:
     path.chmod(0o755)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("source", ["-", "/dev/fd/0"])
 def test_an_archive_comes_through_a_pipe(load, tmp_path: Path, source: str) -> None:
     assert load(source, archive(tmp_path, {"shop:1": SHOP})) == ("", ["docker.io/library/shop:1"])
 
 
+@pytest.mark.ci
 def test_a_truncated_archive_creates_nothing(load, tmp_path: Path) -> None:
     error, _ = load("/dev/stdin", archive(tmp_path, {"shop:1": SHOP})[:300])
     assert "standard input is not an image archive" in error
     assert not (tmp_path / "c").exists()
 
 
+@pytest.mark.ci
 def test_one_broken_image_keeps_all_of_an_archive_out(load, tmp_path: Path) -> None:
     broken = made_images.MadeImage(CART.manifest, {})
     error, names = load("-", archive(tmp_path, {"shop:1": SHOP, "cart:1": broken}))
@@ -64,6 +67,7 @@ def test_one_broken_image_keeps_all_of_an_archive_out(load, tmp_path: Path) -> N
     assert names == [*tmp_path.glob("c/images/blobs/*/*")] == []
 
 
+@pytest.mark.ci
 def test_an_image_comes_from_the_engine_that_has_it(load, tmp_path: Path) -> None:
     (tmp_path / "saved").write_bytes(archive(tmp_path, {"localhost/shop:latest": SHOP}))
     install(tmp_path / "docker", "echo no such image >&2; exit 1")
@@ -72,13 +76,14 @@ def test_an_image_comes_from_the_engine_that_has_it(load, tmp_path: Path) -> Non
     assert load("shop") == ("", ["docker.io/library/shop:latest"])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("image_id", ["0123456789ab", "3f2a9c", "ab" * 32, "sha256:" + "ab" * 32])
 def test_an_id_reaches_the_engine_as_it_is(load, tmp_path: Path, image_id: str) -> None:
     install(tmp_path / "docker", 'echo "<$*>" >&2; exit 1')
     assert f"<save {image_id}>" in load(image_id)[0]
 
 
+@pytest.mark.ci
 def test_an_image_for_another_processor_gets_a_warning(tmp_path: Path) -> None:
     foreign = made_images.image([made_images.layer({"a": b"x"})], "s390x")
     command = [sys.executable, "-m", "podling", "--dir", tmp_path / "c", "image", "load", "-"]
@@ -87,7 +92,7 @@ def test_an_image_for_another_processor_gets_a_warning(tmp_path: Path) -> None:
     assert b"shop:1 is for linux/s390x" in done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("content", "expected"),
     [

@@ -19,7 +19,7 @@ def parameters(command=main, path="podling"):
             yield from parameters(command.get_command(context, name), f"{path} {name}")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_no_option_has_a_parser_of_its_own():
     for name, each in parameters():
         assert isinstance(each.type, UserPath) or not isinstance(each.type, click.Path), name

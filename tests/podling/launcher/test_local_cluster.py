@@ -83,7 +83,7 @@ def test_one_deadline_holds_for_all_of_up_and_names_what_it_waited_for(tmp_path:
     assert not layout.cluster_file.exists()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_command_says_what_it_waits_for_while_it_waits(tmp_path: Path) -> None:
     layout = Layout.at(tmp_path / "c")
     layout.create()

@@ -20,6 +20,7 @@ UNUSED = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("program", UNUSED)
 def test_unused_features_are_not_imported(program):
     unused = {f"podling.{name}" for name in UNUSED[program].split()}
@@ -29,6 +30,7 @@ def test_unused_features_are_not_imported(program):
     assert not unused.intersection(loaded)
 
 
+@pytest.mark.ci
 def test_all_strategies_are_imported_before_a_fork():
     script = (
         "import sys; from podling.programs.fork_server import programs; programs.load_kinds()\n"

@@ -25,6 +25,7 @@ def lines(response):
     return response and sorted(str(dns.message.from_wire(response)).splitlines())
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("seed", [1, 2])
 async def test_a_running_server_answers_as_a_new_one(seed):
     rng, cluster = Random(seed), Cluster()

@@ -152,7 +152,7 @@ async def test_nginx_passes(nginx, endpoint, name):
     await check(CASES[name], endpoint, nginx)
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 async def test_unusual_requests_are_found_wherever_the_input_is_cut(rig, endpoint):
     endpoint.response = HELLO.replace(OK, OK + b"Connection: close\r\n")
     rig.serve()

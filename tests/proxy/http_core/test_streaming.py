@@ -153,7 +153,7 @@ def be_impatient(rig, **site):
     rig.serve(rule(timeouts=Timeouts(idle=PATIENCE)), **site)
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 @pytest.mark.parametrize("tls", [False, True])
 async def test_a_slow_but_steady_download_is_not_cut(rig, tls):
     size, certificate = 20 << 20, self_signed("a")
@@ -179,7 +179,7 @@ async def test_a_slow_but_steady_download_is_not_cut(rig, tls):
         assert await sip(partial(beside, response.read)) + len(await beside(response.read)) == size
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 async def test_an_endpoint_may_read_an_upload_slowly(rig):
     size = 20 << 20
 
@@ -194,7 +194,7 @@ async def test_an_endpoint_may_read_an_upload_slowly(rig):
     assert statuses(await rig.send(request)) == [200]
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 @pytest.mark.parametrize("size", [100_000, 2 << 20])
 async def test_an_http2_stream_lasts_while_its_window_opens(rig, size):
     await rig.saying(b"HTTP/1.1 200 OK\r\n\r\n" + bytes(size))

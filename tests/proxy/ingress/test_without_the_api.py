@@ -1,5 +1,7 @@
 """Ingresses from a node's record, which has no Secrets."""
 
+import pytest
+
 from podling.kube import kinds
 from podling.proxy.recorded_view import view_record
 from tests.proxy.api_line import Line
@@ -8,6 +10,7 @@ from tests.proxy.ingress.objects import ingress
 from tests.proxy.ingress.world import World
 
 
+@pytest.mark.ci
 async def test_a_host_with_tls_is_not_served_in_plain_text(world):
     own, tls = self_signed("shop"), [{"secretName": "tls", "hosts": ["shop"]}]
     await world.backends("web")

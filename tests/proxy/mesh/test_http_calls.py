@@ -60,7 +60,7 @@ async def test_a_service_overrides_its_namespace_and_the_mesh_ends_with_the_anno
         await until(lambda: informer.get(key) is None, f"{key} is gone")  # noqa: B023
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_no_request_fails_while_the_mesh_goes_on_and_off(world):
     await world.service()
     await world.endpoint()

@@ -61,7 +61,7 @@ async def grpc_endpoint(world, name, node):
     await world.publish(name, address, port, node)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_calls_of_one_grpc_channel_reach_every_endpoint_and_follow_a_route(two):
     await two.service("next", port_name="grpc")
     await two.service(port_name="grpc", enabled="true")

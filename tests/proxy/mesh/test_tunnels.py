@@ -76,7 +76,7 @@ async def test_a_stream_crosses_whole_and_its_directions_end_separately(two):
     assert ("spiffe://cluster.local/ns/default/sa/shop", "a") in await issued_names(two)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_an_endpoint_that_refuses_behind_a_tunnel_is_passed_over(two):
     await two.service(enabled="true")
     await two.publish("web", await two.pod(node="b"), two.port, "b")
@@ -85,7 +85,7 @@ async def test_an_endpoint_that_refuses_behind_a_tunnel_is_passed_over(two):
     assert {await caller.status(method="POST") for _ in range(4)} == {200}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("flaw", ["another node", "revoked"])
 async def test_nothing_is_sent_to_a_machine_that_is_not_the_endpoints_node(two, flaw):
     if flaw == "revoked":
@@ -101,7 +101,7 @@ async def test_nothing_is_sent_to_a_machine_that_is_not_the_endpoints_node(two, 
     await caller.gets(200)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_far_node_checks_every_claim_itself(two):
     await two.service(allowed_callers="shop")
     far, near = await two.endpoint(node="b"), await two.endpoint(node="a")
@@ -134,7 +134,7 @@ async def test_the_far_node_checks_every_claim_itself(two):
     assert "not issued to the node" in await ask_for_tunnel(two, stolen, claim)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_tunnel_ends_when_its_caller_is_no_longer_allowed(two):
     async def greet(reader, writer):
         writer.write(b"ready\n")

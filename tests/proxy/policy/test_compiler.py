@@ -151,7 +151,9 @@ class Reference:
 
 
 @pytest.mark.parametrize(
-    "seeds", [range(30), pytest.param(range(30, 200), marks=pytest.mark.slow)], ids=["some", "more"]
+    "seeds",
+    [range(30), pytest.param(range(30, 200), marks=pytest.mark.release)],
+    ids=["some", "more"],
 )
 def test_the_rules_agree_with_the_reference(seeds):
     outcomes = set()

@@ -125,7 +125,7 @@ async def test_half_a_connection_may_end_before_the_other(
         await close(writer)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_what_a_client_sends_at_once_is_never_lost(
     listeners: Listeners, backends: list[Backend], frontend: Frontend
 ) -> None:

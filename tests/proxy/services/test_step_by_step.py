@@ -26,6 +26,7 @@ async def assert_same(running, new, change):
             assert (arrival.frontend, arrival.balancer.route) == (at, table[at]), change
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("seed", "own_machine"), [(0, False), (2, True)])
 async def test_a_running_proxy_serves_what_a_new_one_does(seed, own_machine):
     rng, cluster, node = Random(seed), Cluster(), ProxyNode("a", "127.23.254.1", own_machine)

@@ -39,7 +39,7 @@ from tests.twin import sides
 from tests.twin.api.excuses import excuse
 from tests.twin.api.responses import MERGE, differences, send
 
-pytestmark = sides.MARKS
+pytestmark = [pytest.mark.ci_root, *sides.MARKS]
 
 FLAGS = (
     # Mutating policies are in v1 only from Kubernetes 1.36 on.

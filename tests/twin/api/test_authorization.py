@@ -14,6 +14,7 @@ from random import Random
 from typing import Any, NamedTuple
 
 import aiohttp
+import pytest
 
 from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow
 from podling.controlplane.apiserver.authorization.rbac import GROUP
@@ -27,7 +28,7 @@ from tests.twin.api import permissions
 from tests.twin.api.permissions import ACCOUNTS, AUTHENTICATION, NAMESPACES
 from tests.waiting import until
 
-pytestmark = sides.MARKS
+pytestmark = [pytest.mark.ci_root, *sides.MARKS]
 
 SEEDS = range(40 if sides.EVERYTHING else 3)
 REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"

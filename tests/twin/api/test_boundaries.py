@@ -4,11 +4,13 @@ import os
 import re
 from collections import Counter
 
+import pytest
+
 from tests.twin import sides
 from tests.twin.api.boundaries import Boundaries, specimens
 from tests.twin.api.excuses import excuse
 
-pytestmark = sides.MARKS
+pytestmark = [pytest.mark.ci_root, *sides.MARKS]
 
 
 async def test_boundary_values_get_the_same_responses() -> None:

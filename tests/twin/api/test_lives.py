@@ -20,7 +20,7 @@ from tests.twin.api.custom_steps import CustomSteps
 from tests.twin.api.pair import Pair
 from tests.twin.api.responses import APPLY
 
-pytestmark = sides.MARKS
+pytestmark = [pytest.mark.ci_root, *sides.MARKS]
 
 
 @pytest.fixture(scope="module")

@@ -57,6 +57,7 @@ def lasting_differences(names, *real_runs):
     return set(names)
 
 
+@pytest.mark.ci_root
 @pytest.mark.timeout(2400)
 def test_all_scenarios_agree_with_the_record():
     """The kernel and the load change some results, so a real node here has the last word."""
@@ -66,6 +67,7 @@ def test_all_scenarios_agree_with_the_record():
     assert not lasting_differences(differing(names, recorded), recorded)
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not EVERYTHING, reason="$TWIN is not `all`")
 def test_only_the_known_scenarios_differ():
     assert not lasting_differences(SCENARIOS) - KNOWN.keys()
@@ -85,6 +87,7 @@ def unexplained(recorded, ours):
     return differences(rest(recorded), rest(ours))
 
 
+@pytest.mark.release
 @pytest.mark.timeout(2400)
 def test_an_ordinary_users_default_cluster_differs_only_for_known_reasons():
     recorded = record.read()

@@ -200,7 +200,7 @@ def swagger(reference: str) -> dict[str, Any]:
     }
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_discovery_and_openapi_show_the_group_while_it_is_registered(
     extension: Extension,
 ) -> None:

@@ -47,6 +47,7 @@ async def kubectl(tmp_path: Path) -> AsyncIterator[Kubectl]:
         yield client
 
 
+@pytest.mark.ci
 async def test_kubectl_explains_applies_scales_and_shows_it(kubectl: Kubectl) -> None:
     assert "schedule\t<string>" in await kubectl("explain", "crontab.spec")
     manifest = json.dumps(crontab("a", replicas=1))
@@ -66,7 +67,7 @@ def editor(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("KUBE_EDITOR", "sed -i /replicas:/s/1/2/")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.usefixtures("editor")
 async def test_kubectl_edits_it(kubectl: Kubectl) -> None:
     await kubectl("create", "-f", "-", stdin=json.dumps(crontab("a", replicas=1)))
@@ -74,7 +75,7 @@ async def test_kubectl_edits_it(kubectl: Kubectl) -> None:
     assert await kubectl("get", "crontab", "a", "-o", "jsonpath={.spec.replicas}") == "2"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_an_operator_holds_its_objects_and_reports_in_their_status(
     kubectl: Kubectl, tmp_path: Path
 ) -> None:

@@ -19,6 +19,8 @@ from tests.controlplane.apiserver.custom_resources.definitions import version
 from tests.controlplane.controllers.simulated import CALM
 from tests.controlplane.controllers.world import running
 
+pytestmark = pytest.mark.release
+
 KEPT_FOR_A_KIND = {
     "Informer", "Reflector", "Subscriptions", "KindCache", "Watchers", "Watcher", "Resource",
     "VersionSchema", "Structural", "Rules", "Counter", "Histogram",
@@ -72,7 +74,6 @@ def calls_to_create_and_to_delete(count, groups):
     return calls
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("groups", [1, 1000])
 def test_ten_times_as_many_definitions_cost_at_most_twelve_times_as_much(groups):
     few, many = (calls_to_create_and_to_delete(count, groups) for count in (20, 200))
@@ -80,7 +81,6 @@ def test_ten_times_as_many_definitions_cost_at_most_twelve_times_as_much(groups)
     assert many[1] <= 12 * few[1]
 
 
-@pytest.mark.slow
 async def test_a_deleted_definition_is_freed_without_the_cycle_collector():
     """A replica freezes its old objects, so a cycle among them would never be freed."""
 

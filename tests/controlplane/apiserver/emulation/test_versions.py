@@ -53,6 +53,7 @@ async def observed(version, gates=""):
         return await cases.observe(api.for_cases)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("version", ["1.30", "1.31", "1.32", "1.33", "1.34"])
 async def test_the_responses_are_those_that_kube_apiserver_gave(version):
     recorded, seen = json.loads((RECORDED / f"{version}.json").read_text()), await observed(version)
@@ -67,7 +68,7 @@ def test_every_row_has_a_case_and_every_rule_a_row():
     assert {*rules.RULES, *rules.UPDATE_RULES, *rules.TOLERATED} <= names
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_later_rows_change_the_responses_in_the_version_that_the_table_names():
     seen = {minor: await observed(f"1.{minor}") for minor in range(34, 38)}
     for row in FEATURES:

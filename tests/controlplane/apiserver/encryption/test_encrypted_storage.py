@@ -156,6 +156,7 @@ async def test_a_damaged_file_keeps_the_keys_and_never_leads_to_plain_text(serve
         assert (reply.status, "cannot be used" in reply.json["message"]) == (500, True)
 
 
+@pytest.mark.ci
 async def test_a_kms_plugin_is_not_called_for_each_write_and_may_be_away(
     server, store, keys, tmp_path_factory
 ):

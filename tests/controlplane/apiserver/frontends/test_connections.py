@@ -89,7 +89,7 @@ async def test_a_body_that_does_not_come_is_not_waited_for(certificates: Certifi
         assert (await client.answer())[0] == 408
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_compressed_body_is_refused(certificates: Certificates) -> None:
     async with running_server(certificates) as server, peer(server, "admin") as client:
         body = gzip.compress(b" " * 100 * MEGABYTE, 1)

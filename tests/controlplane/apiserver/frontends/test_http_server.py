@@ -168,7 +168,7 @@ async def test_a_watcher_that_goes_away_is_forgotten(
     await until(lambda: cache.watch_count() == 0, "the watch is forgotten")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_long_list_arrives_whole(admin: aiohttp.ClientSession) -> None:
     for number in range(30):
         body = config_map(f"c{number}", {"k": "v" * 100_000})

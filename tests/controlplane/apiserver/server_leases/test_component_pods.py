@@ -3,6 +3,8 @@
 import asyncio
 from dataclasses import replace
 
+import pytest
+
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
 from podling.controlplane.apiserver.server_leases.component_pods import (
     COMPONENTS,
@@ -43,6 +45,7 @@ async def until_ready_are(api: Api, expected: dict[str, bool], seconds: float) -
     await becomes(lambda: ready(api), expected, seconds, pause=0.1)
 
 
+@pytest.mark.ci
 @in_virtual_time
 async def test_each_replica_shows_its_components_and_writes_nothing_at_rest() -> None:
     store = MemoryStorage()

@@ -228,6 +228,7 @@ async def test_after_the_store_was_away_for_long_no_server_is_dropped() -> None:
         await until_they_are([A, B], first, 3)
 
 
+@pytest.mark.ci
 @in_virtual_time
 async def test_many_that_start_at_once_are_all_published() -> None:
     store = MemoryStorage()

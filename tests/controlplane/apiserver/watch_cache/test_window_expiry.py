@@ -15,6 +15,7 @@ async def first_event(user, kind, after):
         return await anext(meta.name(one.object) async for one in events if one.type != "BOOKMARK")
 
 
+@pytest.mark.ci
 @simulated()
 async def test_events_expire_by_age(user):
     quiet = [await user.create(SECRET, f"s{number}") for number in range(2)]

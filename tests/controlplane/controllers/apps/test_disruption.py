@@ -71,7 +71,7 @@ async def evict(world: World, name: str) -> None:
     await world.client.create_subresource(kinds.POD, name, "eviction", eviction, "default")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_evictions_wait_for_a_budget_however_many_come_at_once() -> None:
     async with running() as world:
         world.run_pods()
@@ -94,7 +94,7 @@ async def test_evictions_wait_for_a_budget_however_many_come_at_once() -> None:
         await world.until("another may go", lambda: allows(1))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @simulated()
 async def test_a_custom_kind_that_is_named_like_a_workload_is_asked_for_its_scale(
     user: User,
@@ -118,7 +118,7 @@ async def test_a_custom_kind_that_is_named_like_a_workload_is_asked_for_its_scal
     await user.until_status(kinds.POD_DISRUPTION_BUDGET, "db", expectedPods=5)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @simulated()
 async def test_a_pod_that_was_not_disrupted_after_all_says_so(user: User) -> None:
     await user.create(kinds.POD, "web", specs.pod())

@@ -42,6 +42,7 @@ async def cluster(tmp_path: Path) -> AsyncIterator[Cluster]:
         yield Cluster(Kubectl(PROGRAM, kubeconfig, home), world)
 
 
+@pytest.mark.ci
 async def test_status_history_and_undo(cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     await kubectl("create", "deployment", "web", "--image=web:1", "--replicas=2")
@@ -63,7 +64,7 @@ async def test_status_history_and_undo(cluster: Cluster) -> None:
     assert [line.split()[0] for line in history[2:] if line] == ["2", "3"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_pause_resume_restart_scale_and_wait(cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     await kubectl("create", "deployment", "web", "--image=web:1")
@@ -83,7 +84,7 @@ async def test_pause_resume_restart_scale_and_wait(cluster: Cluster) -> None:
     assert "ScalingReplicaSet" in described
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_deletion_is_waited_for(cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     await kubectl("create", "namespace", "shop")

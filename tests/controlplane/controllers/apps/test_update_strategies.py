@@ -33,7 +33,7 @@ async def test_on_delete_a_pod_is_updated_only_when_it_is_deleted(user: User, ki
         await user.until_status(kind, "app", currentRevision=revision, currentReplicas=1)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @simulated()
 async def test_no_pod_terminating_is_said_as_zero(user: User) -> None:
     """`kubectl wait --for=jsonpath` cannot wait for a field to go."""
@@ -43,7 +43,7 @@ async def test_no_pod_terminating_is_said_as_zero(user: User) -> None:
         assert user.state.of(kind)[0]["status"]["terminatingReplicas"] == 0
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @simulated()
 async def test_members_begin_at_their_ordinal_and_wait_for_min_ready_seconds(user: User) -> None:
     spec = specs.workload("db", replicas=2, ordinals={"start": 5}, minReadySeconds=30)
@@ -56,7 +56,7 @@ async def test_members_begin_at_their_ordinal_and_wait_for_min_ready_seconds(use
     assert 30 <= second - first <= 31
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @simulated()
 async def test_a_stuck_rollout_is_scaled_in_proportion_and_rolled_over(user: User) -> None:
     """The example of the Kubernetes document "Deployments"."""

@@ -219,7 +219,7 @@ def node() -> Object:
     return {"metadata": {"name": "n"}, "status": status}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_deployment_follows_its_load_up_and_down() -> None:
     load = Load()
     async with running(FAST, nodes=load) as world:
@@ -243,7 +243,7 @@ async def test_a_deployment_follows_its_load_up_and_down() -> None:
         assert f"New size: 3; reason: {reason}" in events
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("container", "each", "expected", "winner"),
     [

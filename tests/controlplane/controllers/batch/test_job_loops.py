@@ -19,7 +19,7 @@ def starts(user: User, name: str) -> list[str]:
     return [meta.annotations(job)[SCHEDULED_AT][11:] for job in user.state.of(JOB, name)]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @simulated(epoch=timestamps.parse_time("2026-10-24T22:00:00Z"))
 async def test_a_day_on_which_the_clocks_are_set_back(user: User) -> None:
     kept = {"successfulJobsHistoryLimit": 99, "timeZone": "Europe/Berlin"}
@@ -37,7 +37,7 @@ async def test_a_day_on_which_the_clocks_are_set_back(user: User) -> None:
     assert starts(user, "punctual") == ["06:00:00+01:00", "18:00:00+01:00"]
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 @simulated()
 async def test_a_job_whose_start_was_not_recorded_is_not_run_again_when_its_time_comes(
     user: User,
@@ -60,7 +60,7 @@ async def test_a_job_whose_start_was_not_recorded_is_not_run_again_when_its_time
     await user.until_status(CRON_JOB, "once", lastScheduleTime="2026-01-01T00:30:00Z")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @simulated()
 async def test_of_many_missed_runs_only_the_last_is_started(user: User) -> None:
     await user.create(CRON_JOB, "often", specs.cron_job("* * * * *", suspend=True))
@@ -71,7 +71,7 @@ async def test_of_many_missed_runs_only_the_last_is_started(user: User) -> None:
     assert events(user, "often", "TooManyMissedTimes")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(("field", "off", "on"), [("suspend", True, False), ("parallelism", 0, 1)])
 @simulated()
 async def test_a_pod_that_its_job_deletes_has_not_failed(
@@ -85,7 +85,7 @@ async def test_a_pod_that_its_job_deletes_has_not_failed(
     await user.until_status(JOB, "work", succeeded=1, failed=0)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @simulated()
 async def test_a_pod_that_is_deleted_before_it_has_a_node_is_replaced(user: User) -> None:
     await user.change(NODE, "node-1", unschedulable=True)
@@ -95,7 +95,7 @@ async def test_a_pod_that_is_deleted_before_it_has_a_node_is_replaced(user: User
     await user.until_status(JOB, "work", active=1, failed=1)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @simulated()
 async def test_a_success_policy_ends_a_job_early(user: User) -> None:
     policy = {"rules": [{"succeededCount": 2}]}
@@ -105,7 +105,7 @@ async def test_a_success_policy_ends_a_job_early(user: User) -> None:
     assert user.state.get(JOB, "work")["status"]["completedIndexes"] == "0,1"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("policy", ["Forbid", "Replace"])
 @simulated()
 async def test_a_job_started_by_hand_is_not_one_of_the_active(user: User, policy: str) -> None:
@@ -119,7 +119,7 @@ async def test_a_job_started_by_hand_is_not_one_of_the_active(user: User, policy
     assert events(user, "often", "UnexpectedJob")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(("deadline", "failed"), [(30, 3), (0, 0)])
 @pytest.mark.parametrize("replaced", ["Failed", "TerminatingOrFailed"])
 @simulated()
@@ -133,7 +133,7 @@ async def test_the_pods_that_a_deadline_ends_have_failed(
     await user.until_count(POD, "work", 0)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @simulated()
 async def test_the_back_off_grows_although_the_failed_pods_are_gone(user: User) -> None:
     ignore = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}

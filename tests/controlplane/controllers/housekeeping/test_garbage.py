@@ -30,7 +30,7 @@ async def owned_pair(world: World) -> None:
     await world.client.create(kinds.CONFIG_MAP, dependent, "default")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_deleted_deployment_takes_replica_sets_and_pods_with_it() -> None:
     async with running() as world:
         world.run_pods()
@@ -85,7 +85,7 @@ async def until_recorded(world: World) -> None:
     await world.until("the owner's kind is recorded", recorded)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_deleting_a_definition_collects_what_its_objects_owned() -> None:
     async with running() as world:
         name = await owned_by_custom_object(world, 200)
@@ -93,7 +93,7 @@ async def test_deleting_a_definition_collects_what_its_objects_owned() -> None:
         await until_no_dependents(world)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_next_leader_collects_after_a_definition_that_went_between_terms() -> None:
     async with running() as world:
         name = await owned_by_custom_object(world, 3)

@@ -17,7 +17,7 @@ NAME = "widgets.example.com"
 RESOURCE = {"resource": {"group": WIDGET.group, "resource": WIDGET.plural}}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_objects_are_rewritten_in_the_new_storage_version() -> None:
     async def stored() -> list[str]:
         found = await storage.list(b"/registry/example.com/", b"/registry/example.com0")

@@ -100,7 +100,7 @@ def test_a_node_is_unneeded_if_its_pods_can_move_without_loss(
     assert is_unneeded(Host(sized("node-2", disk="ssd"), (there,)), [other]) is unneeded
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @simulated(max_nodes=3)
 async def test_no_node_comes_for_a_missing_claim_and_none_goes_with_a_volume(user: User) -> None:
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
@@ -117,7 +117,7 @@ async def test_no_node_comes_for_a_missing_claim_and_none_goes_with_a_volume(use
     await user.until_count(kinds.NODE, "", 1)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @simulated(max_nodes=2)
 async def test_an_instance_that_never_registers_is_replaced(user: User) -> None:
     await user.create(kinds.POD, "full", specs.pod(cpu="4"))

@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from podling.kube import kinds
 from podling.kube.kinds import PERSISTENT_VOLUME as VOLUME
 from podling.kube.kinds import PERSISTENT_VOLUME_CLAIM as CLAIM
@@ -20,6 +22,7 @@ async def told(user: User, name: str, reason: str) -> str:
     return str(events(user, name, reason)[0]["message"])
 
 
+@pytest.mark.ci
 @simulated()
 async def test_sidecars_provision_modify_resize_and_delete_a_volume(user: User) -> None:
     await user.create(kinds.STORAGE_CLASS, "disk", provisioner=DRIVER, allowVolumeExpansion=True)

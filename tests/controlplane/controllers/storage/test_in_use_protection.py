@@ -23,7 +23,7 @@ POD: Object = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_claim_goes_after_the_last_pod_that_uses_it() -> None:
     claim = kinds.PERSISTENT_VOLUME_CLAIM
     async with running() as world:

@@ -71,7 +71,7 @@ async def test_a_volume_of_the_default_class_is_made_on_the_node_of_the_pod(
     assert not folder.exists()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_what_is_to_be_retained_is(world: World, tmp_path: Path) -> None:
     await world.client.create(CLAIM, a_claim(storageClassName="podling-shared"))
     name = (await in_phase(world, CLAIM, "data", "Bound"))["spec"]["volumeName"]
@@ -84,7 +84,7 @@ async def test_what_is_to_be_retained_is(world: World, tmp_path: Path) -> None:
     assert (tmp_path / "shared.podling.io" / name / "rows").read_text() == "1"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_bound_claim_may_grow(world: World) -> None:
     await world.client.create(CLAIM, a_claim(storageClassName="podling-shared"))
     name = (await in_phase(world, CLAIM, "data", "Bound"))["spec"]["volumeName"]

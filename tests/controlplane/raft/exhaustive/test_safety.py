@@ -7,11 +7,12 @@ from tests.controlplane.raft.exhaustive.mistakes import MISTAKES
 from tests.controlplane.raft.exhaustive.search import Search, Violation
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "bounds",
     [
         *(pytest.param(each, id=name) for name, each in SMALL.items()),
-        *(pytest.param(each, id=name, marks=pytest.mark.slow) for name, each in LARGE.items()),
+        *(pytest.param(each, id=name, marks=pytest.mark.release) for name, each in LARGE.items()),
     ],
 )
 def test_no_order_of_events_violates_safety(bounds):
@@ -20,7 +21,7 @@ def test_no_order_of_events_violates_safety(bounds):
     assert not search.idle_events()
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 @pytest.mark.parametrize("name", MISTAKES)
 def test_a_mistake_is_found_within_the_small_bounds(name, monkeypatch):
     MISTAKES[name].plant(monkeypatch)

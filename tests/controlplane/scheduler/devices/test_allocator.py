@@ -145,7 +145,7 @@ def test_a_selector_that_fails_is_an_error_of_the_claim() -> None:
         allocate(inventory_of(THREE), [claim])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_search_that_would_take_years_is_given_up() -> None:
     inventory = inventory_of([a_slice(*(gpu(f"d{number}") for number in range(64)))])
     with pytest.raises(SearchTooLongError):

@@ -30,7 +30,7 @@ KEYS = [b"a", b"b", b"bb", b"c", b"d"]
 ENDS = [b"", b"", b"\0", b"b", b"c", b"e", b"a"]
 REQUESTS = 600
 
-pytestmark = needs_etcd
+pytestmark = [pytest.mark.ci, needs_etcd]
 
 
 @pytest.fixture

@@ -22,6 +22,7 @@ async def put(server: StoreServer, value: bytes) -> None:
     await insist(lambda: server.store.put(rq.PutRequest(b"a", value)))
 
 
+@pytest.mark.ci
 async def test_without_a_quorum_even_serializable_reads_and_watches_wait(
     members: Members, caplog: pytest.LogCaptureFixture
 ) -> None:

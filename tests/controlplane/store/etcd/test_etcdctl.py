@@ -46,7 +46,7 @@ async def test_a_transaction_compares_and_acts(run: Run) -> None:
     assert await run("txn", stdin=text) == "FAILURE\n\nb\n2\n"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_watch_replays_history_and_ends_where_it_is_compacted(run: Run) -> None:
     for value in "123":
         await run("put", "a", value)
@@ -55,7 +55,7 @@ async def test_a_watch_replays_history_and_ends_where_it_is_compacted(run: Run) 
     assert "compacted" in await run("watch", "a", "--rev=1", fails=True)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_lease_takes_its_keys_along(run: Run) -> None:
     granted = await run("lease", "grant", "60")
     lease = granted.split()[1]
@@ -68,7 +68,7 @@ async def test_a_lease_takes_its_keys_along(run: Run) -> None:
     assert "requested lease not found" in await run("lease", "revoke", lease, fails=True)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_mutex_is_held_by_one_at_a_time(run: Run) -> None:
     """A lease kept alive, a transaction on create revisions, a watch for deletions."""
     held = await asyncio.gather(*(run("lock", "mutex", "true") for _ in range(3)))
@@ -76,7 +76,7 @@ async def test_a_mutex_is_held_by_one_at_a_time(run: Run) -> None:
     assert await run("get", "mutex", "--prefix") == ""
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_watch_is_sent_what_happens(members: Members, run: Run) -> None:
     async with running(members.endpoints, "watch", "a", "--prev-kv") as watch:
         await members.watched(1)
@@ -87,7 +87,7 @@ async def test_a_watch_is_sent_what_happens(members: Members, run: Run) -> None:
         await watch.says("DELETE", "a", "3", "a")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_watches_are_begun_one_after_the_other(members: Members, run: Run) -> None:
     async with running(members.endpoints, "watch", "--interactive") as watch:
         await watch.send("watch a\nwatch b c\n")
@@ -98,7 +98,7 @@ async def test_watches_are_begun_one_after_the_other(members: Members, run: Run)
         await watch.says("PUT", "bb", "2")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_leader_is_elected_and_followed_by_the_next(members: Members, run: Run) -> None:
     async with (
         running(members.endpoints, "elect", "e", "first") as first,
@@ -113,7 +113,7 @@ async def test_a_leader_is_elected_and_followed_by_the_next(members: Members, ru
             await listener.says("second")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_lock_passes_on_when_its_holder_is_interrupted(members: Members, run: Run) -> None:
     async with running(members.endpoints, "lock", "mutex") as first:
         held = await first.line()
@@ -124,7 +124,7 @@ async def test_a_lock_passes_on_when_its_holder_is_interrupted(members: Members,
     assert held.startswith("mutex/") and passed_on.startswith("mutex/") and held != passed_on
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_keys_are_mirrored_to_another_cluster(
     members: Members, run: Run, tmp_path: Path
 ) -> None:
@@ -142,7 +142,7 @@ async def test_keys_are_mirrored_to_another_cluster(
         await there.stop(other)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_lease_is_kept_alive_and_lost(members: Members, run: Run) -> None:
     """etcdctl renews it at a third of its time, and gives it up at the end by its own clock."""
     members.clock.hold()

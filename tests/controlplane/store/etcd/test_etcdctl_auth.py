@@ -23,6 +23,7 @@ async def run(members: Members, request: pytest.FixtureRequest) -> AsyncIterator
     yield run
 
 
+@pytest.mark.ci
 async def test_a_user_may_what_the_roles_allow(run: Run) -> None:
     await run("put", "/a/1", "1")
     await run("put", "/b/1", "1")
@@ -47,7 +48,7 @@ async def test_a_user_may_what_the_roles_allow(run: Run) -> None:
     assert await run("get", "/b/1") == "/b/1\n1\n"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_users_and_roles_are_listed_changed_and_removed(run: Run) -> None:
     await run("user", "add", "alice:pass")
     await run("role", "add", "writer")

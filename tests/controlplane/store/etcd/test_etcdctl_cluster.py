@@ -40,7 +40,7 @@ async def test_every_member_reports_its_status(members: Members, run: Run) -> No
     await run("defrag")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_all_members_have_the_same_keys(members: Members, run: Run) -> None:
     for value in "123":
         await run("put", "a", value)
@@ -72,7 +72,7 @@ async def test_leadership_is_moved(members: Members, run: Run) -> None:
     assert {each["Status"]["leader"] for each in found} == {successor}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_full_store_raises_an_alarm_until_it_is_disarmed(
     members: Members, run: Run
 ) -> None:
@@ -115,7 +115,7 @@ async def test_a_snapshot_is_saved(members: Members, run: Run, tmp_path: Path) -
     assert path.stat().st_size > 0
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_load_of_a_benchmark_is_borne(members: Members, run: Run) -> None:
     """It takes a minute by its own clock, of which a moment is enough here."""
     async with running(members.endpoints, "check", "perf", "--load=s") as load:

@@ -87,7 +87,7 @@ async def alive(server: StoreServer) -> None:
         await insist(lambda: store.delete_range(nothing, user=store.auth.root()))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("service", PATHS)
 @fuzz
 @given(data=st.data())

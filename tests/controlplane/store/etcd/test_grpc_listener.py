@@ -52,7 +52,7 @@ async def test_calls_and_bytes_are_counted(client: Client, members: Members) -> 
     assert (watched.started, watched.succeeded) == (1, 0)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_burst_of_calls_is_served(client: Client) -> None:
     request = rpc_pb2.RangeRequest(key=b"a", serializable=True)
     # Starting the calls blocks the loop that the server shares, while grpcio's own thread would
@@ -287,7 +287,7 @@ async def test_stopping_notifies_watchers_at_once(members: Members) -> None:
         assert await refusal(watch.call.read()) == stopped
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_many_keys_are_all_there(client: Client) -> None:
     for hundred in range(45):
         puts = [rpc_pb2.PutRequest(key=b"%d-%d" % (hundred, each)) for each in range(100)]
@@ -298,7 +298,7 @@ async def test_many_keys_are_all_there(client: Client) -> None:
     assert [kv.key for kv in found.kvs] == sorted(kv.key for kv in found.kvs)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_who_does_not_read_is_not_written_to(members: Members) -> None:
     """What waits for a slow client waits in the history, not in the connection's buffers."""
     config = StoreConfig(max_pending_bytes=100_000, min_lease_ttl=1)

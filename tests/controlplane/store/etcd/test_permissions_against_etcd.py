@@ -19,7 +19,7 @@ from tests.controlplane.store.etcd.clients import (
 from tests.controlplane.store.members import PATIENCE, Members
 from tests.etcd_process import needs_etcd
 
-pytestmark = needs_etcd
+pytestmark = [pytest.mark.release, needs_etcd]
 
 USERS, ROLES = ["anna", "ben"], ["r", "s", "t"]
 KEYS = [b"a", b"b", b"bb", b"c", b"d"]
@@ -142,7 +142,6 @@ class Requests:
         return rpc_pb2.RequestOp(**{f"request_{kind}": request})
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2])
 async def test_random_users_may_what_they_may_at_etcd(sides: list[Side], seed: int) -> None:
     requests = Requests(random.Random(seed))

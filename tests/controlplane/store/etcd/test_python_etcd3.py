@@ -23,7 +23,7 @@ TOUR = Path(__file__).with_name("python_etcd3.py")
 
 
 #: The first run downloads.
-pytestmark = pytest.mark.timeout(400)
+pytestmark = [pytest.mark.release, pytest.mark.timeout(400)]
 
 
 @pytest.fixture(scope="module")
@@ -43,7 +43,6 @@ def python() -> Path:
     return PLACE / "bin" / "python"
 
 
-@pytest.mark.slow
 async def test_a_tour(python: Path, members: Members, tmp_path: Path) -> None:
     first, *_ = await members.start(3, listen=True)
     await until(lambda: len(first.store.status().replica.connected) == 2, "all are connected")

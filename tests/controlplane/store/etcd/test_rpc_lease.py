@@ -42,7 +42,7 @@ async def test_an_error_of_the_stream_follows_the_earlier_responses(client):
         await anext(responses)
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 async def test_many_streams_wait_for_room_and_unread_ones_take_none(client):
     async def count(responses):
         return len([each async for each in responses])

@@ -126,7 +126,7 @@ async def test_each_event_belongs_to_the_watches_that_want_it(either: Client) ->
     stream.call.cancel()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_revision_is_never_split_unless_allowed(either: Client) -> None:
     """Of values of 1 MB each, in one revision, with the revision before."""
     for number in range(6):
@@ -190,7 +190,7 @@ async def test_a_client_that_half_closes_still_gets_its_events(either: Client) -
     stream.call.cancel()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_reader_that_is_slow_misses_nothing(either: Client) -> None:
     """Far more than the transport holds on its way waits to be read."""
     stream = await either.watching(key=b"a")

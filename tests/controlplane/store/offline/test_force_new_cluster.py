@@ -148,7 +148,7 @@ def begun(disk: MemoryDisk, size: int) -> StoredState:
     return recovered(PATH, disk)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("size", [20, 590], ids=["the same segment", "a new segment"])
 def test_killed_at_any_step_it_is_done_or_not(size: int) -> None:
     found = set()

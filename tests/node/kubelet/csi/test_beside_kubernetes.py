@@ -23,7 +23,7 @@ from tests.node.kubelet.csi.storage_node import (
 )
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.ci_root,
     pytest.mark.timeout(400),
     pytest.mark.skipif(not referee.PROGRAMS, reason=f"${referee.VARIABLE} is not set"),
 ]

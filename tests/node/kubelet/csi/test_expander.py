@@ -43,7 +43,7 @@ async def test_a_volume_in_use_is_expanded_despite_a_failure(node):
     assert "VolumeResizeFailed" in await node.reasons()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_volume_that_grew_while_unused_is_expanded_before_its_pod_starts(node):
     driver = await node.install()
     await node.claim()

@@ -73,9 +73,10 @@ class Mishaps:
         await self._driver.start()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("seed", "steps"),
-    [(0, 12), *(pytest.param(seed, 50, marks=pytest.mark.slow) for seed in range(1, 7))],
+    [(0, 12), *(pytest.param(seed, 50, marks=pytest.mark.release) for seed in range(1, 7))],
 )
 async def test_random_mishaps_break_no_rule_and_leave_nothing(node, seed, steps):
     modes = ["Persistent", "Ephemeral"]

@@ -39,8 +39,8 @@ async def test_a_hanging_driver_delays_only_the_pods_of_that_volume(node, driver
     assert driver.succeeded("data") == [STAGE, UNSTAGE]
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("kubelet_changes", [{"csi": replace(QUICK, call=0.3)}])
-@pytest.mark.slow
 async def test_a_call_has_a_deadline_and_is_repeated(node, driver):
     driver.hang(PUBLISH)
     await node.create_pod()
@@ -70,6 +70,7 @@ async def test_a_volume_that_the_driver_rejects_does_not_keep_its_pod(node, driv
     await node.until_clean()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("then", ["nothing", "restart", "use"])
 async def test_a_volume_that_the_driver_refuses_to_unstage_does_not_keep_its_pod(
     node, driver, then
@@ -89,7 +90,7 @@ async def test_a_volume_that_the_driver_refuses_to_unstage_does_not_keep_its_pod
     assert driver.succeeded()[-2:] == [UNPUBLISH, UNSTAGE]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_pod_stays_until_its_driver_is_back_and_has_unmounted(node, driver):
     await node.run()
     await driver.stop()
@@ -117,6 +118,7 @@ async def test_files_that_a_driver_leaves_at_the_mount_point_are_not_deleted(nod
     assert (target / "file").read_text() == "kept"
 
 
+@pytest.mark.ci
 async def test_a_restarted_kubelet_keeps_what_is_used_and_unmounts_the_rest(node, driver):
     await node.claim("other")
     await node.run()
@@ -131,6 +133,7 @@ async def test_a_restarted_kubelet_keeps_what_is_used_and_unmounts_the_rest(node
     await node.until_clean()
 
 
+@pytest.mark.ci
 async def test_after_a_reboot_a_pod_starts_only_when_its_volume_is_mounted_again(node, driver):
     await node.run()
     await node.run("gone")
@@ -162,7 +165,7 @@ def test_records_of_format_1_are_read_and_others_are_left_alone(tmp_path):
     assert sorted(path.name for path in tmp_path.iterdir()) == ["later.json", "torn.json"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_an_unreadable_record_is_written_anew_for_the_pods_that_remain(node, driver):
     await node.run()
     await node.stop_kubelet()
@@ -175,7 +178,7 @@ async def test_an_unreadable_record_is_written_anew_for_the_pods_that_remain(nod
     await node.until_clean()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_driver_that_no_longer_stages_is_not_asked_to_unstage(node, driver):
     await node.run()
     await driver.stop()
@@ -185,7 +188,7 @@ async def test_a_driver_that_no_longer_stages_is_not_asked_to_unstage(node, driv
     await node.until_clean()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_rejected_volume_does_not_keep_its_pod_after_a_restart(node, driver):
     for method in (STAGE, UNSTAGE):
         driver.fail(method, code=StatusCode.INVALID_ARGUMENT, times=10_000)
@@ -196,7 +199,7 @@ async def test_a_rejected_volume_does_not_keep_its_pod_after_a_restart(node, dri
     await node.until_clean()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_link_that_the_driver_failed_to_remove_counts_as_published(node, driver):
     driver.fail(PUBLISH, times=100, after=True)
     driver.fail(UNPUBLISH, times=1)
@@ -206,7 +209,7 @@ async def test_a_link_that_the_driver_failed_to_remove_counts_as_published(node,
     assert driver.succeeded() == [STAGE, UNPUBLISH, UNSTAGE]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_full_disk_stops_new_mounts_but_no_deletion(node, driver, monkeypatch):
     await node.run("one")
     await node.run("two")

@@ -12,6 +12,7 @@ from tests.node.kubelet.csi.storage_node import DRIVER, PUBLISH, STAGE, UNPUBLIS
 PREFIX = "csi.storage.k8s.io"
 
 
+@pytest.mark.ci
 async def test_a_volume_is_staged_once_and_published_for_each_pod(node):
     driver = await node.install()
     await node.claim()
@@ -68,7 +69,7 @@ async def test_a_volume_that_cannot_be_unstaged_stays_in_use_without_its_pod(nod
     await node.until_equal(node.in_use, [])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_pod_that_waits_for_an_attachment_is_deleted_at_once(node):
     driver = await node.install(attach=True)
     await node.claim()
@@ -131,7 +132,7 @@ async def test_an_inline_volume_is_published_again_with_its_new_secret(node):
     await node.until_clean()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_finished_pod_gives_up_its_volume(node):
     driver = await node.install(capabilities=())
     await node.claim()
@@ -151,7 +152,7 @@ async def test_a_second_pod_cannot_use_a_read_write_once_pod_volume(node):
     assert driver.succeeded() == [STAGE, PUBLISH]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_pod_is_told_that_its_driver_is_missing(node):
     await node.claim()
     await node.create_pod()
@@ -186,7 +187,7 @@ async def test_the_statistics_of_a_volume_come_only_from_its_driver(node):
     await node.until_equal(shown, (False, 0))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_block_volume_with_two_names_is_staged_at_one_path(node):
     driver = await node.install()
     use = {"volumeDevices": [{"name": "v", "devicePath": "/dev/disk"}]}

@@ -39,7 +39,7 @@ async def test_a_driver_is_listed_until_it_removes_its_socket(node):
     await node.until_equal(node.listed_drivers, [])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_restarted_kubelet_follows_what_changed_while_it_was_down(node):
     gone = await node.install(name="gone.example.com")
     renamed = await node.install(node_id="old")
@@ -55,7 +55,7 @@ async def test_a_restarted_kubelet_follows_what_changed_while_it_was_down(node):
     await node.until_equal(node_ids, [(DRIVER, "new")])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_hanging_plugin_and_a_dead_socket_do_not_delay_another_driver(node):
     with socket.socket(socket.AF_UNIX) as dead:
         dead.bind(str(node.root / "plugins_registry" / "dead.sock"))
@@ -118,7 +118,7 @@ def test_a_driver_gets_paths_as_it_sees_them(endpoint, socket_path, root):
     assert found == (Path(socket_path), root)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_driver_that_hangs_in_registration_keeps_no_other_listed(node):
     driver = await node.install()
     hanging = node.driver("hanging.example.com")
@@ -129,7 +129,7 @@ async def test_a_driver_that_hangs_in_registration_keeps_no_other_listed(node):
     await node.until_equal(node.listed_drivers, [])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_node_that_is_created_anew_gets_its_drivers_back(node):
     await node.install(topology={ZONE: "a"})
     entries = await node.listed_drivers()

@@ -23,7 +23,7 @@ async def message(node: Node, name: str) -> str:
     return str(evicted["status"]["message"])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("signal", "kind", "script"),
     [
@@ -50,6 +50,7 @@ async def test_pressure_evicts_who_uses_the_resource_and_keeps_new_pods_out(
     await real.until_running("modest")
 
 
+@pytest.mark.ci
 async def test_storage_limits_are_enforced(real: Node) -> None:
     await restart(real, {})
     for name, limit, to in (

@@ -96,6 +96,7 @@ def test_a_field_has_its_effect(name: str) -> None:
             assert effect(pod, app, **row.get("given", {})) == row.get(role, row["gives"]), role
 
 
+@pytest.mark.ci
 def test_every_field_of_a_pod_that_the_kubelet_reads_has_rows() -> None:
     read = fields_read("core.v1.PodSpec", sources=["node/kubelet"])
     specs = [pod["spec"] for row in ROWS.values() for _, pod, _ in pods_of(row)]

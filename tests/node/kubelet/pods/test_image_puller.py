@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from podling.kube import kinds
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images import references
@@ -14,6 +16,7 @@ from tests.node.kubelet.node_harness import Node, phase_is
 from tests.node.kubelet.virtual_node import UNAVAILABLE, on_virtual_node
 
 
+@pytest.mark.ci
 @abilities.needs(abilities.CONTAINERS)
 async def test_a_private_image_is_pulled_with_the_secret_that_fits(real: Node) -> None:
     async with serving() as registry:

@@ -48,7 +48,7 @@ async def test_hooks_run_sidecars_stop_last_and_nothing_starts_until_the_halt_en
     assert not {"Failed", "BackOff"} & set(await node.reasons())
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_kubelet_that_has_not_read_its_pods_stops_them_in_the_same_way(ready_node):
     node = ready_node
     commands = await start_database(node)
@@ -59,7 +59,7 @@ async def test_a_kubelet_that_has_not_read_its_pods_stops_them_in_the_same_way(r
         await expect_orderly_stop(node, commands)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_second_halt_cuts_the_grace_period_short(ready_node):
     node = ready_node
     commands = await start_database(node)
@@ -70,6 +70,7 @@ async def test_a_second_halt_cuts_the_grace_period_short(ready_node):
     assert commands == [["flush"]]
 
 
+@pytest.mark.ci
 async def test_a_csi_driver_stops_after_the_pods_that_use_its_volumes(ready_node):
     node = StorageNode(ready_node)
     driver = await node.install()

@@ -198,6 +198,7 @@ async def test_a_lost_event_is_made_up_for_by_the_next_list(node) -> None:
     assert node.wire.times("StartContainer") == [0, 20]
 
 
+@pytest.mark.ci
 @on_virtual_node
 async def test_a_crash_loop_doubles_its_delay_until_a_long_run_or_a_new_image(node) -> None:
     await node.start(runtime_check_interval=3600)

@@ -19,6 +19,7 @@ from tests.node.kubelet.virtual_node import ApiWire, assert_backs_off, on_virtua
 NAME = f"web-{NODE}"
 
 
+@pytest.mark.ci
 async def test_a_static_pod_follows_its_file_and_not_its_mirror(
     idle_node: Node, tmp_path: Path
 ) -> None:

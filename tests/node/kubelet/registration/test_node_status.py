@@ -40,7 +40,7 @@ async def test_a_ready_node_says_what_it_has(ready_node: Node) -> None:
     assert condition(made, "MemoryPressure") == "False"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_node_s_address_may_come_from_its_range(certificates: Certificates) -> None:
     async with node(certificates, addresses=()) as made:
         await made.start_kubelet()

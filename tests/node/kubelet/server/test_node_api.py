@@ -91,7 +91,7 @@ async def test_anonymous_connections_displace_each_other_and_no_authorized_one(
         assert await log.content.readline() == b"and more\n"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_log_is_given_whole_or_in_part(talking_pod: Node, asker: Asker) -> None:
     path = "/containerLogs/default/web/app"
     whole = "".join(f"line {number}\n" for number in range(5))
@@ -103,7 +103,7 @@ async def test_a_log_is_given_whole_or_in_part(talking_pod: Node, asker: Asker) 
     assert stamped.endswith("Z line 4\n")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_followed_log_grows_and_ends_with_its_container(
     talking_pod: Node, asker: Asker
 ) -> None:
@@ -130,7 +130,7 @@ async def test_a_followed_log_that_is_left_leaves_nothing_behind(
     await talking_pod.until(lambda: not followers, "the follower to be forgotten")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_log_before_a_restart_is_kept(talking_pod: Node, asker: Asker) -> None:
     path = "/containerLogs/default/web/app"
     status, text = await asker.get(f"{path}?previous=true")

@@ -84,6 +84,7 @@ def is_released(lock: int) -> bool:
     return bool(poll.poll(0))
 
 
+@pytest.mark.ci
 async def test_a_shutdown_waits_for_ordinary_pods_and_then_for_critical_ones(
     idle_node: Node, logind: Logind, tmp_path: Path, caplog
 ) -> None:

@@ -36,6 +36,7 @@ async def scrape(node: Node, path: str) -> dict[str, float]:
     }
 
 
+@pytest.mark.ci
 async def test_usage_has_the_names_of_the_kubelet_and_of_cadvisor(real: Node) -> None:
     script = "head -c 2M /dev/urandom >file; dd if=/dev/urandom bs=30M count=1 | sleep 600"
     await real.create(pod(container=shell(script, resources={"limits": {"memory": "64Mi"}})))
@@ -56,7 +57,7 @@ async def test_usage_has_the_names_of_the_kubelet_and_of_cadvisor(real: Node) ->
     assert f'machine_cpu_cores{{boot_id="{BOOT}",' in await get(real, "/metrics/cadvisor")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_claim_has_the_figures_of_its_file_system(real: Node, tmp_path: Path) -> None:
     size, modes = {"storage": "1Gi"}, {"accessModes": ["ReadWriteOnce"]}
     claim = {

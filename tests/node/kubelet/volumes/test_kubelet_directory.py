@@ -116,7 +116,7 @@ def test_a_hung_file_system_that_the_machine_also_has_is_not_aborted(machine):
         assert points(root) == ["bound"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_only_a_hung_file_system_of_the_node_itself_is_aborted(machine):
     root = machine / "kubelet"
     with hung(root / "own", takes_requests=True), hung(machine / "users", takes_requests=True):

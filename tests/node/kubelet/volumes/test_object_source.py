@@ -101,7 +101,7 @@ async def test_only_a_version_that_was_not_read_is_told(
     assert pod.changes == before + 1
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_trust_bundles_are_followed_all_together(
     api: MemoryApiServer, source: ObjectSource, client: Client
 ) -> None:
@@ -146,7 +146,7 @@ async def test_news_while_objects_are_read_counts_if_it_is_another(
     assert interrupted.changes == changes
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_any_number_of_objects_is_followed_over_a_few_connections(
     source: ObjectSource, client: Client, api: MemoryApiServer
 ) -> None:

@@ -25,7 +25,7 @@ async def test_a_volume_with_a_mount_is_not_reclaimed(machine, disk, place):
         await VolumeFolders(machine).remove(csi)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("options", [(), ("--keep-volumes",)])
 def test_a_purge_unmounts_what_is_the_kubelets_and_keeps_other_mounts(machine, disk, options):
     layout = Layout.at(machine / "c")
@@ -39,7 +39,7 @@ def test_a_purge_unmounts_what_is_the_kubelets_and_keeps_other_mounts(machine, d
     assert "kept in" in Shell(layout.root)("down", "--purge"), "another purge tries again"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("options", [(), ("--keep-volumes",)])
 def test_a_purge_empties_the_disks_that_were_given_to_the_cluster_itself(machine, options):
     layout = Layout.at(machine / "c")

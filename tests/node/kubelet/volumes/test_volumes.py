@@ -426,7 +426,7 @@ def test_a_volume_that_its_driver_made_anew_gets_the_fs_group_after_a_reboot(
     assert disk.stat().st_gid == 4321
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_volume_of_any_depth_gets_its_fs_group_and_is_measured(tmp_path: Path) -> None:
     disk, of = tmp_path / "disk", with_volume(persistentVolumeClaim={})
     depth = make_deep_tree(disk)

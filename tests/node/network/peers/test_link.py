@@ -274,7 +274,7 @@ async def test_clients_of_a_restarting_peer_wait_for_its_next_link(node, loop, b
     await loop.advance(0)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_moved_udp_server_forgets_what_its_oldest_client_called(node, loop, bound, moved):
     moved.record(8080, "UDP")
     real = SERVER[0], 18080

@@ -127,7 +127,7 @@ async def test_a_stream_without_credit_waits_alone(node, loop):
         assert await peer.receive() == (DATA, 1, b"later")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_credit_does_not_fill_memory_while_the_peer_does_not_read(node, loop):
     node.peer.send(OPEN, 1, packed(CALLER, SERVER))
     node.peer.send(CREDIT, 1, (1 << 31).to_bytes(4))

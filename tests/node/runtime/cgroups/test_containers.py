@@ -20,6 +20,8 @@ from tests.node.runtime.launched import ShimProcess, alive, marked
 from tests.node.runtime.served import Node
 from tests.waiting import until
 
+pytestmark = pytest.mark.ci_root
+
 MIB = 1024 * 1024
 DAEMON = "(env -i setsid sleep 600 &); echo up; exec sleep 600"
 HOLD_32_MIB = "dd if=/dev/zero bs=32M count=1 | sleep 600"
@@ -67,7 +69,6 @@ async def update(node: Node, container: str, **resources: Any) -> None:
     )
 
 
-@pytest.mark.slow
 async def test_a_container_over_its_memory_limit_is_oom_killed(node: Node, root: Cgroup) -> None:
     script = "dd if=/dev/zero of=/dev/null bs=2G count=1"
     container, cgroup = await run(node, root, script, memory_limit_in_bytes=128 * MIB)
@@ -76,13 +77,11 @@ async def test_a_container_over_its_memory_limit_is_oom_killed(node: Node, root:
     assert not exists(cgroup)
 
 
-@pytest.mark.slow
 async def test_a_cpu_limit_throttles(node: Node, root: Cgroup) -> None:
     _, cgroup = await run(node, root, "while :; do :; done", cpu_quota=5000)
     await until(lambda: cgroup.usage().throttled_periods > 1, "throttling")
 
 
-@pytest.mark.slow
 async def test_commands_share_the_limits_of_their_container(node: Node, root: Cgroup) -> None:
     container, _ = await run(
         node, root, "sleep 600", memory_limit_in_bytes=32 * MIB, oom_score_adj=900
@@ -92,7 +91,6 @@ async def test_commands_share_the_limits_of_their_container(node: Node, root: Cg
     assert greedy.exit_code == 137
 
 
-@pytest.mark.slow
 async def test_a_container_sees_its_own_cgroup_and_cannot_change_it(
     node: Node, root: Cgroup
 ) -> None:
@@ -103,7 +101,6 @@ async def test_a_container_sees_its_own_cgroup_and_cannot_change_it(
     assert (await execute(node, container, script)).stdout == b"%d\n/\n" % (32 * MIB)
 
 
-@pytest.mark.slow
 async def test_a_memory_limit_changes_but_not_to_below_usage(node: Node, root: Cgroup) -> None:
     container, cgroup = await run(node, root, HOLD_32_MIB, memory_limit_in_bytes=64 * MIB)
     await until(lambda: cgroup.usage().working_set > 32 * MIB, "the memory to be used")
@@ -117,7 +114,6 @@ async def test_a_memory_limit_changes_but_not_to_below_usage(node: Node, root: C
     assert shown.memory_limit_in_bytes == int(cgroup.read(file)) == 48 * MIB
 
 
-@pytest.mark.slow
 async def test_a_fork_bomb_stays_in_its_pod_and_ends_with_it(node: Node, root: Cgroup) -> None:
     few = cri.LinuxContainerResources(unified={"pids.max": "30"})
     sandbox = await node.sandbox("bomb", linux=cri.LinuxPodSandboxConfig(resources=few))
@@ -135,7 +131,6 @@ async def test_a_fork_bomb_stays_in_its_pod_and_ends_with_it(node: Node, root: C
     await until(lambda: not any(map(alive, processes)), "all of it to end")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("end", ["container stopped", "shim stopped", "shim killed"])
 async def test_no_daemon_and_no_cgroup_is_left(node: Node, root: Cgroup, end: str) -> None:
     container, cgroup = await run(node, root, DAEMON)
@@ -166,7 +161,6 @@ async def bare(folder: Path) -> AsyncIterator[Node]:
         node.shim.close()
 
 
-@pytest.mark.slow
 async def test_without_cgroups_rlimits_stop_a_runaway(bare: Node) -> None:
     script = "dd if=/dev/zero of=/dev/null bs=2G count=1"
     linux = limited(memory_limit_in_bytes=128 * MIB)
@@ -174,7 +168,6 @@ async def test_without_cgroups_rlimits_stop_a_runaway(bare: Node) -> None:
     assert "memory" in bare.log()
 
 
-@pytest.mark.slow
 async def test_without_cgroups_a_program_finds_its_memory_limit(bare: Node) -> None:
     abilities.require(abilities.PRIVATE_MOUNTS)
     file = topmost_limit_file()
@@ -187,7 +180,6 @@ async def test_without_cgroups_a_program_finds_its_memory_limit(bare: Node) -> N
     assert int((await execute(bare, container, f"cat '{file}'")).stdout) == 512 * MIB
 
 
-@pytest.mark.slow
 async def test_without_cgroups_shared_pages_count_once(bare: Node) -> None:
     script = f"""import os, time
 held = b"x" * {64 * MIB}
@@ -200,7 +192,6 @@ time.sleep(600)"""
     assert 64 * MIB < found.stats.memory.working_set_bytes.value < 128 * MIB
 
 
-@pytest.mark.slow
 async def test_without_cgroups_excess_memory_is_noted_and_kills_only_on_request(bare: Node) -> None:
     def noted() -> set[str]:
         statuses = (each for event in bare.events for each in event.containers_statuses)
@@ -224,7 +215,6 @@ async def test_without_cgroups_excess_memory_is_noted_and_kills_only_on_request(
     assert (await bare.status(within)).reason == "Error"
 
 
-@pytest.mark.slow
 async def test_without_cgroups_a_program_finds_its_own_usage_beside_its_limit(bare: Node) -> None:
     abilities.require(abilities.PRIVATE_MOUNTS)
     file = topmost_limit_file().replace(".limit_", ".usage_").replace(".max", ".current")

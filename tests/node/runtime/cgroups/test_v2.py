@@ -18,6 +18,8 @@ from podling.node.runtime.cgroups.cgroup import Cgroup
 from podling.node.runtime.cgroups.values import BlockIo, Limits, Usage
 from podling.node.runtime.cri.pod_cgroups import limits_of
 
+pytestmark = pytest.mark.also_as_root
+
 DEFAULTS = {
     "cpu.weight": "100",
     "cpu.max": "max 100000",

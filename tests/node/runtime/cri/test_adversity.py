@@ -16,7 +16,10 @@ from tests.node.runtime.launched import ShimProcess
 from tests.node.runtime.served import Node
 from tests.waiting import until
 
+pytestmark = pytest.mark.also_as_root
 
+
+@pytest.mark.ci
 async def test_a_start_that_a_stopping_shim_refuses_is_no_restart(node: Node) -> None:
     await node.run("sh", "-c", "trap 'echo stopping' TERM; echo up; while :; do sleep 0.05; done")
     await until(lambda: "up" in node.log(), "the trap")
@@ -29,7 +32,7 @@ async def test_a_start_that_a_stopping_shim_refuses_is_no_restart(node: Node) ->
     assert (await node.status(refused)).state == cri.CONTAINER_CREATED
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_fast_output_is_slowed_down_and_not_lost(node: Node) -> None:
     lines = 2 * ShimLimits().log_rate // PREFIX
     began = time.perf_counter()
@@ -55,7 +58,7 @@ async def small(folder: Path) -> AsyncIterator[Node]:
         subprocess.run(["umount", "--lazy", folder], check=True)  # noqa: ASYNC221
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_on_a_full_disk_containers_run_on_and_can_be_removed(small: Node) -> None:
     sandbox = await small.sandbox()
     script = "trap 'seq 100000; exit 7' TERM; echo up; while :; do sleep 0.05; done"

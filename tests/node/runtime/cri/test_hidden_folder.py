@@ -13,6 +13,8 @@ from tests.node.runtime.launched import ShimProcess
 from tests.node.runtime.served import Node
 from tests.waiting import until
 
+pytestmark = [pytest.mark.also_as_root, pytest.mark.ci]
+
 
 @pytest.fixture
 async def node(folder: Path) -> AsyncIterator[Node]:

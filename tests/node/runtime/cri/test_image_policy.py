@@ -12,6 +12,8 @@ from tests.node.images.signing import Key, settings
 from tests.node.runtime.cri.image_calls import found, pull
 from tests.node.runtime.served import Node
 
+pytestmark = pytest.mark.also_as_root
+
 SHOP = image([layer({"file": b"shop"})], Cmd=["true"])
 ANN, BOB = (cri.AuthConfig(username=name, password="secret") for name in ("ann", "bob"))
 Refusal = grpc.aio.AioRpcError
@@ -32,6 +34,7 @@ async def test_a_policy_holds_at_the_level_that_cannot_run_images(node: Node) ->
     assert await node.create(sandbox, "true", image=cri.ImageSpec(image="python"))
 
 
+@pytest.mark.ci
 @abilities.needs(abilities.CONTAINERS)
 async def test_programs_of_the_node_are_no_way_around_a_policy(node: Node) -> None:
     async with serving() as registry:
@@ -55,6 +58,7 @@ async def test_programs_of_the_node_are_no_way_around_a_policy(node: Node) -> No
     assert await node.create(sandbox, "true", image=cri.ImageSpec(image="python"))
 
 
+@pytest.mark.ci
 @abilities.needs(abilities.CONTAINERS)
 async def test_an_unreachable_registry_opens_a_private_image_to_nobody_else(node: Node) -> None:
     async with serving() as registry:

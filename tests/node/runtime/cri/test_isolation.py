@@ -20,6 +20,8 @@ from tests.node.runtime.served import Node
 from tests.node.runtime.streaming.sessions import connected
 from tests.waiting import until
 
+pytestmark = pytest.mark.also_as_root
+
 NUMBERS = count()
 OWN_PIDS = {"pid": cri.CONTAINER}
 DEFAULT_SECCOMP = {"profile_type": cri.SecurityProfile.RuntimeDefault}
@@ -29,7 +31,7 @@ LACKING = {"root": (), "no-sys-admin": {"privileges", "user_namespace"}, "rootle
 
 @pytest.fixture(
     scope="module",
-    params=["root", pytest.param("no-sys-admin", marks=pytest.mark.slow), "rootless"],
+    params=["root", pytest.param("no-sys-admin", marks=pytest.mark.release), "rootless"],
 )
 def shim(request: pytest.FixtureRequest) -> Iterator[ShimProcess]:
     abilities.require(abilities.PRIVATE_MOUNTS)
@@ -103,7 +105,7 @@ async def sleeper(node: Node, sandbox: str, script: str) -> tuple[str, str]:
     return container, f"sleep\0{seconds}"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_nodes_files_are_copy_on_write(node: Node) -> None:
     paths = [f"{top}/{node.folder.name}" for top in ("", "/etc", "/var/log", "/tmp", "/run")]
     listed, sandbox = " ".join(paths), await new_sandbox(node)
@@ -309,6 +311,7 @@ for path in '/dev/null', '/dev/urandom', '/dev/stdin':
     assert await output(node, await new_sandbox(node), script, security) == "False False False 1"
 
 
+@pytest.mark.ci
 async def test_the_shims_executable_cannot_be_the_command(node: Node) -> None:
     script = "ln -s /proc/self/exe link; echo '#! /pod/link -V' > script; chmod +x script; exec {}"
     container, _ = await sleeper(node, await new_sandbox(node), script)
@@ -317,7 +320,7 @@ async def test_the_shims_executable_cannot_be_the_command(node: Node) -> None:
             await node.cri.ExecSync(cri.ExecSyncRequest(container_id=container, cmd=[command]))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_pod_without_a_network_namespace_cannot_capture_the_nodes_packets(
     node: Node,
     require,

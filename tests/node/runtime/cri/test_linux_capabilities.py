@@ -6,6 +6,8 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri import linux_capabilities
 from podling.node.runtime.cri.linux_capabilities import DEFAULT, NAMES
 
+pytestmark = pytest.mark.also_as_root
+
 
 def kept(add: list[str], drop: list[str], *, privileged: bool = False) -> set[str]:
     capabilities = cri.Capability(add_capabilities=add, drop_capabilities=drop)

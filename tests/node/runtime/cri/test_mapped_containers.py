@@ -10,7 +10,7 @@ from podling.node.images.mapped_images import MappedImage
 from tests import abilities
 from tests.node.runtime.served import Node
 
-pytestmark = abilities.needs(abilities.OTHER_USERS)
+pytestmark = [pytest.mark.also_as_root, abilities.needs(abilities.OTHER_USERS)]
 
 SPEC = cri.ImageSpec(image="127.0.0.1:1/controller:7")
 
@@ -25,6 +25,7 @@ async def output(node: Node, container: str, *command: str) -> str:
     return (result.stdout + result.stderr).decode()
 
 
+@pytest.mark.ci
 async def test_the_user_of_the_image_applies_unless_the_container_has_one(node: Node) -> None:
     await restart(node, MappedImage(["sleep", "60"], "65532:77"))
     status = await node.images.ImageStatus(cri.ImageStatusRequest(image=SPEC))
@@ -35,7 +36,7 @@ async def test_the_user_of_the_image_applies_unless_the_container_has_one(node: 
     assert await output(node, await node.run(name="b", image=SPEC, linux=linux), *script) == "5:0\n"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("level", ["", "process"])
 async def test_a_path_stands_for_its_program_in_the_command_and_in_exec(node: Node, level) -> None:
     paths = {"/manager": [shutil.which("sleep")], "/bin2/say": ["echo", "$(WHO)"], "ask": ["echo"]}
@@ -49,7 +50,7 @@ async def test_a_path_stands_for_its_program_in_the_command_and_in_exec(node: No
     assert await output(node, container, "ask", "/manager") == "/manager\n"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_scripts_find_the_paths_even_of_a_program_out_of_reach(node: Node, tmp_path) -> None:
     tmp_path.chmod(0o700)
     built = shutil.copy(shutil.which("echo"), tmp_path / "built")
@@ -59,6 +60,7 @@ async def test_scripts_find_the_paths_even_of_a_program_out_of_reach(node: Node,
     assert await output(node, container, "sh", "-c", "/opt/echo hi; /say c") == "hi\na  b c\n"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("level", ["", "process"])
 async def test_a_variable_leads_to_its_volume_at_every_level(node: Node, tmp_path, level) -> None:
     await restart(node, MappedImage(["sleep", "60"]))
@@ -73,6 +75,7 @@ async def test_a_variable_leads_to_its_volume_at_every_level(node: Node, tmp_pat
     assert (volume / "file").read_text() == "/database\n"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("read_only", [False, True])
 async def test_a_writable_project_is_private_and_live(node: Node, tmp_path, read_only) -> None:
     abilities.require(abilities.CONTAINERS)

@@ -11,6 +11,8 @@ from podling.node.runtime.cri.memory_watch import anonymous_memory
 from podling.node.runtime.shim import process_table
 from tests.waiting import eventually
 
+pytestmark = pytest.mark.also_as_root
+
 SIZE = 32 << 20
 HOLD = f"held = b'x' * {SIZE}\n"
 FILL = f"\nfor at in range(0, {SIZE}, 4096): pages[at] = 1\n"

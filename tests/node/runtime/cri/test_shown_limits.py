@@ -9,6 +9,8 @@ from podling.node.runtime.cri import shown_limits
 from podling.node.runtime.shim.protocol import Root
 from tests.node.runtime.launched import spec
 
+pytestmark = pytest.mark.also_as_root
+
 V1 = {
     "memory/own/memory.limit_in_bytes": "64\n",
     "cpu,cpuacct/own/cpu.cfs_quota_us": "50000\n",

@@ -19,7 +19,7 @@ from tests.node.runtime.cri.image_calls import found, pull
 from tests.node.runtime.served import Node
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.ci_root,
     abilities.needs(abilities.CONTAINERS),
 ]
 MADE = image([layer({})])

@@ -12,7 +12,7 @@ POD = "127.1.70.9"
 SERVER = "import signal, socket; server = socket.create_server({}); signal.pause()"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_only_the_present_server_counts(shim: ShimProcess, watcher: Watcher) -> None:
     prober = Prober(None, ListenRecords(shim.state_dir))
     [port] = free_ports(1)

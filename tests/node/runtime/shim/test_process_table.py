@@ -2,6 +2,10 @@ import os
 import subprocess
 import sys
 
+import pytest
+
+pytestmark = pytest.mark.also_as_root
+
 FORBIDS_INSPECTION = """
 import ctypes, os, sys
 os.setuid(int(sys.argv[1]))

@@ -6,6 +6,8 @@ import pytest
 
 from podling.node.runtime.shim import read_only_python
 
+pytestmark = pytest.mark.also_as_root
+
 PROGRAM = """import os, sys
 print(sys.prefix, os.readlink("/proc/self/exe"), os.readlink("/proc/self/ns/mnt"))
 try:

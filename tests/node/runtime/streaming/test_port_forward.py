@@ -17,6 +17,8 @@ from tests.node.runtime.streaming.sessions import connected
 from tests.node.runtime.streaming.spdy_client import SPDY, Client
 from tests.waiting import until
 
+pytestmark = pytest.mark.also_as_root
+
 
 async def url(node: Node, sandbox: str, *ports: int) -> str:
     request = cri.PortForwardRequest(pod_sandbox_id=sandbox, port=ports)
@@ -44,6 +46,7 @@ async def shouting(node: Node, sandbox: str) -> AsyncIterator[int]:
         await until(lambda: not serving, "the pod's connections to end")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("protocol", ["v4.channel.k8s.io", None])
 async def test_web_socket(node: Node, protocol: str | None) -> None:
     sandbox = await node.sandbox()
@@ -56,7 +59,7 @@ async def test_web_socket(node: Node, protocol: str | None) -> None:
             await session.hear(3, b"cannot connect to port 1 ")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_spdy(node: Node) -> None:
     sandbox = await node.sandbox()
     async with shouting(node, sandbox) as port:
@@ -75,7 +78,7 @@ async def test_spdy(node: Node) -> None:
     assert client.heard[5].startswith(b"cannot connect to port 1 ")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_no_url_for_a_pod_that_is_stopped(node: Node) -> None:
     sandbox = await node.sandbox()
     await node.cri.StopPodSandbox(cri.StopPodSandboxRequest(pod_sandbox_id=sandbox))
@@ -94,7 +97,7 @@ while True:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_server_on_loopback_is_reached_through_its_own_pod_only(node: Node) -> None:
     own, other = await node.sandbox("own"), await node.sandbox("other")
     container = await node.create(own, sys.executable, "-c", SERVE_ON_LOOPBACK)

@@ -39,7 +39,7 @@ def test_other_bytes_are_refused_in_words(block: bytes) -> None:
         frames.parse_head(b"\x80\x02\0\x06\0\0\0\x04")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_bomb_costs_no_more_than_its_bound() -> None:
     bomb = zlib.compressobj(zdict=frames.DICTIONARY)
     block = bomb.compress(bytes(50_000_000)) + bomb.flush(zlib.Z_SYNC_FLUSH)

@@ -22,7 +22,7 @@ from tests.controlplane.store.etcd.clients import Client
 from tests.etcd_process import etcd_process
 from tests.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci_root
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ def encrypted(path, data):
     return path
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("size", [0, CHUNK, 2 * CHUNK + 1])
 def test_data_comes_back_with_the_passphrase(tmp_path, size):
     path = encrypted(tmp_path / "backup", b"x" * size)
@@ -21,7 +21,7 @@ def test_data_comes_back_with_the_passphrase(tmp_path, size):
     assert (tmp_path / "plain").read_bytes() == b"x" * size
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_file_that_is_cut_between_chunks_is_damaged(tmp_path):
     path = encrypted(tmp_path / "backup", bytes(CHUNK + 1))
     path.write_bytes(path.read_bytes()[: -1 - TAG])
@@ -47,7 +47,7 @@ def test_the_passphrase_does_not_depend_on_the_editor(tmp_path, text, encoding):
     assert passphrases.read_file(file) == COMPOSED.encode()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("then", "now"),
     [

@@ -111,7 +111,7 @@ async def test_a_log_of_its_output_is_no_edit():
         assert await watch.after("echo '[web/app] hello' >>log; echo >z") == "z"
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 @pytest.mark.skipif(sys.platform != "linux", reason="it needs /proc")
 def test_a_pipeline_is_followed_to_its_files():
     program = """
@@ -130,7 +130,7 @@ async def test_a_writable_volume_in_the_project_is_not_watched():
         await watch.hear("not watching data, which is a writable volume")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("start", ["echo >>pid", "touch log-$$"])
 async def test_a_pod_that_writes_the_project_at_each_start_is_not_restarted_forever(start):
     async def pod():

@@ -31,6 +31,6 @@ print(all(outcome() == alone for _ in range(5)))
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_another_thread_that_wants_the_interpreter_changes_nothing():
     assert subprocess.check_output([sys.executable, "-c", BESIDE_A_THREAD]) == b"True\n"

@@ -57,7 +57,7 @@ async def test_a_loop_of_creates_and_deletes_is_named_by_its_prefix(cluster):
     assert set(busy["changes"]) == {"created", "deleted"}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_the_renewals_of_a_lease_are_quiet_but_a_fight_for_it_is_not(cluster):
     async def renew(number, holder="a"):
         spec = {"holderIdentity": holder, "renewTime": f"2026-01-01T00:00:00.{number:06}Z"}

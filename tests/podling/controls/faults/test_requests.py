@@ -142,7 +142,7 @@ async def test_only_administrators_have_the_controls_and_a_forbidden_call_is_not
     assert ({reply.status for reply in replies}, await cluster.fired(rule)) == ({403}, 0)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_bad_rules_and_too_many_are_refused(cluster):
     async def refusal(**fields):
         reply = await cluster.admin.post(FAULTS, {"action": "stale", **fields})

@@ -61,7 +61,7 @@ def test_connections_are_refused_while_no_process_would_answer_them(
             pass
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_fork_server_knows_what_one_before_it_forked(
     layout: Layout, listener: socket.socket
 ) -> None:
@@ -73,7 +73,7 @@ def test_a_fork_server_knows_what_one_before_it_forked(
         wait_for(lambda: is_refused(listener.getsockname()), 30, lambda: "a refusal")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_whatever_runs_is_killed_when_the_tether_is_cut(
     layout: Layout, listener: socket.socket
 ) -> None:
@@ -138,6 +138,7 @@ def test_a_process_that_crashed_is_started_again_and_one_that_was_killed_is_not(
     assert (pid(layout, "node-1"), pid(layout, "node-3"), client.restarting()) == (None, None, [])
 
 
+@pytest.mark.ci
 def test_a_restart_waits_for_what_the_process_needs(
     layout: Layout, address: tuple[str, int]
 ) -> None:

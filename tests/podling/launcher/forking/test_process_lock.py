@@ -44,7 +44,7 @@ def test_a_killed_process_holds_nothing(lock: Path) -> None:
     os.close(process_lock.hold(lock))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_probing_the_lock_neither_blocks_it_nor_shows_a_former_holder(
     lock: Path,
 ) -> None:

@@ -118,6 +118,7 @@ async def test_pods_reach_their_own_node_and_others_the_nodes_with_the_best_cont
     assert nodes.serving(pod_on(2)) == nodes.serving("127.1.254.2") == {2}
 
 
+@pytest.mark.ci
 @only_tcp
 async def test_a_node_that_has_lost_its_lease_is_avoided_until_it_has_caught_up(nodes):
     async def only(*expected):
@@ -145,6 +146,7 @@ async def test_a_node_that_has_lost_its_lease_is_avoided_until_it_has_caught_up(
     assert nodes.serving(OUTSIDE) == {1, 3}
 
 
+@pytest.mark.ci
 @only_tcp
 async def test_a_pod_waits_for_its_node_and_is_served_by_no_other(nodes):
     await nodes.release(2)
@@ -188,6 +190,7 @@ async def test_the_port_of_another_program_is_not_shared(layout, address, protoc
     assert raised.value.errno == errno.EADDRINUSE
 
 
+@pytest.mark.ci
 async def test_a_new_process_inherits_none_of_many_sockets(layout, address):
     sockets = sockets_of(layout, "node-1")
     for number in range(600):

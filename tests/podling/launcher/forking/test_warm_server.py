@@ -151,7 +151,7 @@ def test_a_command_with_more_than_the_standard_streams_is_left_to_its_client(
     assert said == b"exit code None\n"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_process_with_other_mounts_is_not_served(tmp_path: Path) -> None:
     request_fork = (
         "import sys, tempfile; from pathlib import Path; "
@@ -194,7 +194,7 @@ def test_without_one_there_is_no_answer(tmp_path: Path) -> None:
     assert warm_client.request_fork(f"podling-test-{tmp_path}", tmp_path, Descriptors(0, 0)) is None
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("change", ["umask 0", "ulimit -n 100", "export LC_ALL=C", "true"])
 def test_only_a_process_like_the_first_finds_it(change: str) -> None:
     found = {
@@ -227,7 +227,7 @@ for module in pkgutil.walk_packages(podling.__path__, "podling."):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_no_module_keeps_a_variable_in_which_the_next_cluster_may_differ() -> None:
     names = subprocess.check_output([sys.executable, "-c", READ_AT_IMPORT], text=True).split()
     kept = {name for name in names if not name.startswith(warm_client.READ_AT_START)}

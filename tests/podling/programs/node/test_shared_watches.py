@@ -84,6 +84,7 @@ async def mount(api: Api, *names: str) -> str:
     return str(created["metadata"]["resourceVersion"])
 
 
+@pytest.mark.ci
 async def test_a_node_follows_many_objects_by_name(api: Api, node: SharedWatches) -> None:
     names = [f"m{number}" for number in range(MANY)]
     revision = await mount(api, *names)

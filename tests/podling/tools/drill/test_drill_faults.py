@@ -19,7 +19,6 @@ from tests.e2e.shell import EXAMPLES, PODLING, Shell
 from tests.waiting import eventually
 
 pytestmark = [
-    pytest.mark.slow,
     pytest.mark.e2e,
     pytest.mark.podling(fresh=True, replicas=1, nodes=2),
 ]
@@ -117,6 +116,7 @@ def check_nothing_is_left(cluster):
     assert not layout.drill_lock.exists()
 
 
+@pytest.mark.ci_root
 def test_a_lag_holds_endpoints_back_also_after_a_restart_until_it_is_healed(podling_cluster):
     cluster, podling = podling_cluster, Shell(podling_cluster.launcher.layout.root)
     address = expose(cluster)
@@ -135,6 +135,7 @@ def test_a_lag_holds_endpoints_back_also_after_a_restart_until_it_is_healed(podl
     eventually(lambda: not call(address), 30, lambda: "the held change")
 
 
+@pytest.mark.ci_root
 def test_a_drill_sees_the_failures_that_the_proxies_otherwise_hide(podling_cluster):
     cluster = podling_cluster
     address = expose(cluster)
@@ -168,6 +169,7 @@ def test_a_drill_sees_the_failures_that_the_proxies_otherwise_hide(podling_clust
         assert {each.kind for each in drill.sightings()} <= {sightings.CONNECTED}
 
 
+@pytest.mark.ci_root
 def test_a_drill_sees_how_containers_stop(podling_cluster):
     cluster = podling_cluster
     with DrillFaults(cluster.launcher, "default") as drill:
@@ -182,6 +184,7 @@ def test_a_drill_sees_how_containers_stop(podling_cluster):
             ]
 
 
+@pytest.mark.ci_root
 def test_the_faults_and_cordons_of_the_user_outlast_a_drill(podling_cluster):
     cluster = podling_cluster
     cluster.kubectl("cordon", "node-1")
@@ -203,6 +206,7 @@ def test_the_faults_and_cordons_of_the_user_outlast_a_drill(podling_cluster):
     assert (cluster.chaos.list(), cordoned(cluster)) == (own, ["node-1"])
 
 
+@pytest.mark.ci_root
 def test_a_running_drill_is_left_alone_and_cleans_up_despite_repeated_ctrl_c(podling_cluster):
     cluster, root = podling_cluster, podling_cluster.launcher.layout.root
     with subprocess.Popen([PODLING, "--dir", root, "supervise"]) as supervisor:
@@ -225,6 +229,7 @@ def test_a_running_drill_is_left_alone_and_cleans_up_despite_repeated_ctrl_c(pod
     check_nothing_is_left(cluster)
 
 
+@pytest.mark.ci_root(only=["chaos heal"])
 @pytest.mark.parametrize("remedy", ["chaos heal", "up", "down, chaos heal, up", "another drill"])
 def test_what_a_killed_drill_has_left_is_named_and_ended(podling_cluster, remedy):
     cluster, podling = podling_cluster, Shell(podling_cluster.launcher.layout.root)
@@ -242,6 +247,7 @@ def test_what_a_killed_drill_has_left_is_named_and_ended(podling_cluster, remedy
     check_nothing_is_left(cluster)
 
 
+@pytest.mark.ci_root
 def test_cleaning_up_waits_for_an_api_server_that_restarts(podling_cluster):
     cluster = podling_cluster
     with DrillFaults(cluster.launcher, "default") as drill:
@@ -250,6 +256,7 @@ def test_cleaning_up_waits_for_an_api_server_that_restarts(podling_cluster):
     check_nothing_is_left(cluster)
 
 
+@pytest.mark.ci_root(only=["cut-node-*"])
 @pytest.mark.parametrize(
     ("only", "fault", "number"),
     [

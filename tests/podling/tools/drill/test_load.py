@@ -19,7 +19,8 @@ from podling.tools.drill.record import Record
 from podling.tools.drill.scenario import NUMBER, DrillError, Scenario
 from podling.tools.preview.secrecy import Secrecy
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci_root
+
 
 FIRST, SECOND = 1000000001, 1000000002
 BOTH = f"echo {FIRST} {SECOND}"

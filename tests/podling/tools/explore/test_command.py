@@ -16,8 +16,6 @@ import pytest
 
 from podling.cluster.waiting import wait_for
 
-pytestmark = pytest.mark.slow
-
 EXAMPLE = Path(__file__).parents[4] / "examples/buggy-operator"
 PODLING = str(Path(sys.executable).with_name("podling"))
 EXPLORE = [PODLING, "explore", "-f", "scenario.yaml", "--timelines", "timelines"]
@@ -36,6 +34,7 @@ def run(*command):
     return subprocess.run(command, capture_output=True, text=True, timeout=400, check=False)
 
 
+@pytest.mark.release
 def test_the_hot_loop_is_found_without_a_fault(example):
     done = run(*EXPLORE, "--", sys.executable, "buggy.py")
     assert done.returncode == 1, done.stdout + done.stderr
@@ -43,6 +42,7 @@ def test_the_hot_loop_is_found_without_a_fault(example):
     assert re.search(r"Site default/shop changed \d+ times: status.lastReconciled", done.stdout)
 
 
+@pytest.mark.release
 @pytest.mark.timeout(600)
 def test_without_it_the_other_two_bugs_are_found_and_can_be_repeated(example):
     quick = ["--settle=1s", "--patience=4s", "--only=1:*:create:*", "--only=2:outage:step"]
@@ -64,6 +64,7 @@ def test_without_it_the_other_two_bugs_are_found_and_can_be_repeated(example):
     assert again.returncode == 1
 
 
+@pytest.mark.release
 @pytest.mark.timeout(600)
 def test_the_corrected_operator_gives_no_alarm(example):
     done = run(*EXPLORE, "--", sys.executable, "fixed.py")
@@ -73,6 +74,7 @@ def test_the_corrected_operator_gives_no_alarm(example):
     )
 
 
+@pytest.mark.ci_root
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_an_interruption_leaves_no_process_even_one_that_the_operator_has_detached(example, number):
     detach = "import os, time; os.setsid(); print(os.getpid(), flush=True); time.sleep(600)"
@@ -91,6 +93,7 @@ def test_an_interruption_leaves_no_process_even_one_that_the_operator_has_detach
     assert not [pid for pid in pids.read_text().split() if Path("/proc", pid).exists()]
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
@@ -111,6 +114,7 @@ def test_bad_input_has_a_message_and_the_status_2(arguments, message):
     assert "Traceback" not in done.stderr
 
 
+@pytest.mark.release
 def test_a_secret_that_the_setup_was_refused_is_not_shown(example):
     secret = (
         "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: QZJ-value, b: 1}}"
@@ -138,6 +142,7 @@ sites.run(reconcile)
 """
 
 
+@pytest.mark.ci_root
 @pytest.mark.timeout(600)
 def test_nothing_that_a_finding_leaves_has_the_value_of_a_secret(example):
     (example / "careless.py").write_text(CARELESS)
@@ -164,6 +169,7 @@ def test_nothing_that_a_finding_leaves_has_the_value_of_a_secret(example):
         assert not re.search("QZJ(&|QZJ)", Path(file).read_text())
 
 
+@pytest.mark.release
 def test_junit_goes_through_a_link_into_a_pipe(example):
     os.mkfifo("pipe")
     os.symlink("pipe", "link")
@@ -173,12 +179,14 @@ def test_junit_goes_through_a_link_into_a_pipe(example):
     assert Path("link").readlink().is_fifo()
 
 
+@pytest.mark.release
 def test_results_that_cannot_be_written_are_not_findings(example):
     done = run(*EXPLORE, "--junit=out", "--setup=rm out; mkdir out; false", "--", "true")
     assert done.returncode == 2
     assert "cannot write the results" in done.stderr
 
 
+@pytest.mark.release
 def test_a_second_run_begins_with_what_the_first_has_not_tried(example):
     command = [*EXPLORE, "--settle=1s", "--parallel=1", "-ojson", "--only=1:error:create:secrets*"]
     operator = ["--", sys.executable, "fixed.py"]

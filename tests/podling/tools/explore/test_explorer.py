@@ -4,9 +4,8 @@ import pytest
 
 from tests.podling.tools.explore.variants import create, failure_of, move
 
-pytestmark = pytest.mark.slow
 
-
+@pytest.mark.ci_root
 def test_a_correct_operator_passes_every_kind_of_fault_despite_its_random_names(explore):
     report = explore(
         """
@@ -39,6 +38,7 @@ def test_a_correct_operator_passes_every_kind_of_fault_despite_its_random_names(
     assert "1:crash:create:configmaps:default/worker-*:1" in [each.id for each in report.passed]
 
 
+@pytest.mark.release
 def test_an_operator_that_relies_on_events_is_found_out_by_a_broken_watch(explore):
     text = failure_of(
         explore,
@@ -59,6 +59,7 @@ def test_an_operator_that_relies_on_events_is_found_out_by_a_broken_watch(explor
     assert "Repeat:   pytest tests/podling/tools/explore/test_explorer.py::test_an_operator" in text
 
 
+@pytest.mark.release
 def test_an_operator_that_trusts_its_cache_is_found_out_by_a_stale_watch(explore):
     text = failure_of(
         explore,
@@ -82,6 +83,7 @@ def test_an_operator_that_trusts_its_cache_is_found_out_by_a_stale_watch(explore
     assert "Secret default/shop-* (no. 2) is left over" in text
 
 
+@pytest.mark.release
 def test_a_write_that_is_never_repeated_is_named_with_the_field_that_it_leaves_old(explore):
     text = failure_of(
         explore,
@@ -100,12 +102,14 @@ def test_a_write_that_is_never_repeated_is_named_with_the_field_that_it_leaves_o
     assert 'data.host is still "shop.example.com" instead of "store.example.com"' in text
 
 
+@pytest.mark.release
 def test_an_operator_that_backs_off_for_long_is_waited_for(explore):
     program = "sites.RETRY_SECONDS = 12\nsites.run(reconcile)"
     only = ["1:error:create:secrets*", "1:lost-response:create:secrets*"]
     assert len(explore(program, [create], only=only, patience=None, parallel=1).passed) == 2
 
 
+@pytest.mark.release
 def test_a_bug_behind_a_long_back_off_is_found_although_the_first_try_was_hasty(explore):
     program = """
         def twice(site):
@@ -123,6 +127,7 @@ def test_a_bug_behind_a_long_back_off_is_found_although_the_first_try_was_hasty(
     assert "  1:lost-response:create:secrets:default/shop-*:1\n" in text
 
 
+@pytest.mark.release
 def test_a_step_that_gives_up_during_a_back_off_is_no_finding(explore):
     def create_and_wait(cluster):
         create(cluster)
@@ -134,6 +139,7 @@ def test_a_step_that_gives_up_during_a_back_off_is_no_finding(explore):
     assert len(report.passed) == 1
 
 
+@pytest.mark.release
 def test_a_slow_start_uses_up_no_patience(explore):
     program = """
         time.sleep(7)
@@ -146,6 +152,7 @@ def test_a_slow_start_uses_up_no_patience(explore):
     )
 
 
+@pytest.mark.release
 def test_a_pause_as_long_as_the_settle_time_hides_no_write(explore):
     program = """
         def pausing(site):
@@ -159,6 +166,7 @@ def test_a_pause_as_long_as_the_settle_time_hides_no_write(explore):
     assert len(report.passed) == 1
 
 
+@pytest.mark.release
 def test_a_heartbeat_hides_no_finding_not_even_one_about_endpoints(explore):
     program = """
         def beating(site):
@@ -175,6 +183,7 @@ def test_a_heartbeat_hides_no_finding_not_even_one_about_endpoints(explore):
     assert text.startswith("Finding 1: Endpoints default/shop is missing\n")
 
 
+@pytest.mark.release
 def test_a_conflict_comes_with_an_event_and_an_exit_after_a_fault_with_a_restart(explore):
     program = """
         for event in sites.call("GET", f"/apis/{sites.API_VERSION}/sites?watch=true"):
@@ -188,6 +197,7 @@ def test_a_conflict_comes_with_an_event_and_an_exit_after_a_fault_with_a_restart
     assert len(explore(program, [create], only=only, patience=10).passed) == 2
 
 
+@pytest.mark.release
 def test_the_values_of_a_secret_are_compared_but_never_shown(explore):
     def install_secret(cluster):
         cluster.kubectl(
@@ -210,6 +220,7 @@ def test_the_values_of_a_secret_are_compared_but_never_shown(explore):
     assert [each for each in ("hunter2", "aHVudGVyMg", "data.b") if each in text] == []
 
 
+@pytest.mark.release
 def test_a_difference_between_runs_without_faults_is_a_race_and_no_finding(explore, tmp_path):
     program = f"""
         try:
@@ -226,6 +237,7 @@ def test_a_difference_between_runs_without_faults_is_a_race_and_no_finding(explo
     assert len(report.passed) == 1
 
 
+@pytest.mark.release
 def test_a_finding_needs_a_run_without_the_fault_that_reaches_its_step(explore, tmp_path):
     starts = tmp_path / "starts"
 
@@ -250,6 +262,7 @@ def test_a_finding_needs_a_run_without_the_fault_that_reaches_its_step(explore, 
     assert text.startswith("Differences that no repeat has confirmed:\n  2:lost-response:")
 
 
+@pytest.mark.release
 def test_without_a_service_account_the_operator_is_a_user_of_its_own(podling_explore):
     operator = """
         while true; do
@@ -261,6 +274,7 @@ def test_without_a_service_account_the_operator_is_a_user_of_its_own(podling_exp
     assert [each.id for each in report.passed] == ["1:crash:create:configmaps:default/made:1"]
 
 
+@pytest.mark.release
 def test_an_operator_with_a_fixed_port_runs_alone(explore):
     program = """
         import socket
@@ -273,6 +287,7 @@ def test_an_operator_with_a_fixed_port_runs_alone(explore):
     assert "the runs took turns" in report.notes[0]
 
 
+@pytest.mark.release
 def test_a_schedule_is_found_among_thousands_of_writes(explore):
     program = """
         import subprocess
@@ -291,11 +306,13 @@ def test_a_schedule_is_found_among_thousands_of_writes(explore):
     assert (report.writes, len(report.passed)) == (1001, 1)
 
 
+@pytest.mark.release
 def test_the_budget_ends_even_an_operator_that_spins(explore):
     text = failure_of(explore, "while True: pass", budget=3)
     assert text.startswith("Could not judge: the budget ended during the runs without faults")
 
 
+@pytest.mark.release
 def test_a_write_that_is_refused_without_any_fault_gets_a_warning(explore):
     program = """
         def invalid(site):
@@ -313,6 +330,7 @@ def hang(cluster):
     cluster.wait_for("site/never", timeout=600)
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("program", "step", "message"),
     [

@@ -7,8 +7,6 @@ import pytest
 
 from tests.podling.tools.explore.variants import create, failure_of
 
-pytestmark = pytest.mark.slow
-
 ASKING = """
     import subprocess
 
@@ -26,6 +24,7 @@ def start_pod(cluster):
     cluster.kubectl("wait", "pod/db", "--for=condition=Ready")
 
 
+@pytest.mark.ci_root
 @pytest.mark.parametrize("web_socket", ["true", "false"])
 def test_exec_gets_the_newest_matching_answer_also_in_a_fork(podling_api, web_socket):
     def ask(cluster, *words):
@@ -44,6 +43,7 @@ def test_exec_gets_the_newest_matching_answer_also_in_a_fork(podling_api, web_so
         assert ask(fork, "true") == (1, "")
 
 
+@pytest.mark.release
 def test_an_exec_without_an_answer_is_named(explore):
     options = {"setup": [start_pod], "only": ["1:stale-watch:*"], "settle": 2}
     (request,) = explore(ASKING, [create], **options).notes
@@ -52,6 +52,7 @@ def test_an_exec_without_an_answer_is_named(explore):
     assert not explore(ASKING, [create], exec=answers, **options).notes
 
 
+@pytest.mark.release
 def test_an_exec_that_fails_once_and_is_then_answered_gets_no_warning(explore):
     # After a failure, kubectl tries a second protocol.
     early = "KUBECTL_REMOTE_COMMAND_WEBSOCKETS=false kubectl exec db -- true"
@@ -61,6 +62,7 @@ def test_an_exec_that_fails_once_and_is_then_answered_gets_no_warning(explore):
     assert not explore(program, [create], exec=answers, **options).notes
 
 
+@pytest.mark.release
 def test_a_program_beside_the_operator_listens_first_and_outlives_its_crash(explore):
     program = """
         import socket
@@ -74,6 +76,7 @@ def test_a_program_beside_the_operator_listens_first_and_outlives_its_crash(expl
     assert "a program beside the operator exits with 3: no" in text
 
 
+@pytest.mark.release
 def test_a_claim_that_lacks_a_storage_class_gets_a_warning(explore):
     def claim(cluster):
         create(cluster)
@@ -87,6 +90,7 @@ def test_a_claim_that_lacks_a_storage_class_gets_a_warning(explore):
     assert "default/data stays Pending for lack of a StorageClass" in note
 
 
+@pytest.mark.release
 def test_a_refusal_gets_no_warning_if_it_is_the_steps_or_the_operator_gets_past_it(explore):
     program = """
         def trying(site):
@@ -101,6 +105,7 @@ def test_a_refusal_gets_no_warning_if_it_is_the_steps_or_the_operator_gets_past_
     assert not explore(program, steps, only=["1:restart:step"]).notes
 
 
+@pytest.mark.release
 def test_a_secret_that_holds_the_name_of_the_product_garbles_no_text(explore):
     setup = ["kubectl create secret generic db --from-literal=a=podling --from-literal=b=QZJ-value"]
     text = failure_of(explore, "sys.exit('podling-cluster has QZJ-value')", setup=setup)

@@ -6,7 +6,7 @@ from podling.kube.kinds import SECRET
 from podling.tools.judging import known_secrets
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_the_secrets_of_every_namespace_are_known_and_so_are_those_sent_in_vain(podling_api):
     paths = {"stored": SECRET.path("kube-system"), "sent": f"{SECRET.path('default')}?dryRun=All"}
     for value, path in paths.items():

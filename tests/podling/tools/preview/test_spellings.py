@@ -66,7 +66,7 @@ def test_any_two_ways(middle):
         check(middle, ways)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @given(st.text() | st.text("\\%&#;'\"nxu0241 \n+ä"), st.lists(st.sampled_from(WAYS), max_size=3))
 def test_any_value(middle, ways):
     check(middle, ways)

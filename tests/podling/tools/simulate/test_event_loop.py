@@ -125,7 +125,7 @@ def test_something_can_happen_after_a_number_of_callbacks(time: VirtualTime) -> 
     assert ran == [0, 1, 2]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_instant_that_never_ends_is_noticed(time: VirtualTime) -> None:
     loop = time.new_loop("a")
 

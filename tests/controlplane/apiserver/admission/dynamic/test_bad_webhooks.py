@@ -65,6 +65,7 @@ def failures(hooks: Hooks) -> dict[str, tuple[object, Object]]:
     }  # fmt: skip
 
 
+@pytest.mark.ci
 async def test_a_failed_call_refuses_the_request_or_is_ignored(
     api: Api, hooks: Hooks, caplog: pytest.LogCaptureFixture
 ) -> None:

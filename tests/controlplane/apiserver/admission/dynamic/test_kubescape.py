@@ -19,8 +19,8 @@ LIBRARY = Path(os.environ.get("KUBESCAPE_LIBRARY", ""))
 CASES = sorted(LIBRARY.glob("controls/*/tests.json"))
 
 pytestmark = [
+    pytest.mark.release,
     pytest.mark.whole_api,
-    pytest.mark.slow,
     pytest.mark.timeout(600),
     pytest.mark.skipif(not LIBRARY.name, reason="$KUBESCAPE_LIBRARY is not set"),
 ]

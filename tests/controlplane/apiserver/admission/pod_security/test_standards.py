@@ -36,7 +36,7 @@ def text(obj: Any, level: str, version: str = "latest") -> str:
     return ", ".join(map(str, violations(obj, Standard(level, version))))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.skipif(not TEST_DATA, reason="$PODLING_POD_SECURITY_TESTDATA is not set")
 def test_upstreams_test_files_get_their_verdicts() -> None:
     files = list(Path(TEST_DATA).glob("*/v1.*/*/*.yaml"))

@@ -399,7 +399,7 @@ async def test_changes_say_where_to_resume_and_initial_objects_do_not(admin: Cli
     watch.cancel()
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 async def test_a_client_may_ping_every_second(
     server: GrpcServer, certificates: Certificates
 ) -> None:

@@ -16,6 +16,8 @@ from tests.node.runtime.launched import ShimProcess
 from tests.node.runtime.served import Node
 from tests.waiting import until
 
+pytestmark = pytest.mark.also_as_root
+
 
 class Plugin:
     def __init__(self, node: Node, connection: ttrpc.Connection) -> None:
@@ -47,6 +49,7 @@ async def plugin(folder: Path, shim: ShimProcess) -> AsyncIterator[Plugin]:
     await node.stop()
 
 
+@pytest.mark.ci
 async def test_a_plugin_follows_and_adjusts_a_container(plugin: Plugin) -> None:
     (earlier,) = nri.SynchronizeRequest.FromString(plugin.requests["Synchronize"]).pods
     assert earlier.name == "earlier"
@@ -66,7 +69,7 @@ async def test_a_plugin_follows_and_adjusts_a_container(plugin: Plugin) -> None:
     ]  # fmt: skip
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_refusal_creates_nothing_and_a_crash_stops_nothing(plugin: Plugin) -> None:
     node, sandbox = plugin.node, await plugin.node.sandbox()
     rlimits = nri.ContainerAdjustment.FromString(b"\x3a\x00")
@@ -82,7 +85,7 @@ async def test_a_refusal_creates_nothing_and_a_crash_stops_nothing(plugin: Plugi
     await node.create(sandbox, "true")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 async def test_a_plugin_changes_resources(plugin: Plugin) -> None:
     node, container = plugin.node, await plugin.node.run("sleep", "60")
 

@@ -13,7 +13,7 @@ from tests import abilities
 from tests.node.images.made_images import layer, programs
 from tests.node.runtime.launched import Watcher, spec
 
-pytestmark = abilities.needs(abilities.CONTAINERS)
+pytestmark = [pytest.mark.also_as_root, abilities.needs(abilities.CONTAINERS)]
 
 ENVIRONMENT = {"PATH": "/bin"}
 
@@ -56,6 +56,7 @@ async def output(
     return "\n".join(line.split(" ", 3)[3] for line in lines)
 
 
+@pytest.mark.ci
 async def test_a_process_sees_its_image_and_its_volumes_only(
     watcher: Watcher, folder: Path, image: tuple[str, ...]
 ) -> None:
@@ -93,6 +94,7 @@ async def test_the_kernel_is_kept_from_it(
     assert said.endswith("fine\nptmx")
 
 
+@pytest.mark.ci
 async def test_a_command_beside_it_sees_the_same(
     watcher: Watcher, folder: Path, image: tuple[str, ...]
 ) -> None:

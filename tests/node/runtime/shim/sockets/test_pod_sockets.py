@@ -9,7 +9,8 @@ import pytest
 
 from tests.node.runtime.shim.sockets import socket_calls
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci_root
+
 
 #: Runs Python in a new network namespace, with the pod's address as the first argument. A loopback
 #: address gets a keeper that may not bind low ports. 192.0.2.1 is an address of that namespace.

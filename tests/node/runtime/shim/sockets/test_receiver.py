@@ -11,8 +11,6 @@ from podling.node.runtime.shim import process_table
 from tests.node.runtime.launched import ShimProcess, Watcher, alive, spec
 from tests.waiting import until
 
-pytestmark = pytest.mark.slow
-
 BINDER = """
 import os, signal, socket
 signal.signal(signal.SIGUSR1, lambda *_: None)
@@ -47,6 +45,7 @@ async def stopped_pod(shim, watcher, program=BINDER) -> tuple[int, int, int]:
     return shim.process.pid, receiver, pod
 
 
+@pytest.mark.release
 @pytest.mark.skipif(int(os.uname().release.split(".")[0]) < 6, reason="needs a newer kernel")
 async def test_a_signal_does_not_cancel_a_call_that_waits_for_a_busy_shim(
     shim: ShimProcess, watcher: Watcher
@@ -65,6 +64,7 @@ async def test_a_signal_does_not_cancel_a_call_that_waits_for_a_busy_shim(
     assert (await watcher.ended("a")).exit_code == 0
 
 
+@pytest.mark.ci_root
 async def test_established_connections_do_not_wait_for_a_busy_shim(shim, watcher):
     parent, _, pod = await stopped_pod(shim, watcher, TALKER)
     os.kill(parent, signal.SIGSTOP)
@@ -77,6 +77,7 @@ async def test_established_connections_do_not_wait_for_a_busy_shim(shim, watcher
     assert (await watcher.ended("a")).exit_code == 0
 
 
+@pytest.mark.release
 async def test_pods_outlive_the_receiver(shim: ShimProcess, watcher: Watcher) -> None:
     _, receiver, pod = await stopped_pod(shim, watcher)
     os.kill(receiver, signal.SIGKILL)
@@ -85,6 +86,7 @@ async def test_pods_outlive_the_receiver(shim: ShimProcess, watcher: Watcher) ->
     assert (await watcher.ended("a")).exit_code == 0
 
 
+@pytest.mark.release
 async def test_the_receiver_ends_with_a_killed_shim(shim: ShimProcess, watcher: Watcher) -> None:
     parent, receiver, _ = await stopped_pod(shim, watcher)
     os.kill(parent, signal.SIGKILL)

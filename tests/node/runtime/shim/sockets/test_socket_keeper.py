@@ -4,9 +4,13 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from podling.node.kubelet.containers import unsupported_fields
 from podling.node.runtime.cri import levels
 from tests.ports import free_ports
+
+pytestmark = pytest.mark.also_as_root
 
 WITHOUT_PIDFD_GETFD = """
 import asyncio, ctypes, ipaddress, os, pathlib, socket, struct, sys

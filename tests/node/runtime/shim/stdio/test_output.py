@@ -10,6 +10,8 @@ from hypothesis import strategies as st
 
 from podling.node.runtime.shim.stdio.output import PIECE, Capture, LineCutter, LogFile, Stamper
 
+pytestmark = pytest.mark.also_as_root
+
 NOON = 1_769_860_800.0
 
 

@@ -6,8 +6,6 @@ import pytest
 
 from tests.podling.tools.explore.variants import EXAMPLE, create, delete, failure_of, move
 
-pytestmark = pytest.mark.slow
-
 HEAD = """
 CORE = "/api/v1/namespaces/default"
 CLAIMS = CORE + "/persistentvolumeclaims"
@@ -42,6 +40,7 @@ def explore(explore):
     return run
 
 
+@pytest.mark.ci_root
 def test_a_restart_that_replaces_a_claim_a_password_and_pods_is_found(explore):
     program = """
         def forgetful(site, seen=set()):
@@ -77,12 +76,14 @@ CONFIGURING = """
 RECORD = 'site.set_status(secretName=site.spec["host"])'
 
 
+@pytest.mark.release
 def test_a_restart_of_pods_that_a_crash_has_lost_is_found(explore):
     program = CONFIGURING.replace("FIRST", RECORD).replace("SECOND", "restart_pods()")
     text = failure_of(explore, program, [create, move], only=["2:crash:patch:sites*"])
     assert text.startswith("Finding 1: the pods of Deployment default/web were not restarted\n")
 
 
+@pytest.mark.release
 def test_a_repeated_restart_and_a_missed_change_that_was_undone_are_harmless(explore):
     program = CONFIGURING.replace("FIRST", "restart_pods()").replace("SECOND", RECORD)
     only = ["2:crash:*", "2:restart:step", "2:outage:two-steps"]
@@ -98,6 +99,7 @@ BY_HOST = """
     """
 
 
+@pytest.mark.ci_root
 def test_an_old_view_has_a_cached_operator_delete_the_new_claim(explore):
     program = BY_HOST.replace("QUERY", "&resourceVersion=0")
     only = ["*:old-view:*", "2:outage:two-steps"]
@@ -108,11 +110,13 @@ def test_an_old_view_has_a_cached_operator_delete_the_new_claim(explore):
     assert f"Finding 2: {claim} was not deleted and created again\n" in text
 
 
+@pytest.mark.release
 def test_an_operator_that_reads_the_present_gets_no_old_view(explore):
     report = explore(BY_HOST.replace("QUERY", ""), [create, move, create], only=["*:old-view:*"])
     assert len(report.passed) == 1
 
 
+@pytest.mark.release
 def test_the_wait_for_a_lock_of_the_operator_s_own_design_is_no_finding(explore):
     program = """
         import threading
@@ -136,6 +140,7 @@ def test_the_wait_for_a_lock_of_the_operator_s_own_design_is_no_finding(explore)
     assert "probably for a lock" in report.notes[0]
 
 
+@pytest.mark.release
 def test_a_loop_of_the_built_in_controllers_is_not_blamed_on_the_operator(explore):
     def run_endless_job(cluster):
         pod = {"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]}
@@ -148,6 +153,7 @@ def test_a_loop_of_the_built_in_controllers_is_not_blamed_on_the_operator(explor
     assert "keeps changing even without the operator" in text
 
 
+@pytest.mark.release
 def test_a_config_map_that_serves_as_a_lease_is_released_before_a_restart(explore):
     program = """
         lock = {"name": "lock", "annotations": {"control-plane.alpha.kubernetes.io/leader": "{}"}}
@@ -157,6 +163,7 @@ def test_a_config_map_that_serves_as_a_lease_is_released_before_a_restart(explor
     assert len(explore(program, [create], only=["1:restart:step"]).passed) == 1
 
 
+@pytest.mark.release
 def test_an_operator_may_rely_on_seeing_the_rollout_of_a_changed_sample(explore):
     program = """
         def upgrading(site):

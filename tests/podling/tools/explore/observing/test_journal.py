@@ -6,7 +6,7 @@ from podling.tools.explore.observing.ignoring import Ignored
 from podling.tools.explore.observing.journal import Journal
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_orphan_is_compared_only_until_a_workload_adopts_it(podling_api):
     def is_compared():
         journal.poll()

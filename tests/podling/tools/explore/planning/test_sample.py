@@ -99,7 +99,7 @@ def test_a_change_keeps_the_defaults_of_others_and_removes_what_it_no_longer_has
     assert podling_api.get("site/shop")["spec"] == {"host": "shop.example.com", "port": 80}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_ignored_change_is_found_and_its_scenario_file_repeats_it(tmp_path):
     def findings(*arguments):
         command = [PODLING, "explore", "-o", "json", "--timelines=out", *arguments]
@@ -118,7 +118,7 @@ def test_an_ignored_change_is_found_and_its_scenario_file_repeats_it(tmp_path):
     assert findings("-f", "again.yaml")[0]["differences"] == finding["differences"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_operator_that_follows_changes_passes_them_and_faults_in_the_made_steps(explore):
     only = ['2:change:spec.host="b"', "2:change:spec.host=7", "3:outage:step", "4:restart:step"]
     report = explore(UPDATING.replace("DATA", "site.spec"), [], **SAMPLE | {"only": only})
@@ -126,7 +126,7 @@ def test_an_operator_that_follows_changes_passes_them_and_faults_in_the_made_ste
     assert [each[:26] for each in report.skipped.values()] == ["the API refuses the change"]
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root
 def test_what_stays_after_changing_back_is_found(explore):
     data = 'site.spec | ({"moved": "yes"} if "changed" in site.spec["host"] else {})'
     text = failure_of(explore, UPDATING.replace("DATA", data), [], **SAMPLE)
@@ -134,7 +134,7 @@ def test_what_stays_after_changing_back_is_found(explore):
     assert "After changing it back" in text
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_change_that_the_operator_refuses_in_its_status_is_not_judged(explore):
     program = """
         def refusing(site):
@@ -149,7 +149,7 @@ def test_a_change_that_the_operator_refuses_in_its_status_is_not_judged(explore)
     assert text.endswith("Not judged: 1 because the operator refuses the change.")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_operator_may_keep_what_it_has_while_it_waits_for_a_name_that_we_made_up(explore):
     program = """
         def waiting(site):
@@ -163,7 +163,7 @@ def test_an_operator_may_keep_what_it_has_while_it_waits_for_a_name_that_we_made
     )
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_spec_that_the_operator_has_respelled_at_its_creation_is_no_finding(explore):
     program = """
         def respelling(site):
@@ -177,7 +177,7 @@ def test_a_spec_that_the_operator_has_respelled_at_its_creation_is_no_finding(ex
     assert len(explore(program, [], **SAMPLE).passed) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_an_operator_may_follow_a_default_that_it_has_derived_from_the_old_spec(explore):
     def allow_alias(cluster):
         declare(cluster, "spec", "alias")

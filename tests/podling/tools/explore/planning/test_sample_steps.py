@@ -15,6 +15,7 @@ def sample(podling_api):
     return Sample.read(podling_api, scenario)
 
 
+@pytest.mark.ci
 def test_a_sample_is_created_changed_deleted_and_created_again(podling_api, sample):
     hosts = []
     for step in sample.life_cycle_steps():

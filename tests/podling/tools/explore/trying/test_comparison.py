@@ -16,6 +16,8 @@ from podling.tools.explore.trying import comparison
 from podling.tools.explore.trying.comparison import Comparison
 from tests.podling.tools.explore.variants import EXAMPLE, create, delete, install
 
+pytestmark = pytest.mark.ci
+
 WITHOUT_ROUTE = "sites.Site.create_route = lambda site: None"
 CARELESS = """
 def delete_route(site, delete=sites.Site.delete_route):

@@ -12,6 +12,7 @@ from podling.tools.explore.trying.injection import inject
 from tests.podling.tools.explore.variants import EXAMPLE, create
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("fault", [Fault.CRASH, Fault.OUTAGE])
 def test_a_killed_operator_stays_cut_off_while_its_last_request_may_arrive(podling_api, fault):
     rules_while_down = []

@@ -13,8 +13,6 @@ from podling.kube import kinds
 from podling.tools.explore.reporting import formats
 from tests.podling.tools.explore.variants import EXAMPLE, declare, failure_of
 
-pytestmark = pytest.mark.slow
-
 OPERATOR = [sys.executable, str(Path(__file__).with_name("flawed_operator.py"))]
 ENVIRONMENT = {"PYTHONPATH": str(EXAMPLE)}
 ACCOUNT = "default/site-operator"
@@ -58,11 +56,13 @@ def headlines(text):
     return re.findall(r"(?m)^Finding \d+: (.*)", text)
 
 
+@pytest.mark.ci_root
 def test_a_correct_operator_passes_every_trial(judge):
     report = judge("", "*", upgrade_from=shlex.join(OPERATOR), require_all=True, patience=10)
     assert len({each.trial.partition(":")[0] for each in report.passed}) == 12
 
 
+@pytest.mark.ci_root
 def test_each_of_many_flaws_gets_one_finding(judge):
     flaws = "leak last-words overwrite one-name long-label no-sidecars waits"
     trials = "delete delete-namespace labels second long-name sidecar bad-change"
@@ -78,6 +78,7 @@ def test_each_of_many_flaws_gets_one_finding(judge):
     }, text
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("flaws", "only", "headline"),
     [
@@ -97,6 +98,7 @@ def test_one_cause_is_one_finding(judge, flaws, only, headline):
     assert [each[: len(headline)] for each in headlines(text)] == [headline], text
 
 
+@pytest.mark.ci_root(only=["-new-password-*"])
 @pytest.mark.parametrize(
     ("old", "new", "headline"),
     [
@@ -109,11 +111,13 @@ def test_an_upgrade_keeps_the_data_and_ends_like_a_new_install(judge, old, new, 
     assert headlines(text) == [headline], text
 
 
+@pytest.mark.release
 def test_an_old_operator_that_does_not_start_fails_the_exploration(judge):
     text = failure_of(judge, "", "create", "upgrade", upgrade_from="false")
     assert "Could not judge: in 1:trial:upgrade, the old operator does not work" in text
 
 
+@pytest.mark.release
 def test_what_may_be_by_design_is_a_remark(judge):
     report = judge("blind no-effect", "delete-child:Pod*", HOST)
     assert formats.as_json(report)["remarks"] == [
@@ -125,6 +129,7 @@ def test_what_may_be_by_design_is_a_remark(judge):
     ]
 
 
+@pytest.mark.release
 def test_written_steps_get_trials_on_request_and_commands_that_show_them(
     judge, sample, podling_api
 ):
@@ -144,6 +149,7 @@ def test_written_steps_get_trials_on_request_and_commands_that_show_them(
         assert b"shop.example.com" in run(get)
 
 
+@pytest.mark.release
 def test_a_trial_that_is_skipped_is_not_judged(judge):
     options = {"skip": ["*:delete"], "require_all": True, "upgrade_from": "false"}
     text = failure_of(judge, "leak", "create", "delete", **options)
@@ -153,20 +159,24 @@ def test_a_trial_that_is_skipped_is_not_judged(judge):
     assert text.endswith("Not judged: 1 because --skip leaves it out.")
 
 
+@pytest.mark.release
 def test_namesakes_may_share_a_binding(judge):
     assert judge("shares-binding", "namesake").passed
 
 
+@pytest.mark.release
 def test_a_right_that_the_work_does_not_need_is_a_remark(judge):
     (refused,) = judge("scans optional-read", "create").remarks.values()
     assert refused == {f"`list {e}` was refused with status 403" for e in ("namespaces", "nodes")}
 
 
+@pytest.mark.release
 def test_further_trials_of_a_kind_wait_until_each_fault_has_had_a_turn(judge):
     report = judge("", "delete-child:[CP]*", "1:error:create:secrets*", parallel=1)
     assert [each.fault for each in report.passed] == ["trial", "error", "trial"]
 
 
+@pytest.mark.release
 def test_the_trials_run_even_if_a_later_step_never_comes_to_rest(judge):
     text = failure_of(judge, "leak option-loops", "delete", "1:restart:step", timeout=8)
     assert set(headlines(text)) == {"the cluster never comes to rest", f"{ROUTE} is left over"}

@@ -83,7 +83,7 @@ def test_the_operations_blamed_are_of_the_history_and_cannot_go_together(
         assert not has_an_order(verdict.operations, Registers())
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_stale_read_is_explained_by_the_two_writes_and_the_read() -> None:
     history = [done("writer", Access("a", value=n), n, n + 0.5, n) for n in range(1, 40)]
     history += [done("reader", Access("a"), n + 0.6, n + 0.9, n) for n in range(1, 39)]
@@ -146,7 +146,7 @@ def test_keys_are_judged_on_their_own() -> None:
     assert not check([*history, done("c", Access(7), 101, 102, INITIAL)], Registers())
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_many_concurrent_operations_and_unknown_outcomes_are_searched_quickly() -> None:
     rng = random.Random(3)
     value, history = 0, []

@@ -203,7 +203,7 @@ def test_unknown_deletions_that_look_alike_are_all_tried() -> None:
     assert check(history, StoreModel(), explain=False)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_many_thousand_operations_take_seconds() -> None:
     made = World(random.Random(5), unknown=0.05)
     made.run(20_000)

@@ -18,9 +18,10 @@ from podling.tools.simulate.cluster.world import World, WorldConfig
 
 ROUGH = 5
 """A seed with the highest rates of losses and lags."""
-SLOW = [pytest.param(name, marks=pytest.mark.slow) for name in ("clock-jumps", "node-failure")]
+SLOW = [pytest.param(name, marks=pytest.mark.ci_root) for name in ("clock-jumps", "node-failure")]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["deployments", *SLOW])
 def test_a_scenario_ends_as_it_does_without_faults(name: str) -> None:
     outcome = runs.run(SCENARIOS[name], ROUGH)
@@ -28,7 +29,7 @@ def test_a_scenario_ends_as_it_does_without_faults(name: str) -> None:
     assert outcome.killed
 
 
-@pytest.mark.slow
+@pytest.mark.ci_root(only=["1-volumes", "1-jobs"])
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", SCENARIOS)
 @pytest.mark.parametrize("seed", (1, 2))
@@ -37,7 +38,7 @@ def test_all_scenarios_with_more_seeds(seed: int, name: str) -> None:
     assert result.exit_code == 0, result.output
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.timeout(900)
 def test_every_controller_writes_in_some_scenario_and_so_may_be_killed() -> None:
     controllers, writers = {"scheduler"}, set[str]()
@@ -67,13 +68,13 @@ async def replica_sets(user: User) -> None:
     await asyncio.sleep(20)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("bug", "invariant"),
     [
         ("lost-means-failed", "nothing twice"),
-        pytest.param("stale-leader", "nothing twice", marks=pytest.mark.slow),
-        pytest.param("lost-means-deleted", "same end state", marks=pytest.mark.slow),
+        pytest.param("stale-leader", "nothing twice", marks=pytest.mark.release),
+        pytest.param("lost-means-deleted", "same end state", marks=pytest.mark.release),
     ],
 )
 def test_an_injected_bug_is_found(bug: str, invariant: str) -> None:
@@ -86,14 +87,14 @@ def test_an_injected_bug_is_found(bug: str, invariant: str) -> None:
     pytest.fail("no seed finds it")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_seed_replays_exactly() -> None:
     first, again = (runs.run(SCENARIOS["volumes"], ROUGH) for _ in range(2))
     assert first.violation is None
     assert first.trace.lines == again.trace.lines
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.timeout(900)
 def test_a_seed_replays_exactly_in_another_process() -> None:
     command = [sys.executable, "-m", "podling", "simulate", "cluster", f"--seed={ROUGH}", "--trace"]

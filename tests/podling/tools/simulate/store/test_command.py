@@ -26,7 +26,7 @@ def test_a_seed_is_drawn_if_none_is_given() -> None:
     assert len(outputs) == 3
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_short_failing_schedule_is_printed_saved_and_fails_when_replayed(tmp_path: Path) -> None:
     saved = tmp_path / "short.json"
     options = ["--inject", "commit-without-quorum", "--save", str(saved)]

@@ -8,6 +8,8 @@ from podling.tools.simulate.store.injected_bugs import BUGS
 from podling.tools.simulate.store.runs import run
 from podling.tools.simulate.store.shrinking import shrink
 
+pytestmark = pytest.mark.release
+
 STEPS = 100
 
 FOUND_BY = {
@@ -38,7 +40,6 @@ def find(bug: str, seeds: int) -> Outcome:
     raise AssertionError(f"{bug} is not found within {seeds} seeds")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("bug", BUGS)
 def test_an_injected_bug_is_found(bug: str) -> None:
     outcome = find(bug, 120)
@@ -47,7 +48,6 @@ def test_an_injected_bug_is_found(bug: str) -> None:
     assert FOUND_BY[bug] in (None, outcome.violation.invariant)
 
 
-@pytest.mark.slow
 def test_what_fails_is_made_short_and_fails_again_when_replayed() -> None:
     bug = BUGS["stale-read"]
     short = shrink(find("stale-read", 60), lambda schedule: run(schedule, bug), attempts=100)

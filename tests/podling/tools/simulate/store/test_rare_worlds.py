@@ -17,7 +17,7 @@ def test_a_cluster_starts_although_answers_take_half_an_election_timeout(members
     assert outcome.counts["leader"] <= 3
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(("callbacks", "wait"), [(60, 0.08), (10, 0.15), (60, 0.3)])
 def test_a_cluster_whose_machine_is_starved_keeps_its_leader(callbacks: int, wait: float) -> None:
     """One of many processes: each member gets a turn now and then, and everything queues up."""
@@ -35,7 +35,7 @@ def test_a_cluster_whose_machine_is_starved_keeps_its_leader(callbacks: int, wai
         assert outcome.counts["unknown"] == 0
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_power_goes_everywhere_at_every_step_of_the_disk() -> None:
     for steps in range(1, 25):
         cuts = [Event(0.5, "cut_power", {"member": number, "steps": steps}) for number in (1, 2, 3)]
@@ -49,7 +49,7 @@ def test_the_power_goes_everywhere_at_every_step_of_the_disk() -> None:
         assert outcome.counts["power-loss"] > 0
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_leaders_snapshot_comes_while_the_member_saves_its_own_on_a_slow_disk() -> None:
     puts = [
         Event(
@@ -100,7 +100,7 @@ def test_the_only_voter_loses_its_power_at_every_step_of_adding_a_second_one() -
         assert outcome.counts["power-loss"] == 1
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_member_with_a_damaged_file_does_not_start_or_does_without_it() -> None:
     puts = [
         Event(0.5 + number / 100, "put", {"member": "leader", "key": "a", "value": str(number)})
@@ -123,7 +123,7 @@ def test_a_member_with_a_damaged_file_does_not_start_or_does_without_it() -> Non
     assert 0 < happened["damage-refused"] < happened["damage"] == 12
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_removed_member_comes_back_slowly_when_all_is_over() -> None:
     events = (
         Event(1.0, "crash", {"member": 3, "power": True}),

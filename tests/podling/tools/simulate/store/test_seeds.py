@@ -15,9 +15,10 @@ from podling.tools.simulate.store.runs import run
 STEPS = 100
 SEEDS = 240
 SLICE = 30
-LATER = [pytest.param(first, marks=pytest.mark.slow) for first in range(SLICE, SEEDS, SLICE)]
+LATER = [pytest.param(first, marks=pytest.mark.release) for first in range(SLICE, SEEDS, SLICE)]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("first", [0, *LATER])
 def test_every_invariant_holds(first: int) -> None:
     happened: Counter[str] = Counter()
@@ -33,7 +34,7 @@ def test_every_invariant_holds(first: int) -> None:
     assert min(happened["damage-refused"], happened["alarm"], happened["users"]) > SLICE / 10
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_floods_commit_many_times_as_much_between_the_faults() -> None:
     committed = {False: [], True: []}
     for seed, floods in itertools.product(range(9), committed):
@@ -43,7 +44,7 @@ def test_floods_commit_many_times_as_much_between_the_faults() -> None:
     assert median(committed[True]) >= 10 * median(committed[False])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_seed_replays_to_the_byte_whatever_the_hashes_of_strings() -> None:
     command = [sys.executable, "-c", "from podling.cli.main import main; main()"]
     options = ["simulate", "store", "--seed", "20", "--steps", "200", "--trace"]
@@ -62,7 +63,7 @@ def test_a_seed_replays_to_the_byte_whatever_the_hashes_of_strings() -> None:
     assert len(printed[0].splitlines()) > 300
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_seeds_differ() -> None:
     traces = {tuple(run(generate(seed, 20)).trace) for seed in range(5)}
 
