@@ -34,7 +34,7 @@ class LeanStart:
     def check(self):
         assert not self._users, (
             f"a lean API server cannot authorize {sorted(self._users)}: "
-            "mark the test `whole_api` if it uses the fixture `api`, or else use MemoryApiServer"
+            "mark the test `whole_api`, or let its fixture use MemoryApiServer"
         )
 
 

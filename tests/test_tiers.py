@@ -72,6 +72,12 @@ def test_a_marker_that_ci_would_not_find_is_refused(run):
     assert "test_it: write mark.ci in its own file" in said
 
 
+def test_a_test_that_the_first_tier_would_pass_over_is_refused(run):
+    text = "@pytest.mark.ci\ndef test_marked(): pass\ntest_made = lambda: None"
+    assert "test_made: mark it" in run(test_hidden=text, status=4)
+    assert passed(run("--tiers=first_tier", test_marked=MARKED)) == ["plain", "twice"]
+
+
 def test_an_unknown_tier_is_refused(run):
     assert "'slow' is no tier" in run("--tiers=slow", status=4)
 

@@ -41,7 +41,15 @@ def _matches(item, pattern):
 
 @cache
 def _markers_in(path):
-    return set(re.findall(r"\bmark\.(\w+)", path.read_text(encoding="utf-8")))
+    """Return the markers that a file's tests may have, without importing it."""
+    text = path.read_text(encoding="utf-8")
+    markers = set(re.findall(r"\bmark\.(\w+)", text))
+    later = r"pytest\.mark\.(?:ci|ci_root|release)\b"
+    marks_module = re.search(rf"(?m)^pytestmark = \[?\s*{later}", text)
+    marks_each_test = 0 < len(re.findall(rf"(?m)^@{later}", text)) == text.count("def test_")
+    if not marks_module and (not marks_each_test or "class Test" in text):
+        markers.add("first_tier")
+    return markers
 
 
 class Tiers:
@@ -61,9 +69,11 @@ class Tiers:
                 self._skipped.update(config.cache.get(SKIPPED.format(tier), ()))
         self._with_skips = {config.rootpath / each.partition("::")[0] for each in self._skipped}
 
-    def pytest_ignore_collect(self, collection_path):
-        """Collecting takes long, so CI's tiers pass over the files that lack their markers."""
-        if not self._chosen <= {"ci", "ci_root"} or not collection_path.match("test_*.py"):
+    def pytest_ignore_collect(self, config, collection_path):
+        """Collecting takes long, so `--tiers` passes over the files that have no such test."""
+        if not config.getoption("--tiers") or "release" in self._chosen:
+            return None
+        if not collection_path.match("test_*.py"):
             return None
         if self._with_skips.intersection((collection_path, *collection_path.parents)):
             return None
@@ -108,6 +118,8 @@ def _check_markers(items):
     """Refuse the markers with which a test would drop out of CI unnoticed."""
     matched = {}
     for item in items:
+        if tier_of(item) == "first_tier" and "first_tier" not in _markers_in(item.path):
+            raise pytest.UsageError(f"{item.nodeid}: mark it, like the other tests of its file")
         for mark in item.iter_markers():
             if mark.name not in ("ci", "ci_root", "also_as_root"):
                 continue

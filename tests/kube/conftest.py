@@ -15,9 +15,10 @@ __all__ = ["pytest_asyncio_loop_factories"]
 
 
 @pytest.fixture
-async def server() -> AsyncIterator[MemoryApiServer]:
+async def server(request: pytest.FixtureRequest) -> AsyncIterator[MemoryApiServer]:
     numbers = itertools.count()
-    async with LeanApiServer(lambda: 1_000_000.5, lambda: f"id-{next(numbers):05}") as made:
+    kind = MemoryApiServer if request.node.get_closest_marker("whole_api") else LeanApiServer
+    async with kind(lambda: 1_000_000.5, lambda: f"id-{next(numbers):05}") as made:
         yield made
 
 

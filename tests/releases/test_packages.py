@@ -82,6 +82,7 @@ def test_a_checkout_without_symbolic_links_can_be_imported(without_links):
     assert printed.split() == [str(without_links / "kube/kinds.py"), "pods"]
 
 
+@pytest.mark.ci
 def test_the_version_rises_with_every_commit(tmp_path):
     def git(*arguments):
         run("git", "-c", "user.name=a", "-c", "user.email=a@example.com", *arguments, cwd=tmp_path)

@@ -83,6 +83,7 @@ def file_limit(files: int) -> Iterator[None]:
         resource.setrlimit(resource.RLIMIT_NOFILE, before)
 
 
+@pytest.mark.ci
 async def test_flows_leave_descriptors_free_and_keep_their_endpoints_without_them(rig: Rig) -> None:
     before = len(os.listdir("/dev/fd"))
     with file_limit(before + 150):

@@ -67,6 +67,7 @@ def test_a_large_message_is_refused_before_it_takes_memory(data) -> None:
         messages([data])
 
 
+@pytest.mark.ci
 @given(st.binary(max_size=10) | st.from_regex(rb"[0-9]{0,9}[HMSmunx]", fullmatch=True))
 def test_any_timeout_is_seconds_or_a_status(text) -> None:
     try:

@@ -134,6 +134,7 @@ def request_bytes():
     return caller.data_to_send()
 
 
+@pytest.mark.ci
 async def test_damaged_bytes_harm_no_other_connection(service, ours, caplog) -> None:
     rng, intact = random.Random(1), request_bytes()
     for _ in range(300):

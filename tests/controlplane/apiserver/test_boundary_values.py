@@ -1,5 +1,7 @@
 """What comparing with kube-apiserver has found, for the specimens of `tests/twin/api`."""
 
+import pytest
+
 from podling.kube.objects.pod_defaults import pull_policy
 from tests.controlplane.apiserver.api import CONFIG_MAPS
 from tests.controlplane.apiserver.catalogue import CATALOGUE
@@ -91,6 +93,7 @@ async def create(api, name):
     )
 
 
+@pytest.mark.ci
 async def test_each_of_these_values_makes_a_new_object_invalid(api):
     for name, changes in NOT_CREATED.items():
         url = f"{collection(name)}?dryRun=All"

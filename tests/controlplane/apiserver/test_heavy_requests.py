@@ -213,6 +213,7 @@ async def test_an_object_that_has_too_many_values_can_be_made_smaller(api: Api) 
     assert (await api.delete(url)).status == 200
 
 
+@pytest.mark.ci
 async def test_an_object_as_large_as_etcd_takes_and_as_dense_as_a_schema_is_kept(api: Api) -> None:
     data = {"properties": [{f"field{n}": {"type": "string"} for n in range(50_000)}]}
     revisions = "/apis/apps/v1/namespaces/default/controllerrevisions"

@@ -93,6 +93,7 @@ async def test_a_late_binding_and_a_cancelled_eviction(user: User) -> None:
     assert "Cancelling" in events(user, "one", "TaintManagerEviction")[0]["message"]
 
 
+@pytest.mark.ci
 @without_kubelets
 async def test_a_finished_pod_holds_its_claim_and_a_host_path_is_not_deleted(user: User) -> None:
     source = {"hostPath": {"path": "/absent"}, "persistentVolumeReclaimPolicy": "Delete"}

@@ -45,6 +45,7 @@ async def test_a_new_schedule_waits_for_its_next_time(user: User) -> None:
     assert not events(user, "web", "SawCompletedJob")
 
 
+@pytest.mark.ci
 @simulated()
 async def test_a_budget_hears_only_of_the_pods_that_it_selects(user: User) -> None:
     await user.create(POD, "one", specs.pod(), metadata=WEB)

@@ -95,6 +95,7 @@ async def test_a_removed_member_is_notified_at_once_and_again_when_it_comes_back
     await removed(group, gone)
 
 
+@pytest.mark.ci
 async def test_a_leader_that_removes_itself_ends_and_the_others_go_on(group: Group) -> None:
     leader = await group.leader_id()
     await group.replicas[leader].propose(b"before")

@@ -87,6 +87,7 @@ def test_no_pod_waits_that_a_new_scheduler_would_bind(bench):
                 bench.create(pods[name])
 
 
+@pytest.mark.ci
 @on_bench("scheduler")
 def test_the_cache_follows_the_life_of_a_pod(bench):
     bench.create(*NODES, RESIDENT)

@@ -178,6 +178,7 @@ def check(disk: MemoryDisk, states: list[StoredState], done: int) -> None:
     assert is_state(start(disk), written)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("end", [MemoryDisk.crash, MemoryDisk.kill], ids=["power lost", "killed"])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_it_ends_at_any_step(

@@ -79,6 +79,7 @@ def test_long_loops_spend_the_budget() -> None:
         value(LONG, Budget(10_000))
 
 
+@pytest.mark.ci
 def test_the_modules_that_other_packages_import_load_no_protobuf() -> None:
     script = (
         "import sys\n"

@@ -72,6 +72,7 @@ def test_an_expression_has_a_value_or_an_error(
         pass
 
 
+@pytest.mark.ci
 @given(SCHEMAS, DATA, DATA)
 @settings(deadline=None)
 def test_rules_run_on_any_object(schema: dict[str, Any], value: Any, old: Any) -> None:

@@ -140,6 +140,7 @@ def test_a_text_that_the_library_would_cut_is_refused(text: str) -> None:
         program.evaluate({"self": text})
 
 
+@pytest.mark.ci
 def test_nothing_is_imported_before_the_first_expression() -> None:
     script = (
         "import sys\n"

@@ -215,6 +215,7 @@ class Silent:
         writer.close()
 
 
+@pytest.mark.ci
 async def test_hands_are_shaken_with_few_connections_at_a_time_and_more_patience_each_time(
     tmp_path: Path,
 ) -> None:
@@ -244,6 +245,7 @@ async def _ask_in_vain(transport: HttpTransport) -> None:
         await transport.request(GET, timeout=5)
 
 
+@pytest.mark.ci
 async def test_a_server_that_is_heard_is_not_left_for_want_of_another_connection(
     tmp_path: Path,
 ) -> None:

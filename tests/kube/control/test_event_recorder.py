@@ -130,6 +130,7 @@ async def test_a_refused_event_does_not_cost_the_others_of_its_batch(
     assert [event["message"] for event in (await client.list(kinds.EVENT)).items] == ["a", "c"]
 
 
+@pytest.mark.whole_api
 async def test_a_batch_needs_the_permission_to_create_events(
     server: MemoryApiServer, client: Client
 ) -> None:

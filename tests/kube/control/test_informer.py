@@ -177,6 +177,7 @@ async def test_bookmarks_spare_a_quiet_watch_a_new_list(rng: Random) -> None:
             assert link.requests == 1
 
 
+@pytest.mark.ci
 async def test_under_any_faults_it_ends_up_equal(
     server: MemoryApiServer, client: Client, rng: Random
 ) -> None:

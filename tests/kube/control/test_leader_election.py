@@ -169,6 +169,7 @@ async def test_who_stops_in_good_order_hands_over_at_once(
     await work.led_by("a", "b")
 
 
+@pytest.mark.ci
 async def test_a_dead_holder_is_replaced_after_its_lease(
     server: MemoryApiServer, client: Client, stack: AsyncExitStack
 ) -> None:

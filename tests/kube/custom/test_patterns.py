@@ -11,6 +11,7 @@ def test_a_pattern_may_repeat_a_unicode_class() -> None:
     assert not matches("K0ln")
 
 
+@pytest.mark.ci
 def test_a_pattern_that_is_too_large_is_refused_as_any_bad_one() -> None:
     with pytest.raises(patterns.PatternError, match="expression too large"):
         patterns.matcher(r"^\pL{1,1000}$")

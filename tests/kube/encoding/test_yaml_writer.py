@@ -29,6 +29,7 @@ def test_long_text_is_one_line() -> None:
     assert yaml_writer.dumps({"a": "word " * 100 + "end"}).count(b"\n") == 1
 
 
+@pytest.mark.ci
 @given(st.dictionaries(st.text(max_size=9), VALUES))
 def test_what_is_written_reads_the_same(value: dict[str, Any]) -> None:
     assert strict_yaml.loads(yaml_writer.dumps(value))[0] == value

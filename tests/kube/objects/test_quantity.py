@@ -117,6 +117,7 @@ def test_reading_agrees_with_exact_arithmetic(number: object, suffix: str) -> No
     assert Fraction(quantity.parse(f"{number}{suffix}").nanos, NANO) == exact
 
 
+@pytest.mark.ci
 @given(st.text(alphabet="0123456789.+-eEinumkKMGTP ", max_size=20) | st.text())
 def test_any_text_is_a_quantity_or_a_quantity_error(text: str) -> None:
     with contextlib.suppress(QuantityError):

@@ -4,6 +4,7 @@ import contextlib
 import copy
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -85,6 +86,7 @@ def test_what_its_only_owner_leaves_out_is_gone(first: Object, second: Object) -
     assert (live["spec"] or {}).keys() == second.keys()
 
 
+@pytest.mark.ci
 @given(SPECS, SPECS, SPECS)
 def test_every_result_is_of_its_type_and_every_owned_field_is_there(
     first: Object, second: Object, third: Object

@@ -63,6 +63,7 @@ async def ready_pod(world: World, node: str) -> Object:
     return await world.get(kinds.POD, "web")
 
 
+@pytest.mark.ci
 async def test_a_pod_lives_on_its_node_alone_and_leaves_nothing_on_the_machine(
     world: World, nodes: HollowNodes, caplog: pytest.LogCaptureFixture
 ) -> None:

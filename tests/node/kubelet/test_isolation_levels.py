@@ -52,6 +52,7 @@ async def test_the_strongest_level_is_the_default_and_gets_the_whole_context(lev
     assert context.namespace_options.userns_options.uids[0].length == 65536
 
 
+@pytest.mark.ci
 async def test_one_event_names_all_that_a_level_leaves_out(leveled: Node) -> None:
     spec = container_spec(securityContext={"runAsUser": 0, "privileged": True})
     await leveled.create(
@@ -74,6 +75,7 @@ async def test_a_restriction_that_cannot_be_applied_keeps_the_container_out(leve
     assert "readOnlyRootFilesystem" in await message_of(leveled, "Failed")
 
 
+@pytest.mark.ci
 async def test_selinux_is_named_and_an_apparmor_annotation_refused(leveled: Node) -> None:
     confined = pod(securityContext={"seLinuxOptions": {"level": "s0"}})
     annotation = "container.apparmor.security.beta.kubernetes.io/app"

@@ -98,6 +98,7 @@ async def test_a_volume_follows_the_secret_of_its_pod_s_namespace(node):
     assert tuple(key_file(node, uid).read_text() for uid in uids) == SPACES
 
 
+@pytest.mark.ci
 @on_virtual_node
 async def test_a_pod_does_not_pull_with_the_secret_of_another_namespace(node):
     config = json.dumps({"example.com": {"username": "ann", "password": "p"}})
@@ -119,6 +120,7 @@ async def test_each_pod_has_a_token_of_its_own_account(node):
         assert review["status"]["user"]["username"] == f"system:serviceaccount:{space}:c"
 
 
+@pytest.mark.ci
 @on_virtual_node
 async def test_a_pod_that_was_replaced_while_the_kubelet_was_away_hands_nothing_on(node):
     wanted = pod(uid="", host_port=80, requests={"cpu": "3"}, **mounting(emptyDir={}))
@@ -135,6 +137,7 @@ async def test_a_pod_that_was_replaced_while_the_kubelet_was_away_hands_nothing_
     assert not (key_file(node).exists() or key_file(node, uid).exists())
 
 
+@pytest.mark.ci
 @on_virtual_node
 async def test_the_late_end_of_a_predecessor_leaves_a_pod_its_files_room_and_worker(node):
     node.runtime.stubborn.add("app")

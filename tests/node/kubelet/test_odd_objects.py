@@ -8,6 +8,7 @@ from tests.node.kubelet.builders import pod
 from tests.node.kubelet.node_harness import Node
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "odd",
     [
@@ -30,6 +31,7 @@ async def test_an_odd_pod_is_named_and_others_run(
     assert ready_node.runtime.running("odd") == []
 
 
+@pytest.mark.ci
 async def test_an_odd_service_keeps_no_pod_from_starting(ready_node: Node) -> None:
     spec = {"clusterIP": "127.9.0.9", "ports": [{"name": "no-number"}]}
     odd = {"metadata": {"name": "odd", "namespace": "default"}, "spec": spec}

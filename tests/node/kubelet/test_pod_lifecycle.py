@@ -107,6 +107,7 @@ async def test_a_pod_deleted_by_force_is_killed_after_a_short_grace(ready_node: 
     await until_only(ready_node)
 
 
+@pytest.mark.ci
 async def test_a_readiness_gate_is_opened_by_another_client(ready_node: Node) -> None:
     await ready_node.create(pod(readinessGates=[{"conditionType": "a.io/balanced"}]))
     gated = await ready_node.until_pod(lambda p: condition(p, "ContainersReady") == "True", "it")
@@ -117,6 +118,7 @@ async def test_a_readiness_gate_is_opened_by_another_client(ready_node: Node) ->
     await ready_node.until_ready()
 
 
+@pytest.mark.ci
 async def test_a_container_restarts_though_its_config_map_is_gone(ready_node: Node) -> None:
     settings = {"metadata": {"name": "settings", "namespace": "default"}}
     await ready_node.client.create(kinds.CONFIG_MAP, settings)
@@ -168,6 +170,7 @@ async def test_a_sleep_hook_ends_with_its_container(ready_node: Node) -> None:
     await ready_node.until_gone()
 
 
+@pytest.mark.ci
 async def test_a_variable_comes_from_the_file_of_an_init_container(ready_node: Node) -> None:
     source = {"fileKeyRef": {"volumeName": "v", "path": "env", "key": "B"}}
     spec = container_spec(env=[{"name": "GOT", "valueFrom": source}])
@@ -183,6 +186,7 @@ async def test_a_variable_comes_from_the_file_of_an_init_container(ready_node: N
     assert ready_node.runtime.container("web", "app").config.envs[0].value == b"two\nlines"
 
 
+@pytest.mark.ci
 async def test_a_pod_is_pending_during_its_post_start_hook(ready_node: Node) -> None:
     spec = container_spec(lifecycle={"postStart": {"sleep": {"seconds": 500}}})
     await ready_node.create(pod(container=spec, terminationGracePeriodSeconds=500))
@@ -196,6 +200,7 @@ async def test_a_pod_is_pending_during_its_post_start_hook(ready_node: Node) -> 
     assert state_of(found) == {"waiting": {"reason": "ContainerCreating"}}
 
 
+@pytest.mark.ci
 async def test_a_missing_pull_secret_is_reported_although_the_image_is_there(
     ready_node: Node,
 ) -> None:

@@ -11,6 +11,7 @@ from tests.node.kubelet.node_harness import (
 )
 
 
+@pytest.mark.ci
 async def test_a_restarted_kubelet_adopts_its_pods_and_sees_their_later_exits(
     ready_node: Node,
 ) -> None:

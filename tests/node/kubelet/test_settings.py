@@ -417,6 +417,7 @@ async def test_unused_images_go_when_they_are_old_and_sooner_on_a_full_disk(
     assert bool(await node.events("FreeDiskSpaceFailed")) == (threshold < 100)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("signal", "kind", "resource", "evicted_at"),
     [

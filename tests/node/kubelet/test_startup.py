@@ -148,6 +148,7 @@ async def test_the_lease_has_its_phase_and_duration_in_real_time(node):
     assert (spec["leaseDurationSeconds"], spec["renewTime"][11:19]) == (33, "00:00:14")
 
 
+@pytest.mark.ci
 @on_virtual_node
 async def test_a_pod_s_name_server_is_the_cluster_s_only_if_port_53_leads_there(node, moved):
     for port in (53, 10053):  # Only the second counts for a user who may not bind low ports.
@@ -169,6 +170,7 @@ async def test_a_pod_s_name_server_is_the_cluster_s_only_if_port_53_leads_there(
         await node.stop()
 
 
+@pytest.mark.ci
 @on_virtual_node
 async def test_a_pod_learns_of_its_namespace_s_services_and_always_of_the_api_server(node):
     services = (await node.client.list(kinds.SERVICE)).items
@@ -187,6 +189,7 @@ async def test_a_pod_learns_of_its_namespace_s_services_and_always_of_the_api_se
         assert ports == {"KUBERNETES_SERVICE_PORT": b"6443"} | more
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("has_client", [False, True])
 @on_virtual_node
 async def test_mounted_objects_share_four_watches_unless_they_have_their_own_client(
@@ -203,6 +206,7 @@ async def test_mounted_objects_share_four_watches_unless_they_have_their_own_cli
     assert node.api.watches == before
 
 
+@pytest.mark.ci
 @on_virtual_node
 async def test_a_deadline_passes_when_the_wall_clock_jumps_beyond_it(node):
     await node.start(clock_check_interval=8)

@@ -64,6 +64,7 @@ def test_a_failure_keeps_its_message_and_status(wget):
     assert result(process) == (b"", b"wget: server returned error: HTTP/1.0 404 No\n", 1)
 
 
+@pytest.mark.ci
 def test_a_silent_server_times_out(wget):
     process, _ = wget("--timeout=1", accepts=False)
     assert result(process) == (b"", b"wget: download timed out\n", 1)

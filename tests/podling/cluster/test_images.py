@@ -30,6 +30,7 @@ def test_what_one_process_adds_another_one_sees(layout: Layout) -> None:
     assert "web:1" not in reader
 
 
+@pytest.mark.ci
 def test_images_that_are_added_at_once_are_all_kept(layout: Layout) -> None:
     names = [f"web:{number}" for number in range(40)]
     with ThreadPoolExecutor(8) as pool:

@@ -57,6 +57,7 @@ def test_a_fork_server_that_is_slow_to_answer_is_used_all_the_same(tmp_path: Pat
     assert cluster._fork_server is None, "no other was started"
 
 
+@pytest.mark.ci
 def test_a_fork_server_that_is_slow_to_start_is_known_to_the_next_up_and_to_down(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -99,6 +99,7 @@ async def test_an_endpoint_that_hangs_gives_504_and_harms_no_other_route(rig, ki
     assert (slow.status, other.status) == (504, 200)
 
 
+@pytest.mark.ci
 async def test_an_endpoint_that_hangs_in_its_response_breaks_it_off(rig):
     async def begin(_reader, writer):
         writer.write(b"HTTP/1.1 200 OK\r\n\r\nhalf")

@@ -327,6 +327,7 @@ async def test_a_route_that_hangs_leaves_room_for_the_others(rig):
     assert [(await rig.fetch(path)).status for path in ("/", "/other")] == [503, 200]
 
 
+@pytest.mark.ci
 async def test_no_mutation_of_a_request_reaches_a_closed_path_or_confuses_the_endpoint(
     rig, monkeypatch
 ):
@@ -386,6 +387,7 @@ async def test_no_mutation_of_a_request_reaches_a_closed_path_or_confuses_the_en
     assert not [path for path in targets if path == "/admin" or path.startswith("/admin/")]
 
 
+@pytest.mark.ci
 async def test_an_endpoint_that_responds_without_reading_cannot_fill_the_proxy(rig):
     writers = []
 

@@ -5,6 +5,7 @@ import contextlib
 from random import Random
 
 import aiohttp
+import pytest
 from aiohttp import web
 
 from podling.proxy.http_core.table import (
@@ -50,6 +51,7 @@ def rough_endpoint(rng):
     return handle
 
 
+@pytest.mark.ci
 async def test_every_complete_response_belongs_to_its_request(rig):
     rng, outcomes = Random(0), []
     for service in ("web", "web", "copy"):

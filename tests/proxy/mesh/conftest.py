@@ -5,7 +5,6 @@ import pytest
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.ids import random_uuid
 from podling.tools.simulate.api_server import MemoryApiServer
-from tests.lean_api import LeanApiServer
 from tests.proxy.mesh.world import World
 from tests.steady_loop import pytest_asyncio_loop_factories
 
@@ -14,7 +13,7 @@ __all__ = ["pytest_asyncio_loop_factories"]
 
 @pytest.fixture
 async def api() -> AsyncIterator[MemoryApiServer]:
-    async with LeanApiServer(system_wall_clock, random_uuid) as server:
+    async with MemoryApiServer(system_wall_clock, random_uuid) as server:
         yield server
 
 

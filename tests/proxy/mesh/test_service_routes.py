@@ -23,6 +23,7 @@ def our_reasons(found):
     return [reasons(one) for one in entries if one["controllerName"] == CONTROLLER]
 
 
+@pytest.mark.ci
 async def test_a_route_splits_a_service_without_endpoints_by_header_and_weight(world):
     await world.user.install(api.HTTP_ROUTE)
     for name in ("web", "stable", "canary"):

@@ -150,6 +150,7 @@ class Reference:
         return "port" not in entry or entry["port"] <= port <= entry.get("endPort", entry["port"])
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "seeds",
     [range(30), pytest.param(range(30, 200), marks=pytest.mark.release)],

@@ -77,6 +77,7 @@ async def test_a_new_pod_is_filtered_at_once_and_admitted_when_its_address_is_pu
     await admitting
 
 
+@pytest.mark.ci
 async def test_no_pod_is_admitted_while_the_rules_cannot_be_written(api, node):
     node.state.rename(away := node.state.with_name("away"))
     await api.store(kinds.POD, pod("a", podIP=A))

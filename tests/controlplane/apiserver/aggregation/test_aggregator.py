@@ -56,6 +56,7 @@ async def aggregating(extension: Extension) -> AsyncIterator[Api]:
         yield api
 
 
+@pytest.mark.ci
 async def test_the_condition_says_what_keeps_a_server_from_being_available(
     extension: Extension,
 ) -> None:

@@ -166,6 +166,7 @@ async def test_an_annotation_that_quotes_the_object_needs_the_level_request(log,
     assert ("hunter2" in log.path.read_text()) is is_shown
 
 
+@pytest.mark.ci
 async def test_a_list_that_is_streamed_is_recorded_whole(log):
     async with log.server({"level": "RequestResponse", "verbs": ["list"]}) as api:
         for number in range(300):

@@ -123,6 +123,7 @@ async def test_a_key_without_an_algorithm_verifies_tokens_that_name_no_key(
         await keys.verify(jwt.encode(CLAIMS, key, "RS256"))
 
 
+@pytest.mark.ci
 async def test_a_new_key_under_the_old_id_is_fetched_but_not_for_every_token(
     provider: OidcConfig, published
 ) -> None:

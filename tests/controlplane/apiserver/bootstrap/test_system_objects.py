@@ -82,6 +82,7 @@ async def test_what_the_server_made_itself_is_as_if_it_had_been_requested(
     assert requested == made
 
 
+@pytest.mark.ci
 async def test_servers_that_start_together_make_the_first_objects_once() -> None:
     storage, path = MemoryStorage(), "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas"
     async with AsyncExitStack() as stack:

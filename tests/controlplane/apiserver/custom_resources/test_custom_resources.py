@@ -4,6 +4,7 @@ import copy
 from typing import Any
 
 import orjson
+import pytest
 
 from podling.controlplane.apiserver.request import warning_headers
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
@@ -72,6 +73,7 @@ async def test_no_user_can_apply_what_the_schema_does_not_know(api: Api) -> None
     assert ".spec.other: field not declared in schema" in refused.json["message"]
 
 
+@pytest.mark.ci
 async def test_a_new_default_is_in_every_list_from_then_on(api: Api) -> None:
     crd = await define(api)
     for number in range(300):

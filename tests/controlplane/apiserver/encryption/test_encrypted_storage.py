@@ -96,6 +96,7 @@ async def test_an_update_without_a_change_rewrites_only_what_has_an_old_key(serv
             assert await stored(store) == first
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("wrong", "error"),
     [

@@ -143,6 +143,7 @@ async def test_a_strange_request_line_is_answered(server: Server, target: str, s
         await writer.wait_closed()
 
 
+@pytest.mark.ci
 async def test_a_watch_is_answered_at_once_and_ends_in_chunks(
     server: Server, admin: aiohttp.ClientSession
 ) -> None:
@@ -193,6 +194,7 @@ async def test_stopping_ends_watches_cleanly_and_frees_the_port(
             again.bind((HOST, port))
 
 
+@pytest.mark.ci
 async def test_servers_share_an_inherited_listener(certificates: Certificates) -> None:
     with socket.socket() as shared:
         shared.bind((HOST, 0))

@@ -41,6 +41,7 @@ async def test_checks_by_their_names(api: Api) -> None:
     assert b'warn: some health checks cannot be excluded: no matches for "none"\n' in reply.body
 
 
+@pytest.mark.ci
 async def test_the_root_lists_all_paths(api: Api) -> None:
     paths = (await api.get("/")).json["paths"]
     assert {"/api/v1", "/apis/apps", "/apis/apps/v1", "/livez/ping", "/openapi/v2"} <= set(paths)
@@ -153,6 +154,7 @@ async def test_a_server_whose_store_is_away_says_what_it_waits_for() -> None:
         assert (await api.get(CONFIG_MAPS)).status == 503
 
 
+@pytest.mark.ci
 async def test_a_server_that_lost_its_store_is_not_ready_until_it_is_back() -> None:
     store = FailingStorage()
     async with running_api(store) as api:

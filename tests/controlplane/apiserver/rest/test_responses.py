@@ -96,6 +96,7 @@ async def test_of_custom_objects_only_the_metadata_comes_in_protobuf(
     assert (reply.json if media_type == JSON else protobuf.decode(reply.body))["kind"] == kind
 
 
+@pytest.mark.ci
 async def test_a_watch_in_protobuf(api: Api) -> None:
     url = f"{CONFIG_MAPS}?watch=true&timeoutSeconds=1&resourceVersion={await api.reached()}"
     await api.create(CONFIG_MAPS, config_map("a", {"k": "1"}))

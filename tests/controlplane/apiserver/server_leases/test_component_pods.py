@@ -58,6 +58,7 @@ async def test_each_replica_shows_its_components_and_writes_nothing_at_rest() ->
         assert store.revision - before <= 2 * 100, "only the two keys were written"
 
 
+@pytest.mark.ci
 @in_virtual_time
 async def test_those_of_a_dead_replica_are_not_ready_until_it_is_back() -> None:
     store = MemoryStorage()
@@ -112,6 +113,7 @@ async def test_a_replica_at_a_new_address_replaces_its_pods() -> None:
         assert [pod["spec"]["containers"][0]["image"] for pod in pods] == ["podling:2"] * 4
 
 
+@pytest.mark.ci
 @in_virtual_time
 async def test_those_of_a_replica_that_the_cluster_no_longer_has_are_deleted() -> None:
     store, members = MemoryStorage(), {"replica-1", "replica-2"}

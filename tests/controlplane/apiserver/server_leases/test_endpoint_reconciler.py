@@ -87,6 +87,7 @@ async def test_the_dead_is_gone_when_its_lease_has_ended_and_may_come_back() -> 
         await until_they_are([A, B], first, 3)
 
 
+@pytest.mark.ci
 @in_virtual_time
 async def test_those_that_live_stay_and_cost_two_writes_a_renewal() -> None:
     store = MemoryStorage()
@@ -98,6 +99,7 @@ async def test_those_that_live_stay_and_cost_two_writes_a_renewal() -> None:
         assert store.revision - before <= 2 * 100, "only the two keys were written"
 
 
+@pytest.mark.ci
 @in_virtual_time
 async def test_a_server_that_was_killed_and_comes_back_on_another_port() -> None:
     store = MemoryStorage()
@@ -215,6 +217,7 @@ async def test_a_key_that_came_from_a_backup_is_removed() -> None:
         assert await keys(store) == [str(A), "note"], "what is no server's is left alone"
 
 
+@pytest.mark.ci
 @in_virtual_time
 async def test_after_the_store_was_away_for_long_no_server_is_dropped() -> None:
     store = MemoryStorage()

@@ -93,6 +93,7 @@ async def test_members_that_are_not_there_are_passed_over(endpoint: str) -> None
         await storage.stop()
 
 
+@pytest.mark.ci
 async def test_a_member_that_hangs_keeps_no_client_from_reading(endpoint: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as hung:
         [_, port] = hung.getsockname()

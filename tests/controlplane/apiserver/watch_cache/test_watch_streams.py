@@ -175,6 +175,7 @@ async def test_a_watch_shows_metadata_only(api: Api) -> None:
     assert "data" not in added
 
 
+@pytest.mark.ci
 async def test_a_watch_ends_in_time_with_a_bookmark(api: Api) -> None:
     start = await version(api)
     query = f"resourceVersion={start}&timeoutSeconds=1&allowWatchBookmarks=true"

@@ -17,6 +17,7 @@ def images(user: User) -> list[str]:
     return [pod["spec"]["containers"][0]["image"] for pod in user.ready("")]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("kind", [DAEMON_SET, STATEFUL_SET], ids=lambda kind: kind.kind)
 @simulated()
 async def test_on_delete_a_pod_is_updated_only_when_it_is_deleted(user: User, kind: Kind) -> None:

@@ -14,6 +14,7 @@ from tests.twin import objects as a
 PORTS = [{"port": 80}]
 
 
+@pytest.mark.ci
 @simulated()
 async def test_a_range_stays_until_no_service_depends_on_it(user: User) -> None:
     def reason() -> str:

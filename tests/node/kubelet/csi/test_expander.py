@@ -26,6 +26,7 @@ async def resize(node, status=PENDING):
     await node.set_claim_status(status)
 
 
+@pytest.mark.ci
 async def test_a_volume_in_use_is_expanded_despite_a_failure(node):
     driver = await node.install()
     await node.claim(csi={"nodeExpandSecretRef": await node.secret("expand", key=b"value")})
@@ -53,6 +54,7 @@ async def test_a_volume_that_grew_while_unused_is_expanded_before_its_pod_starts
     assert (await node.claim_status())["capacity"] == {"storage": "2Gi"}
 
 
+@pytest.mark.ci
 async def test_a_size_that_the_driver_cannot_give_is_marked_infeasible(node):
     driver = await node.install()
     await node.claim()
@@ -65,6 +67,7 @@ async def test_a_size_that_the_driver_cannot_give_is_marked_infeasible(node):
     assert "code = OutOfRange" in status["conditions"][-1]["message"]
 
 
+@pytest.mark.ci
 async def test_a_volume_is_not_expanded_through_a_read_only_mount(node):
     driver = await node.install()
     await node.claim()

@@ -5,6 +5,7 @@ import os
 import pytest
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("policy", ["File", "None"])
 async def test_the_files_of_a_published_volume_get_the_fs_group(node, policy):
     driver, group = await node.install({"fsGroupPolicy": policy}), os.getgid() or 4321

@@ -23,6 +23,7 @@ async def driver(node):
     return await node.install()
 
 
+@pytest.mark.ci
 async def test_a_hanging_driver_delays_only_the_pods_of_that_volume(node, driver):
     driver.hang(STAGE, "data")
     await node.create_pod()
@@ -61,6 +62,7 @@ async def test_a_call_that_failed_halfway_is_undone(node, driver, method, undone
     await node.until_clean()
 
 
+@pytest.mark.ci
 async def test_a_volume_that_the_driver_rejects_does_not_keep_its_pod(node, driver):
     for method in (STAGE, UNSTAGE):
         driver.fail(method, code=StatusCode.INVALID_ARGUMENT, times=1000)
@@ -106,6 +108,7 @@ async def test_a_pod_stays_until_its_driver_is_back_and_has_unmounted(node, driv
     await node.until_clean()
 
 
+@pytest.mark.ci
 async def test_files_that_a_driver_leaves_at_the_mount_point_are_not_deleted(node, driver):
     await node.run()
     target = node.root / driver.requests(PUBLISH)[0].target_path

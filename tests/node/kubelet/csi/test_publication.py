@@ -32,6 +32,7 @@ async def test_a_volume_is_staged_once_and_published_for_each_pod(node):
     assert (driver.storage.path("data") / "file").read_text() == "kept"
 
 
+@pytest.mark.ci
 async def test_a_volume_is_reported_in_use_before_it_is_mounted_and_until_it_is_unstaged(node):
     driver = await node.install(attach=True)
     await node.claim()
@@ -54,6 +55,7 @@ async def test_a_volume_is_reported_in_use_before_it_is_mounted_and_until_it_is_
     await node.until_equal(node.in_use, [])
 
 
+@pytest.mark.ci
 async def test_a_volume_that_cannot_be_unstaged_stays_in_use_without_its_pod(node):
     driver = await node.install(attach=True)
     await node.claim()
@@ -80,6 +82,7 @@ async def test_a_pod_that_waits_for_an_attachment_is_deleted_at_once(node):
     assert driver.succeeded() == []
 
 
+@pytest.mark.ci
 async def test_the_driver_gets_secrets_options_and_the_identity_of_the_pod(node):
     tokens = [{"audience": "vault", "expirationSeconds": 600}]
     driver = await node.install({"podInfoOnMount": True, "tokenRequests": tokens})
@@ -115,6 +118,7 @@ async def test_the_driver_gets_secrets_options_and_the_identity_of_the_pod(node)
     assert b"two" not in b"".join(path.read_bytes() for path in node.root.glob("csi/*"))
 
 
+@pytest.mark.ci
 async def test_an_inline_volume_is_published_again_with_its_new_secret(node):
     spec = {
         "volumeLifecycleModes": ["Ephemeral"],
@@ -142,6 +146,7 @@ async def test_a_finished_pod_gives_up_its_volume(node):
     assert await node.pod() is not None
 
 
+@pytest.mark.ci
 async def test_a_second_pod_cannot_use_a_read_write_once_pod_volume(node):
     driver = await node.install()
     await node.claim(accessModes=["ReadWriteOncePod"])

@@ -192,6 +192,7 @@ async def test_of_two_pods_that_wait_for_a_fresh_node_only_one_gets_the_last_pla
     assert admissions.allocation(pod(uid="b")) is None
 
 
+@pytest.mark.ci
 @on_virtual_node
 async def test_while_a_resize_is_pending_everything_has_the_allocated_resources(node):
     source = {"resourceFieldRef": {"containerName": "app", "resource": "requests.cpu"}}

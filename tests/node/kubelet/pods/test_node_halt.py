@@ -34,6 +34,7 @@ async def expect_orderly_stop(node: Node, commands):
     await node.until(lambda: not node.kubelet.halt.remaining(Halt()), "the sidecar to stop")
 
 
+@pytest.mark.ci
 async def test_hooks_run_sidecars_stop_last_and_nothing_starts_until_the_halt_ends(ready_node):
     node = ready_node
     commands = await start_database(node)

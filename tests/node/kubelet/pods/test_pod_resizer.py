@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from podling.kube import kinds
 from podling.node.cripb import api_pb2 as cri
 from tests.node.kubelet.builders import container_spec, pod
@@ -47,6 +49,7 @@ async def test_only_a_resource_whose_policy_says_so_restarts_the_container(node)
     assert node.wire.times("UpdatePodSandboxResources") == [5, 7]
 
 
+@pytest.mark.ci
 @on_virtual_node
 async def test_a_resize_waits_for_room_also_across_a_restart_of_the_kubelet(node) -> None:
     for name in ("other", "web"):
@@ -61,6 +64,7 @@ async def test_a_resize_waits_for_room_also_across_a_restart_of_the_kubelet(node
     assert await shown(node) == ["4", "64Mi", 0]
 
 
+@pytest.mark.ci
 @on_virtual_node
 async def test_a_resize_that_was_taken_back_keeps_no_other_waiting(node) -> None:
     for name, cores in (("big", "2"), ("other", "1"), ("web", "1")):

@@ -138,6 +138,7 @@ async def test_a_failing_step_of_a_start_is_shown_and_backs_off(
     assert node.wire.times(method) == times
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "method",
     [
@@ -414,6 +415,7 @@ async def resize(node, cpu: str, name: str = "web") -> dict[str, str]:
     }
 
 
+@pytest.mark.ci
 @on_virtual_node
 async def test_a_resize_is_deferred_failing_and_done(node) -> None:
     for name in ("other", "web"):
@@ -438,6 +440,7 @@ async def test_a_resize_is_deferred_failing_and_done(node) -> None:
     assert await resize(node, "2") == {}
 
 
+@pytest.mark.ci
 @on_virtual_node
 async def test_freed_room_goes_to_the_waiting_resize_with_the_highest_priority(node) -> None:
     await node.create(kinds.PRIORITY_CLASS, "high", value=1)
@@ -454,6 +457,7 @@ async def test_freed_room_goes_to_the_waiting_resize_with_the_highest_priority(n
     ]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("is_known", [True, False])
 @on_virtual_node
 async def test_a_halt_stops_containers_in_order_and_their_pod_runs_again(node, is_known) -> None:

@@ -66,6 +66,7 @@ async def test_only_the_api_server_is_let_in(ready_node: Node) -> None:
         assert (await asker.get("/exec/default/web/app?command=ls&output=1"))[0] == 403
 
 
+@pytest.mark.ci
 async def test_nobody_comes_in_without_a_certificate_or_a_token(ready_node: Node) -> None:
     async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=False)) as nobody:
         asker = Asker(ready_node, nobody)
@@ -73,6 +74,7 @@ async def test_nobody_comes_in_without_a_certificate_or_a_token(ready_node: Node
             assert (await asker.get(path))[0] == 401
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("kubelet_changes", [{"anonymous": AnonymousLimits(connections_max=2)}])
 async def test_anonymous_connections_displace_each_other_and_no_authorized_one(
     talking_pod: Node, asker: Asker
@@ -119,6 +121,7 @@ async def test_a_followed_log_grows_and_ends_with_its_container(
         assert await response.content.read() == b"farewell\n"
 
 
+@pytest.mark.ci
 async def test_a_followed_log_that_is_left_leaves_nothing_behind(
     talking_pod: Node, asker: Asker
 ) -> None:
@@ -149,6 +152,7 @@ async def test_the_log_before_a_restart_is_kept(talking_pod: Node, asker: Asker)
     assert (status, text) == (200, "line 4\n")
 
 
+@pytest.mark.ci
 async def test_a_container_that_waits_has_no_log(ready_node: Node, asker: Asker) -> None:
     ready_node.runtime.absent_images.add("app:1")
     await ready_node.create(pod())
@@ -162,6 +166,7 @@ async def test_a_container_that_waits_has_no_log(ready_node: Node, asker: Asker)
     await ready_node.until(told, "the reason in the answer")
 
 
+@pytest.mark.ci
 async def test_each_path_is_served(talking_pod: Node, asker: Asker) -> None:
     metadata = {
         "name": "web",

@@ -138,6 +138,7 @@ async def test_a_shutdown_waits_for_ordinary_pods_and_then_for_critical_ones(
     assert not [task for task in asyncio.all_tasks() if task.get_name().startswith(inhibitor.name)]
 
 
+@pytest.mark.ci
 async def test_only_what_logind_itself_broadcasts_counts(ready_node: Node, logind: Logind, caplog):
     shutdown = ready_node.kubelet.shutdown
     loop = asyncio.get_running_loop()

@@ -3,10 +3,13 @@
 import asyncio
 import signal
 
+import pytest
+
 from podling.node.kubelet.shutdown.power_signal import PowerSignal
 from tests.node.kubelet.builders import pod
 
 
+@pytest.mark.ci
 async def test_sigpwr_begins_a_shutdown_that_ends_with_the_component(ready_node):
     ready_node.runtime.stubborn.add("app")
     await ready_node.create(pod())

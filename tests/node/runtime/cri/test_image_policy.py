@@ -19,6 +19,7 @@ ANN, BOB = (cri.AuthConfig(username=name, password="secret") for name in ("ann",
 Refusal = grpc.aio.AioRpcError
 
 
+@pytest.mark.ci
 async def test_a_policy_holds_at_the_level_that_cannot_run_images(node: Node) -> None:
     signed = {"images": "127.0.0.1:1", "keys": [Key().pem]}
     local = {"images": "docker.io/library/python", "local": True}

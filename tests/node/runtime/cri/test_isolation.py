@@ -115,6 +115,7 @@ async def test_the_nodes_files_are_copy_on_write(node: Node) -> None:
     assert await output(node, sandbox, f"ls {listed} a 2>/dev/null") == ""
 
 
+@pytest.mark.ci
 async def test_volumes_are_at_their_paths_in_a_read_only_root(node: Node) -> None:
     volume = node.folder / "volume"
     volume.mkdir()

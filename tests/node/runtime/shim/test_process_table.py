@@ -23,6 +23,7 @@ for known in (owners, None):
 """
 
 
+@pytest.mark.ci
 def test_a_process_that_forbids_inspection_holds_no_socket_of_another_user():
     pod_user = str(os.geteuid() or 4322)
     own_user = str(os.geteuid() or 4321)  # Root could inspect it.

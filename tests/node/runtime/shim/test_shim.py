@@ -29,6 +29,7 @@ OWN = os.getpid()
 """Part of how long those sleep that are looked for: no process of another run sleeps as long."""
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("script", "code", "number"),
     [("exit 0", 0, 0), ("exit 7", 7, 0), ("kill -TERM $$", 143, 15), ("kill -9 $$", 137, 9)],

@@ -17,6 +17,7 @@ def test_the_dictionary_is_the_drafts() -> None:
     assert (len(frames.DICTIONARY), zlib.adler32(frames.DICTIONARY)) == (1423, 0xE3C6A7C2)
 
 
+@pytest.mark.ci
 @given(st.lists(TEXTS, min_size=1, max_size=5))
 def test_header_blocks_are_one_stream(blocks: list[dict[str, str]]) -> None:
     encoder, decoder = HeaderEncoder(), HeaderDecoder()

@@ -29,6 +29,7 @@ def ask(address: tuple[str, int]) -> str:
         return connection.recv(100).decode()
 
 
+@pytest.mark.ci
 def test_a_started_process_serves_the_shared_listener(
     layout: Layout, address: tuple[str, int]
 ) -> None:
@@ -36,6 +37,7 @@ def test_a_started_process_serves_the_shared_listener(
     assert ask(address) == f"replica-1 {pid}"
 
 
+@pytest.mark.ci
 def test_a_killed_process_costs_no_connection_while_another_one_lives(
     layout: Layout, address: tuple[str, int]
 ) -> None:
@@ -46,6 +48,7 @@ def test_a_killed_process_costs_no_connection_while_another_one_lives(
     assert {ask(address) for _ in range(20)} == {f"replica-2 {other}"}
 
 
+@pytest.mark.ci
 def test_connections_are_refused_while_no_process_would_answer_them(
     layout: Layout, address: tuple[str, int]
 ) -> None:
@@ -88,6 +91,7 @@ def test_whatever_runs_is_killed_when_the_tether_is_cut(
     os.close(read)
 
 
+@pytest.mark.ci
 def test_a_lent_listener_is_closed_with_the_last_process_that_has_it(
     layout: Layout, address: tuple[str, int]
 ) -> None:
@@ -103,6 +107,7 @@ def test_a_lent_listener_is_closed_with_the_last_process_that_has_it(
     wait_for(lambda: is_refused(lent), 30, lambda: "a refusal")
 
 
+@pytest.mark.ci
 def test_the_same_process_is_not_started_twice(layout: Layout, address: tuple[str, int]) -> None:
     client = ForkClient(layout)
     client.start("replica-1")
@@ -110,6 +115,7 @@ def test_the_same_process_is_not_started_twice(layout: Layout, address: tuple[st
         client.start("replica-1")
 
 
+@pytest.mark.ci
 def test_a_crash_is_written_to_the_log_of_that_process(
     layout: Layout, address: tuple[str, int]
 ) -> None:
@@ -123,6 +129,7 @@ def pid(layout: Layout, name: str) -> int | None:
     return holder and holder.pid
 
 
+@pytest.mark.ci
 def test_a_process_that_crashed_is_started_again_and_one_that_was_killed_is_not(
     layout: Layout, address: tuple[str, int]
 ) -> None:
@@ -152,6 +159,7 @@ def test_a_restart_waits_for_what_the_process_needs(
     wait_for(lambda: pid(layout, "node-2"), 30, lambda: "the restart")
 
 
+@pytest.mark.ci
 def test_a_client_of_a_later_protocol_is_refused(layout: Layout, address: tuple[str, int]) -> None:
     assert fork_client.PROTOCOL == PROTOCOL
     with socket.socket(socket.AF_UNIX) as connection, layout.reach("forkserver") as path:
@@ -161,6 +169,7 @@ def test_a_client_of_a_later_protocol_is_refused(layout: Layout, address: tuple[
     assert ForkClient(layout).answers()
 
 
+@pytest.mark.ci
 def test_credentials_are_written_by_a_child_that_reports_what_it_did(
     layout: Layout, address: tuple[str, int]
 ) -> None:
@@ -174,6 +183,7 @@ def test_credentials_are_written_by_a_child_that_reports_what_it_did(
         ForkClient(layout).ensure_credentials()
 
 
+@pytest.mark.ci
 def test_any_failure_of_that_child_is_reported_and_leaves_the_server_alone(layout, address):
     layout.key("ca").touch()
     with pytest.raises(ForkServerError, match="nobody expected this"):

@@ -99,6 +99,7 @@ async def nodes(layout, address, request):
 only_tcp = pytest.mark.parametrize("nodes", ["TCP"], indirect=True)
 
 
+@pytest.mark.ci
 async def test_pods_reach_their_own_node_and_others_the_nodes_with_the_best_contact(nodes):
     for contacts, expected in {
         (GOOD, GOOD, GOOD): {1, 2, 3},
@@ -157,6 +158,7 @@ async def test_a_pod_waits_for_its_node_and_is_served_by_no_other(nodes):
     assert nodes.next_client() == (2, pod_on(2))
 
 
+@pytest.mark.ci
 @only_tcp
 async def test_no_other_client_connects_if_only_a_node_without_contact_has_endpoints(nodes):
     await nodes.report(2, LOST)
@@ -174,6 +176,7 @@ async def test_no_other_client_connects_if_only_a_node_without_contact_has_endpo
         socket.create_connection(nodes.frontend[:2], 30)
 
 
+@pytest.mark.ci
 @only_tcp
 async def test_a_node_port_serves_everybody_whatever_its_nodes_contact(nodes):
     nodes.frontend = free_frontend("127.1.254.2")
@@ -182,6 +185,7 @@ async def test_a_node_port_serves_everybody_whatever_its_nodes_contact(nodes):
     assert nodes.serving(pod_on(1)) == nodes.serving(OUTSIDE) == {2}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("protocol", ["TCP", "UDP"])
 async def test_the_port_of_another_program_is_not_shared(layout, address, protocol):
     frontend = free_frontend(protocol=protocol)

@@ -50,6 +50,7 @@ async def test_a_subscriber_sees_appends_without_their_content_and_leaves_nothin
         await anext(trace_client.reports(str(path)))
 
 
+@pytest.mark.ci
 async def test_a_subscriber_that_does_not_read_gets_a_count_and_holds_nothing_up(members):
     leader = await members.leader()
     async with aclosing(tracing.reports(leader.replica)) as reports:

@@ -125,6 +125,7 @@ async def test_a_node_sees_nothing_else(api: Api, node: SharedWatches) -> None:
                 await anext(events)
 
 
+@pytest.mark.ci
 async def test_a_server_that_goes_breaks_its_watches(
     api: Api, server: GrpcServer, node: SharedWatches
 ) -> None:

@@ -52,6 +52,7 @@ async def fence_holder(replicas, lease):
     return found and found.value.decode()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("role", "lease"), ROLES, ids=["controllers", "scheduler"])
 async def test_a_former_leader_cannot_write_though_it_has_not_noticed(role, lease):
     user = replace(role, groups=("system:masters",))

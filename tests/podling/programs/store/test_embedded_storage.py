@@ -81,6 +81,7 @@ async def test_a_watch_ends_when_the_store_goes_away(members: Members) -> None:
             pass
 
 
+@pytest.mark.ci
 async def test_without_a_majority_nothing_is_read_and_a_write_is_not_acknowledged(
     members: Members,
 ) -> None:

@@ -238,6 +238,7 @@ async def test_an_equivalent_version_is_converted_for_the_webhook_and_back(
     assert versions == [("v2", "v1")] * (match == "Equivalent")
 
 
+@pytest.mark.ci
 async def test_a_crd_is_established_once_a_webhook_allows_its_status(
     api: Api, hooks: Hooks, tmp_path: Path
 ) -> None:

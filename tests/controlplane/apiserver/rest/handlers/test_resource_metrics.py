@@ -100,6 +100,7 @@ async def test_a_node_reports_only_on_its_own_pods(api: Api) -> None:
     assert [each["metadata"]["name"] for each in found] == ["own"]
 
 
+@pytest.mark.ci
 async def test_the_server_reports_on_the_pod_that_stands_for_it():
     components = ReplicaComponents("replica-1", CONFIG.advertised, "podling:0", NOW)
     path = f"{METRICS}/namespaces/kube-system/pods"
@@ -125,6 +126,7 @@ def test_the_own_cpu_rate_is_a_mean_that_frequent_requests_do_not_shorten():
     assert rates == [(20, 500_000_000), (25, 400_000_000), (20, 100_000_000)]
 
 
+@pytest.mark.ci
 async def test_discovery_lists_it(api: Api) -> None:
     listed = (await api.get(METRICS)).json["resources"]
     assert [(each["name"], each["verbs"]) for each in listed] == [

@@ -189,6 +189,7 @@ def test_a_pods_certificate_is_the_one_asked_for() -> None:
     assert "must be set to the NotBefore time encoded in the leaf certificate" in found
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("new_key", "scheme"),
     [

@@ -61,6 +61,7 @@ def test_calls_that_cannot_have_an_address_are_not_intercepted() -> None:
     assert subprocess.check_output([sys.executable, "-c", WITHOUT_A_SHIM], timeout=120) == b"!\n"
 
 
+@pytest.mark.ci
 def test_addresses_are_overwritten_and_another_listener_is_noticed(tmp_path: Path) -> None:
     command = [sys.executable, "-c", WITHOUT_PIDFD_GETFD, str(free_ports(1)[0]), str(tmp_path)]
     assert subprocess.check_output(command, text=True, timeout=120) == "127.1.70.9 nested: none\n"

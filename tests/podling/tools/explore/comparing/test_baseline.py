@@ -106,6 +106,7 @@ def test_a_write_is_numbered_as_its_fault_rule_will_count():
     ]
 
 
+@pytest.mark.ci
 def test_each_kind_of_write_is_tried_before_one_of_thousands_has_its_second_turn():
     many = [schedules.Write("create", "pods", "default", f"p{n}", 1) for n in range(3000)]
     plan = schedules.plan([[], [*many, schedules.Write("update", "sites", "default", "shop", 1)]])

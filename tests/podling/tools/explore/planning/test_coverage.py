@@ -76,6 +76,7 @@ def test_a_field_gets_other_values_that_its_schema_allows(name, schema, value, o
     assert sorted(made, key=str) == sorted(others, key=str)
 
 
+@pytest.mark.ci
 def test_the_api_accepts_the_values_for_the_fields_of_a_pod(podling_api):
     types = {
         "object": "affinity nodeSelector resources securityContext",

@@ -86,6 +86,7 @@ def test_upgrades_and_larger_volumes_are_not_taken_back():
     assert [each for each in one_way + others if Change.parse(each).is_one_way] == one_way
 
 
+@pytest.mark.ci
 def test_a_change_keeps_the_defaults_of_others_and_removes_what_it_no_longer_has(podling_api):
     field = "/spec/versions/0/schema/openAPIV3Schema/properties/spec"
     patch = [{"op": "add", "path": f"{field}/x-kubernetes-preserve-unknown-fields", "value": True}]
@@ -212,6 +213,7 @@ def read(cluster, tmp_path, **content):
     return Sample.read(cluster, Scenario(["operator"], sample=file))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("spec", "words"),
     [
@@ -226,6 +228,7 @@ def test_an_invalid_sample_is_refused_before_anything_runs(podling_api, tmp_path
         read(podling_api, tmp_path, spec=spec)
 
 
+@pytest.mark.ci
 def test_an_exported_sample_is_taken_and_its_cron_schedule_is_postponed(podling_api, tmp_path):
     metadata = {"name": "a", "resourceVersion": "7", "uid": "b"}
     sample = read(podling_api, tmp_path, metadata=metadata, spec={"host": "*/1 * * * *"})

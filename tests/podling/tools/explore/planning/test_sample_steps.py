@@ -28,6 +28,7 @@ def test_a_sample_is_created_changed_deleted_and_created_again(podling_api, samp
     assert "spec.host" in refusals[0]
 
 
+@pytest.mark.ci
 def test_what_is_known_of_a_sample_before_any_run(podling_api, sample):
     assert declared_statuses(podling_api)["Site"] == {"secretName", "lastReconciled"}
     changes = [each.change for each in sample.schedules()]
@@ -37,6 +38,7 @@ def test_what_is_known_of_a_sample_before_any_run(podling_api, sample):
     assert list(filter(sample.has, places)) == places[:1]
 
 
+@pytest.mark.ci
 def test_a_file_with_several_objects_is_no_sample(podling_api):
     with pytest.raises(ExploreError, match="must have one object"):
         Sample.read(podling_api, Scenario(sample=EXAMPLE / "manifests.yaml"))

@@ -51,6 +51,7 @@ def show(run, **status):
     run.journal.snapshot.now[SITE] = {("status", name): value for name, value in status.items()}
 
 
+@pytest.mark.ci
 def test_a_missing_right_is_a_finding_even_if_the_status_tells_of_it(run):
     show(run, error=create_invalid_object(run))
     with pytest.raises(Stuck, match="lacks a right to create configmaps") as caught:
@@ -62,6 +63,7 @@ def test_a_missing_right_is_a_finding_even_if_the_status_tells_of_it(run):
     assert run.remarks == [(complaints.DISPENSABLE, INVALID.replace("422", "403"))]
 
 
+@pytest.mark.ci
 def test_another_refusal_is_a_finding_only_if_it_is_new_and_the_user_is_not_told(run):
     rights = binding("a", "ClusterRole/cluster-admin", f"User/{run.operator.username}")
     run.cluster.api.request("POST", kinds.CLUSTER_ROLE_BINDING.path(), rights)
@@ -77,6 +79,7 @@ def test_another_refusal_is_a_finding_only_if_it_is_new_and_the_user_is_not_told
     assert caught.value.origins == {"a bad value"}
 
 
+@pytest.mark.ci
 def test_a_warning_about_a_custom_object_is_an_alarm_unless_it_is_a_conflict(run):
     show(run, phase="Waiting")
     for version, severity, message, is_alarm in [
@@ -94,6 +97,7 @@ def test_a_warning_about_a_custom_object_is_an_alarm_unless_it_is_a_conflict(run
     assert complaints.unexpected_signal(run, set()).text == "App has the Warning: bad"
 
 
+@pytest.mark.ci
 def test_alarms_and_claims_without_a_class_are_obstacles(run):
     known = {"metadata": {"name": "known"}, "provisioner": "example.com/disks"}
     run.cluster.api.request("POST", kinds.STORAGE_CLASS.path(), known)

@@ -65,12 +65,14 @@ def operations(draw: st.DrawFn) -> Operation:
     return done("c", request, begun, ended, draw(answers))
 
 
+@pytest.mark.ci
 @given(st.lists(operations(), max_size=6))
 @settings(max_examples=examples(300), deadline=None)
 def test_the_verdict_is_that_of_all_orders(history: list[Operation]) -> None:
     assert bool(check(history, Registers())) == has_an_order(history, Registers())
 
 
+@pytest.mark.ci
 @given(st.lists(operations(), max_size=6))
 @settings(max_examples=examples(300), deadline=None)
 def test_the_operations_blamed_are_of_the_history_and_cannot_go_together(

@@ -8,6 +8,7 @@ from podling.tools.simulate.store.runs import run
 from podling.tools.simulate.store.schedule import Event, Schedule, Settings
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("members", [3, 7])
 def test_a_cluster_starts_although_answers_take_half_an_election_timeout(members: int) -> None:
     settings = Settings(members=members, network_delay=(0.2, 0.25))
