@@ -57,7 +57,9 @@ def test_the_tiers_of_ci_together_run_all_but_the_release_tests(run):
 
 
 def test_only_slow_adds_the_release_tests(run):
-    usual = passed(run(test_marked=MARKED))
+    said = run(test_marked=MARKED)
+    assert "--slow adds them" in said
+    usual = passed(said)
     assert usual == ["plain", "root[auto]", "twice", "user[small]"]
     assert passed(run("--slow")) == sorted([*usual, "root[private]", "user[large]"])
 
@@ -76,6 +78,12 @@ def test_a_test_that_the_first_tier_would_pass_over_is_refused(run):
     text = "@pytest.mark.ci\ndef test_marked(): pass\ntest_made = lambda: None"
     assert "test_made: mark it" in run(test_hidden=text, status=4)
     assert passed(run("--tiers=first_tier", test_marked=MARKED)) == ["plain", "twice"]
+
+
+@pytest.mark.parametrize("arguments", ['only="a*"', '["a*"]', "also_as_root=True"])
+def test_a_marker_with_other_arguments_is_refused(run, arguments):
+    said = run(test_marked=MARKED.replace('only=["a*"]', arguments), status=4)
+    assert "the one argument of mark.ci_root is only=[PATTERN, ...]" in said
 
 
 def test_an_unknown_tier_is_refused(run):

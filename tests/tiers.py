@@ -108,6 +108,9 @@ class Tiers:
         return was_skipped or any(_applies(m, item) for m in item.iter_markers("also_as_root"))
 
     def pytest_terminal_summary(self, terminalreporter, config):
+        deselected = terminalreporter.stats.get("deselected", ())
+        if "release" not in self._chosen and "release" in map(tier_of, deselected):
+            terminalreporter.line("The tests of the release check were left out; --slow adds them.")
         is_whole_run = not (config.option.file_or_dir or hasattr(config, "workerinput"))
         if is_whole_run and len(self._chosen) == 1:
             skipped = sorted(each.nodeid for each in terminalreporter.stats.get("skipped", ()))
@@ -123,14 +126,21 @@ def _check_markers(items):
         for mark in item.iter_markers():
             if mark.name not in ("ci", "ci_root", "also_as_root"):
                 continue
-            if mark.name not in _markers_in(item.path):
-                raise pytest.UsageError(f"{item.nodeid}: write mark.{mark.name} in its own file")
+            _check_marker(mark, item)
             for pattern in mark.kwargs.get("only", ()):
                 key = (item.nodeid.partition("[")[0], pattern)
                 matched[key] = matched.get(key) or _matches(item, pattern)
     for (test, pattern), has_case in matched.items():
         if not has_case:
             raise pytest.UsageError(f"{test} has no case that matches {pattern!r}")
+
+
+def _check_marker(mark, item):
+    if mark.name not in _markers_in(item.path):
+        raise pytest.UsageError(f"{item.nodeid}: write mark.{mark.name} in its own file")
+    if mark.args or set(mark.kwargs) - {"only"} or isinstance(mark.kwargs.get("only"), str):
+        problem = f"the one argument of mark.{mark.name} is only=[PATTERN, ...]"
+        raise pytest.UsageError(f"{item.nodeid}: {problem}")
 
 
 def _longest_files_first(items):
