@@ -173,6 +173,7 @@ _MOVES = {
     ("programs.preview", "tools.preview"): "server sources stand_ins",
     ("programs.store", "controls"): "injected_bugs",
     ("proxy.routes", "proxy.gateway"): "gateway_activation:activation",
+    ("proxy.services", "compat"): "api_probes",
     ("simulate", f"{_API}.storage"): "memory_storage",
     ("simulate", "node.hollow"): (
         "hollow_nodes hollow_runtime pod_commands pod_rules runtime:memory_runtime"

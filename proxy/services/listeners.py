@@ -27,9 +27,10 @@ from podling.aiokit.relay.destinations import Address, OnDial, Outbound, PortMap
 from podling.aiokit.relay.relays import Relay, Relays, Serving
 from podling.aiokit.taken_ports import TakenPorts
 from podling.aiokit.tasks import TaskSet
+from podling.kube.replicas.finder import ReplicaFinder
 from podling.proxy.failover import Failover, Witness
 from podling.proxy.guard import AllowAll, Guard
-from podling.proxy.services.api_health import ApiHealth, ApiProbe
+from podling.proxy.services.api_health import ApiHealth
 from podling.proxy.services.balancer import Affinities, Balancer
 from podling.proxy.services.interception import Arrival, Interceptor
 from podling.proxy.services.routing_table import API_SERVICE, DNS_SERVICE, Frontend, Route, Table
@@ -82,7 +83,7 @@ class Callers:
     offload: Callable[[Table], None] = field(default=lambda _: None, kw_only=True)
     """Is given the routes that the interceptor does not take, before their sockets change."""
     taken: TakenPorts = field(default_factory=TakenPorts, kw_only=True)
-    api_probe: ApiProbe | None = field(default=None, kw_only=True)
+    api_finder: ReplicaFinder | None = field(default=None, kw_only=True)
 
 
 #: Called with the key of a Service, and reason and message of a Warning Event about it.
@@ -242,8 +243,8 @@ class Listeners:
         connections: set[Connection] = set()
         serving = await self._relays.serve(listening, balancer, outbound, detour, connections)
         self._open[frontend] = _Listener(balancer, at, serving, listening)
-        if route.service == API_SERVICE and callers.api_probe is not None:
-            health = ApiHealth(balancer, connections, callers.api_probe)
+        if route.service == API_SERVICE and callers.api_finder is not None:
+            health = ApiHealth(balancer, connections, callers.api_finder)
             self._open[frontend].checking = self._tasks.keep(health.run, name="api-health")
 
     def _source_socket(

@@ -59,17 +59,26 @@ class NodeLease:
     async def _renew_forever(self, node_uid: str, wanted: Callable[[], bool]) -> None:
         loop = asyncio.get_running_loop()
         while True:
+            began = loop.time()
             try:
                 if wanted():
                     async with asyncio.timeout(self._duration):
-                        self._lease = await self._renew(node_uid)
+                        self._lease = await self._renew_anywhere(node_uid)
             except (ApiError, TransportError, TimeoutError) as error:
                 why = str(error) or "no API server answered in time"
                 log.warning("cannot renew the lease of node %s: %s", self._node_name, why)
                 self._lease = None
             self._on_result(self._lease is not None)
-            now = loop.time() - self._offset
-            await asyncio.sleep(next_beat(now, self._interval) - now)
+            # An attempt that has outlasted a beat is followed by the next one at once.
+            if loop.time() - began <= self._interval:
+                now = loop.time() - self._offset
+                await asyncio.sleep(next_beat(now, self._interval) - now)
+
+    async def _renew_anywhere(self, node_uid: str) -> Object:
+        try:
+            return await self._renew(node_uid)
+        except TransportError:  # A move to another API server aborts the request.
+            return await self._renew(node_uid)
 
     async def _renew(self, node_uid: str) -> Object:
         try:

@@ -7,10 +7,10 @@ serving are reset once another one serves, so that watches reconnect instead of 
 import asyncio
 import contextlib
 import socket
-from collections.abc import Iterable
 
-from podling.admin.agent.replica_monitor import ReplicaMonitor
 from podling.aiokit.tasks import TaskSet, contain
+from podling.kube.replicas.choice import Server
+from podling.kube.replicas.finder import ReplicaFinder
 
 DIAL_SECONDS = 2.0
 CHUNK_BYTES = 256 * 1024
@@ -21,17 +21,16 @@ class Forwarder:
     replica.
     """
 
-    def __init__(self, listener: socket.socket, own_address: str, monitor: ReplicaMonitor) -> None:
+    def __init__(self, listener: socket.socket, finder: ReplicaFinder) -> None:
         self._listener = listener
         self._port = listener.getsockname()[1]
         self.name = f"forwarder/{self._port}"
-        self._own_address = own_address
-        self._monitor = monitor
+        self._choice = finder.choice
         self._tasks = TaskSet(self.name, contain)
         self._server: asyncio.Server | None = None
-        self._relays: dict[asyncio.StreamWriter, str] = {}
-        """The address of the replica that each client connection is relayed to."""
-        monitor.subscribers.append(self._fail_over)
+        self._relays: dict[asyncio.StreamWriter, Server] = {}
+        """The replica that each client connection is relayed to."""
+        finder.followers.append(self._fail_over)
 
     async def start(self) -> None:
         self._server = await asyncio.start_server(self._accept, sock=self._listener)
@@ -44,26 +43,15 @@ class Forwarder:
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._tasks.spawn(self._forward(reader, writer), name="connection")
 
-    def _serving(self) -> set[str]:
-        return {each.address for each in self._monitor.serving}
-
-    def _candidates(self) -> Iterable[str]:
-        """Return replica addresses by preference: serving first, then the local one, then a
-        per-process order.
-        """
-        serving = self._serving()
-        replicas = (each.address for each in self._monitor.roster.replicas)
-        return sorted(replicas, key=lambda a: (a not in serving, a != self._own_address, hash(a)))
-
     async def _forward(self, reader: asyncio.StreamReader, client: asyncio.StreamWriter) -> None:
         with contextlib.closing(client):
-            for address in self._candidates():
+            for replica in self._choice.ranked():
                 try:
                     async with asyncio.timeout(DIAL_SECONDS):
-                        answers, server = await asyncio.open_connection(address, self._port)
+                        answers, server = await asyncio.open_connection(replica[0], self._port)
                 except OSError:
                     continue
-                self._relays[client] = address
+                self._relays[client] = replica
                 try:
                     await asyncio.gather(_copy(reader, server), _copy(answers, client))
                 finally:
@@ -71,9 +59,9 @@ class Forwarder:
                 return
 
     def _fail_over(self) -> None:
-        serving = self._serving()
-        for client, address in tuple(self._relays.items()):
-            if serving and address not in serving:
+        abandoned = self._choice.abandoned()
+        for client, replica in tuple(self._relays.items()):
+            if replica in abandoned or replica not in self._choice.replicas:
                 client.transport.abort()
 
 

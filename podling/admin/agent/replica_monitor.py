@@ -6,7 +6,6 @@ One request determines both: a linearizable read of the roster, which fails with
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable
 from http import HTTPStatus
 
 import aiohttp
@@ -18,12 +17,15 @@ from podling.cluster.machines import roster
 from podling.cluster.machines.machine_messages import Hello
 from podling.cluster.machines.roster import Machine, Roster
 from podling.cluster.network.addresses import API_PORT
+from podling.kube.replicas.choice import Pace, Server
+from podling.kube.replicas.finder import ReplicaFinder
 
 log = logging.getLogger(__name__)
 
 INTERVAL = 1.0
 TIMEOUT = 3.0
 """Timeout of a probe in seconds. It is longer than a Raft election."""
+PACE = Pace(quiet=2 * INTERVAL, patience=0.75, tolerance=2.0)
 
 
 class ReplicaMonitor:
@@ -48,20 +50,19 @@ class ReplicaMonitor:
         self._layout = layout
         self._session = session
         self._tasks = TaskSet(self.name, fatal)
-        self._probed: set[Machine] = set()
         self._resource_version = 0
         self.roster = roster.load(layout)
         self.needs_repair = False
         """Whether the stored roster lacks a join or a removal that this machine has seen."""
         self.serving: set[Machine] = set()
-        self.subscribers: list[Callable[[], None]] = []
-        """Called after each probe."""
+        self.finder = ReplicaFinder(self._replicas(), PACE, self._serves)
 
     async def start(self) -> None:
-        self._follow()
+        self._tasks.spawn(self._check_all(), name="check")
 
     async def stop(self) -> None:
         await self._tasks.close()
+        await self.finder.close()
 
     def merged(self, stored: Roster) -> Roster:
         return self.roster.merged(stored, has_stores=self._has_stores)
@@ -75,24 +76,29 @@ class ReplicaMonitor:
             if current != self.roster:
                 self.roster = current
                 roster.save(current, self._layout)
-                self._follow()
+                self.serving &= set(current.replicas)
+                self.finder.set_replicas(self._replicas())
 
-    def _follow(self) -> None:
-        for machine in set(self.roster.replicas) - self._probed:
-            self._probed.add(machine)
-            self._tasks.spawn(self._monitor(machine), name=machine.name)
+    def _replicas(self) -> list[Server]:
+        own = next((each.address for each in self.roster.machines if each.uid == self._uid), "")
+        replicas = roster.nearest_first((each.replica for each in self.roster.replicas), own)
+        return [(each.address, each.api_port) for each in replicas]
 
-    async def _monitor(self, machine: Machine) -> None:
-        while machine in self.roster.replicas:
-            serves = await self._probe(machine)
-            if serves != (machine in self.serving):
-                log.info("%s %s", machine.replica.name, "serves" if serves else "does not serve")
-                self.serving ^= {machine}
-            for subscriber in self.subscribers:
-                subscriber()
+    async def _check_all(self) -> None:
+        while True:
+            for server in self.finder.choice.replicas:
+                self.finder.check(server)
             await asyncio.sleep(INTERVAL)
-        self.serving.discard(machine)
-        self._probed.remove(machine)
+
+    async def _serves(self, server: Server) -> bool:
+        machine = next((each for each in self.roster.replicas if each.address == server[0]), None)
+        if machine is None:
+            return False
+        serves = await self._probe(machine)
+        if machine in self.roster.replicas and serves != (machine in self.serving):
+            log.info("%s %s", machine.replica.name, "serves" if serves else "does not serve")
+            self.serving ^= {machine}
+        return serves
 
     async def _probe(self, machine: Machine) -> bool:
         url = f"https://{machine.address}:{API_PORT}{roster.PATH}"

@@ -40,7 +40,7 @@ class Timings:
     (--horizontal-pod-autoscaler-sync-period).
     """
     node_request_timeout: float
-    """How long a node waits for an API server's answer before it tries the next one."""
+    """How long a node waits for an API server's answer to one request."""
     restart_backoff: float
     """First delay before a crashed container is started again; doubles up to five minutes."""
     settle_time: float

@@ -13,6 +13,7 @@ from podling.cluster.identity.credentials import MACHINE_UID
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.machines.roster import Machine, MachineError
+from podling.cluster.state.cluster_file import ReplicaEntry
 
 INTERVAL = 0.5
 
@@ -46,6 +47,7 @@ class RosterWatch:
         """The name and address of each machine's node."""
         self.replicas: set[str] = set()
         """The name of each machine's replica."""
+        self.api_servers: tuple[ReplicaEntry, ...] = ()
         self.addresses: set[str] = set()
         """The address of each machine."""
         self.subscribers: list[Callable[[], None]] = []
@@ -77,5 +79,6 @@ class RosterWatch:
             self.addresses.update(m.address for m in current.machines)
             self.replicas.clear()
             self.replicas.update(m.replica.name for m in current.replicas)
+            self.api_servers = tuple(each.replica for each in current.replicas)
             for subscriber in self.subscribers:
                 subscriber()

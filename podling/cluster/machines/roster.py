@@ -6,6 +6,7 @@ Each machine keeps a copy in `machines.json`, by which it finds the replicas aft
 
 import dataclasses
 import json
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, Self
 
@@ -195,6 +196,11 @@ def load(layout: Layout) -> Roster:
 
 def save(roster: Roster, layout: Layout) -> None:
     write_private(layout.roster, roster.encode(), durable=True)
+
+
+def nearest_first(replicas: Iterable[ReplicaEntry], address: str) -> list[ReplicaEntry]:
+    """Return the replica at `address` first, and the others in an order that differs by process."""
+    return sorted(replicas, key=lambda each: (each.address != address, hash(each.address)))
 
 
 def all_replicas(layout: Layout, cluster: Cluster) -> tuple[ReplicaEntry, ...]:

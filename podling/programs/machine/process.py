@@ -60,8 +60,8 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
         watches = socket.create_server((cluster.api_address, addresses.GRPC_PORT))
         parts: list[Component] = [
             monitor,
-            Forwarder(api, address, monitor),
-            Forwarder(watches, address, monitor),
+            Forwarder(api, monitor.finder),
+            Forwarder(watches, monitor.finder),
             *([] if registrar is None else [registrar]),
             AgentServer(layout, address, reporter, registrar),
             Lifecycle(layout, cluster, session, monitor, clock, stop.fail),

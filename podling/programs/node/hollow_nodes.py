@@ -3,7 +3,6 @@
 import asyncio
 import logging
 import os
-from dataclasses import replace
 
 from prometheus_client import CollectorRegistry
 
@@ -23,14 +22,14 @@ from podling.kube.client.http_transport import HttpTransportConfig
 from podling.kube.client.transport import Transport
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
+from podling.kube.replicas.choice import Pace
+from podling.kube.replicas.transport import ReplicaTransport
 from podling.node.hollow.hollow_nodes import HollowNodes, HollowNodesConfig
 
 log = logging.getLogger(__name__)
 
-TRANSPORT = HttpTransportConfig(max_requests=64, probe_timeout=10.0)
-"""Transport settings with a long probe timeout: this process's own load slows the API server
-down.
-"""
+PACE = Pace(quiet=2.0, patience=5.0)
+"""It is slow, because this process's own load delays whichever API server it uses."""
 
 
 class _EventsLast(Client):
@@ -61,8 +60,9 @@ async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
     # Always use upstream's lease times, because a burst of pods can delay renewals by seconds.
     config = HollowNodesConfig(cluster.hollow_node_names, HOLLOW_LABEL, version=cluster.kubernetes)
     faults = FaultWatch(layout, name)
-    http = replace(TRANSPORT, links=faults.links)
-    transport = tls.replicas_transport(layout, cluster, name, config=http)
+    http = HttpTransportConfig(max_requests=64, links=faults.links)
+    replicas = [(each.address, each.api_port) for each in tls.api_servers(layout, cluster, 0)]
+    transport = ReplicaTransport(replicas, PACE, tls.client_context(layout, name), http)
     client = _EventsLast(transport, user_agent=f"kubelet/{name}")
     clock = clock_wiring.process_clock(layout, cluster)
     nodes = HollowNodes(config, client, clock, ids.system_rng(), stop.fail)

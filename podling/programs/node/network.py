@@ -16,7 +16,6 @@ from podling.aiokit.on_demand import OnDemand
 from podling.aiokit.taken_ports import TakenPorts
 from podling.aiokit.tasks import OnDeath
 from podling.cluster.config import allowed_clients, optional_parts
-from podling.cluster.identity import tls
 from podling.cluster.identity.roster_watch import RosterWatch
 from podling.cluster.layout import Layout
 from podling.cluster.machines.machine_messages import PATHS_SOCKET
@@ -28,10 +27,10 @@ from podling.controls.fault_watch import FaultWatch
 from podling.controls.journal import Journal
 from podling.controls.lagging_informer import LaggingInformer
 from podling.kube import kinds
-from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.kube.control.reflector import Source
+from podling.kube.replicas.finder import ReplicaFinder
 from podling.launcher.forking import fork_client
 from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.node.listen_records import ListenRecords
@@ -47,6 +46,7 @@ from podling.node.network.route_keeper import RouteKeeper
 from podling.node.network.virtual_addresses import LocalRoutes
 from podling.node.runtime.shim.process_table import boot_id
 from podling.node.runtime.shim.sockets import pod_addresses
+from podling.programs.node.api_access import ApiAccess
 from podling.programs.node.api_contact import ApiContact
 from podling.programs.node.handover import Handover
 from podling.programs.node.path_server import PathServer
@@ -63,7 +63,6 @@ from podling.proxy.routes import entrances
 from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.services import kernel_targets
 from podling.proxy.services.announcer import Announcer
-from podling.proxy.services.api_probes import ApiProbes
 from podling.proxy.services.listeners import Callers
 from podling.proxy.services.routing_table import ProxyNode, Table
 from podling.proxy.services.service_proxy import ServiceProxy
@@ -164,7 +163,7 @@ class NodeNetwork:
     def components(
         self,
         informers: InformerFactory,
-        watches: Client,
+        api: ApiAccess,
         events: EventRecorder,
         metrics: CollectorRegistry,
         on_death: OnDeath,
@@ -185,7 +184,7 @@ class NodeNetwork:
         context = NodeContext(
             self._proxy_node,
             informers,
-            watches,
+            api.watches,
             events,
             ids.system_rng(),
             on_death,
@@ -196,9 +195,7 @@ class NodeNetwork:
             trusted_proxies=allowed_clients.parse(cluster.trusted_proxy),
             failover=self.failover,
         )
-        probes = ApiProbes(tls.client_context(self._layout, node.name), faults.links)
-        yield probes
-        yield from self._proxies(context, metrics, probes)
+        yield from self._proxies(context, metrics, api.finder)
         if cluster.machine is None:
             yield self.contact
         yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)
@@ -226,7 +223,7 @@ class NodeNetwork:
                 log.error("the machine's servers may answer for pods: %s", error.strerror)
 
     def _proxies(
-        self, context: NodeContext, metrics: CollectorRegistry, probes: ApiProbes
+        self, context: NodeContext, metrics: CollectorRegistry, finder: ReplicaFinder
     ) -> Iterator[Component]:
         if (mesh := self._mesh(context, metrics)) is not None:
             yield mesh
@@ -240,7 +237,7 @@ class NodeNetwork:
             node_address=self.pods.node_address,
             failover=self.failover,
             taken=self._sockets.taken,
-            api_probe=probes.is_ready,
+            api_finder=finder,
         )
         if (kernel := self._kernel) is not None:
 

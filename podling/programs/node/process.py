@@ -17,15 +17,12 @@ from podling.aiokit.low_ports import shifted_port
 from podling.cluster.config import extra_mounts, reservations
 from podling.cluster.config.settings import STAND_INS_FIRST, STAND_INS_NEVER
 from podling.cluster.config.timings import PROFILES
-from podling.cluster.identity import tls
 from podling.cluster.identity.roster_watch import RosterWatch
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import Cluster, NodeEntry, shim_of
 from podling.controls.clock import wiring as clock_wiring
 from podling.controls.fault_watch import FaultWatch
-from podling.kube.client.client import Client
-from podling.kube.client.http_transport import HttpTransportConfig
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.launcher import pod_stopping
@@ -44,9 +41,9 @@ from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from podling.node.substitute_log import SubstituteLog
 from podling.programs.adapters.local_cloud_provider import ThisMachine
+from podling.programs.node.api_access import ApiAccess
 from podling.programs.node.halt_server import HaltServer
 from podling.programs.node.network import NodeNetwork, internal_address, machine_address
-from podling.programs.node.shared_watches import SharedWatches, replicas_channel
 
 HTTPS = 443
 RESTART_BACKOFF_CAP = 300.0
@@ -77,26 +74,18 @@ def _migrate_pod_logs(data: Path) -> None:
 async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     stop = Shutdown()
     rng, clock = ids.system_rng(), clock_wiring.process_clock(layout, cluster)
-    number, agent = cluster.nodes.index(node), f"kubelet/{node.name}"
-    timeout = PROFILES[cluster.timings].node_request_timeout
     faults: FaultWatch = FaultWatch(layout, node.name, lambda: network.faults_changed(faults))
-    http = HttpTransportConfig(links=faults.links)
-    transport = tls.replicas_transport(layout, cluster, node.name, number, http)
-    client = Client(transport, user_agent=agent, request_timeout=timeout)
-    channel = replicas_channel(layout, cluster, node.name, number)
-    informers = InformerFactory(client, rng, on_death=stop.fail)
-    events = EventRecorder(client, "service-proxy", clock, host=node.name)
     machines = RosterWatch(layout, stop.fail)
+    api = ApiAccess(layout, cluster, node, machines, faults.links)
+    informers = InformerFactory(api.client, rng, on_death=stop.fail)
+    events = EventRecorder(api.client, "service-proxy", clock, host=node.name)
     network = NodeNetwork(layout, cluster, node, machines, informers, events, stop.fail)
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
     runtime = _runtime(layout, cluster, node, network.pods, clock, lambda: kubelet.halt.is_held)
-    watches = SharedWatches(
-        transport, channel, user_agent=agent, request_timeout=timeout, links=faults.links
-    )
     kubelet: Kubelet = Kubelet(
         _kubelet_config(layout, cluster, node, runtime, machines, network.dns_port),
-        client,
+        api.client,
         informers,
         clock,
         rng,
@@ -105,7 +94,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         KubeletParts(
             prober=partial(Prober, listeners=ListenRecords(layout.shim_state(node.name))),
             network_gate=network.guard,
-            watch_client=watches,
+            watch_client=api.watches,
             traffic=network.traffic.read,
             on_heartbeat=network.contact.heartbeat,
             stop_witness=network.journal,
@@ -124,15 +113,14 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         HaltServer(layout.socket(pod_stopping.socket_name(node.name)), kubelet.halt),
         events,
         *network.components(
-            informers, watches, events, metrics, stop.fail, faults, runtime.search_path
+            informers, api, events, metrics, stop.fail, faults, runtime.search_path
         ),
         ScheduledCollector(metrics),
     ]
     try:
         return await components.run(parts, stop)
     finally:
-        await channel.close()
-        await transport.close()
+        await api.close()
 
 
 def _runtime(

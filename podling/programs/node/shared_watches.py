@@ -4,14 +4,13 @@ Over HTTP/1.1 each watch needs its own connection. A node may only watch its Con
 individually by name, so it would need one connection for each. Upstream solves this with HTTP/2 and
 Podling with gRPC: each watch is a separate call, authorized like any other request.
 
-gRPC does not tell which replica a call goes to. So while `podling chaos` has a link fault in force,
-everything takes the HTTP transport, which obeys it. So it does if a real kube-apiserver has taken
-the place of the replicas.
+While `podling chaos` has a link fault in force, everything takes the HTTP transport, which obeys
+it. So it does if a real kube-apiserver has taken the place of the replicas.
 """
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator
-from contextlib import aclosing, asynccontextmanager
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator
+from contextlib import aclosing, asynccontextmanager, contextmanager
 from typing import Any
 
 import grpc
@@ -19,10 +18,6 @@ import grpc.aio
 import orjson
 
 from podling.aiokit.links import INTACT, Links
-from podling.cluster.identity import credentials
-from podling.cluster.identity.tls import api_servers
-from podling.cluster.layout import Layout
-from podling.cluster.state.cluster_file import Cluster
 from podling.controlplane.clusterpb import cluster_pb2 as pb
 from podling.controlplane.clusterpb.cluster_pb2_grpc import ObjectsStub
 from podling.kube.client.client import Client, ObjectList
@@ -38,32 +33,6 @@ LIST_SECONDS = 30.0
 """The timeout for each page of a list, in seconds."""
 OPEN_SECONDS = 5.0
 """Seconds to wait for a server to accept a watch."""
-CHANNEL_OPTIONS = (
-    # Use one of the host names that every replica's certificate contains.
-    ("grpc.ssl_target_name_override", credentials.API_HOST_NAMES[-1]),
-    ("grpc.enable_http_proxy", 0),
-    ("grpc.max_receive_message_length", -1),
-    ("grpc.initial_reconnect_backoff_ms", 100),
-    ("grpc.max_reconnect_backoff_ms", 2_000),
-    # Keepalives detect a server that is gone without closing the connection.
-    ("grpc.keepalive_time_ms", 10_000),
-    ("grpc.keepalive_timeout_ms", 2_000),
-    ("grpc.http2.ping_timeout_ms", 2_000),  # else 60 s, which count where a ping is on its way
-    ("grpc.http2.max_pings_without_data", 0),
-)
-
-
-def replicas_channel(
-    layout: Layout, cluster: Cluster, identity: str, first: int = 0
-) -> grpc.aio.Channel:
-    """Return a gRPC channel to the first responding replica, in the order of
-    `tls.replicas_transport`.
-    """
-    servers = api_servers(layout, cluster, first)
-    target = "ipv4:" + ",".join(f"{each.address}:{each.grpc_port}" for each in servers)
-    files = layout.certificate("ca"), layout.key(identity), layout.certificate(identity)
-    tls = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))
-    return grpc.aio.secure_channel(target, tls, CHANNEL_OPTIONS)
 
 
 class SharedWatches(Client):
@@ -74,22 +43,21 @@ class SharedWatches(Client):
     def __init__(
         self,
         transport: Transport,
-        channel: grpc.aio.Channel,
+        channel: Callable[[], grpc.aio.Channel],
         *,
         user_agent: str,
         request_timeout: float,
         links: Links = INTACT,
     ) -> None:
-        """The arguments are those of `Client`, plus `channel`, which the caller must close."""
+        """`channel` returns the channel to use now. Its owner may close it at any time."""
         super().__init__(transport, user_agent=user_agent, request_timeout=request_timeout)
         self._channel = channel
-        self._objects = ObjectsStub(channel)
         self._links = links
 
     async def _needs_http(self) -> bool:
         if self._links.rules:
             return True
-        if self._channel.get_state() is not grpc.ChannelConnectivity.TRANSIENT_FAILURE:
+        if self._channel().get_state() is not grpc.ChannelConnectivity.TRANSIENT_FAILURE:
             return False
         # A replica that has merely restarted must not get a connection for each watch.
         return b"+podling" not in (await self.raw("GET", "/version")).body
@@ -126,10 +94,8 @@ class SharedWatches(Client):
             resource_version=resource_version,
         )
         while True:
-            try:
-                answer = await self._objects.List(request, timeout=LIST_SECONDS)
-            except grpc.aio.AioRpcError as error:
-                raise _error_of(error) from error
+            with _client_errors():
+                answer = await ObjectsStub(self._channel()).List(request, timeout=LIST_SECONDS)
             yield ObjectList([orjson.loads(obj) for obj in answer.objects], answer.resource_version)
             if not answer.continue_token:
                 return
@@ -168,10 +134,11 @@ class SharedWatches(Client):
             bookmarks=bookmarks,
             timeout_seconds=timeout_seconds,
         )
-        call = self._objects.Watch(request)
+        call = ObjectsStub(self._channel()).Watch(request)
         try:
             async with asyncio.timeout(OPEN_SECONDS):
-                await call.initial_metadata()
+                with _client_errors():
+                    await call.initial_metadata()
             async with aclosing(_events(call, self._links)) as events:
                 yield events
         except TimeoutError:
@@ -181,13 +148,25 @@ class SharedWatches(Client):
 
 
 async def _events(call: Any, links: Links) -> AsyncGenerator[WatchEvent, None]:
-    try:
+    with _client_errors():
         async for event in call:
             if links.rules:
                 return  # The watcher resumes before this event, over HTTP.
             yield _event(event)
+
+
+@contextmanager
+def _client_errors() -> Iterator[None]:
+    """Turn the errors of a gRPC call into those of a `Client`."""
+    try:
+        yield
     except grpc.aio.AioRpcError as error:
         raise _error_of(error) from error
+    except asyncio.CancelledError:
+        # grpcio also raises this in the calls of a channel that is closed.
+        if (task := asyncio.current_task()) is None or task.cancelling():
+            raise
+        raise TransportError("the client has left this server") from None
 
 
 def _event(event: pb.WatchEvent) -> WatchEvent:

@@ -45,6 +45,7 @@ class Server:
         application.router.add_route("*", "/echo", self._echo)
         application.router.add_get("/watch", self._watch)
         application.router.add_get("/livez", self._echo)
+        application.router.add_get("/readyz", self._echo)
         return application
 
     def tell(self, piece: bytes) -> None:
@@ -178,6 +179,16 @@ async def test_a_server_that_accepts_and_says_nothing_fails_one_request_and_lose
         with pytest.raises(TransportError, match="no answer within"):
             await anext(aiter(stream))
         assert '"b"' in await ask(transport, POST)
+
+
+@pytest.mark.ci
+async def test_the_next_server_is_not_blamed_for_the_time_that_a_hung_one_took() -> None:
+    async with serving("a") as a, serving("b") as b, talking(a, b) as transport:
+        a.frozen.set()
+        b.frozen.set()
+        calls = transport.request(POST, timeout=1), transport.request(GET, timeout=2)
+        await asyncio.gather(*calls, return_exceptions=True)
+        assert transport.endpoint == b.url
 
 
 async def test_a_listener_that_never_shakes_hands_is_left(tmp_path: Path) -> None:

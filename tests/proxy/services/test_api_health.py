@@ -6,6 +6,8 @@ from dataclasses import replace
 import pytest
 
 from podling.aiokit.tasks import TaskSet
+from podling.kube.replicas.choice import Pace
+from podling.kube.replicas.finder import ReplicaFinder
 from podling.proxy.services.api_health import ApiHealth
 from podling.proxy.services.balancer import Balancer
 from podling.proxy.services.routing_table import API_SERVICE, Endpoint, Route
@@ -38,10 +40,15 @@ class Service(TaskSet):
         self._connections = set()
         for each in (A, B):
             Client(each, self._connections)
-        self._health = ApiHealth(self.balancer, self._connections, self._probe)
+        self._finder = ReplicaFinder([C, A, B], Pace(SILENT, 0.42), self._probe)
+        self._health = ApiHealth(self.balancer, self._connections, self._finder)
         self._running = self.spawn(self._health.run(), name="health")
 
-    async def _probe(self, server, seconds):
+    async def close(self):
+        await self._finder.close()
+        await super().close()
+
+    async def _probe(self, server, seconds=4):
         self.asked.append(server)
         lag = self.lags.get(server, 0)
         await asyncio.sleep(min(lag, seconds))
@@ -76,29 +83,36 @@ async def test_one_ready_server_is_enough_to_move_to():
         assert await service.after(0) == (set(), {A, B})
 
 
-@pytest.mark.parametrize("lags", [{A: 3.5}, {A: SILENT, B: 1.5, C: SILENT}])
 @in_virtual_time
-async def test_clients_stay_with_a_busy_server_or_if_no_other_is_prompt(lags):
-    async with Service(lags) as service:
+async def test_a_busy_server_keeps_its_clients_and_gets_no_more():
+    async with Service({A: 3.5}) as service:
+        assert await service.after(60) == ({A, B}, {B, C})
+
+
+@pytest.mark.parametrize("lag", [3.5, SILENT])
+@in_virtual_time
+async def test_clients_stay_if_no_other_server_is_better(lag):
+    async with Service(dict.fromkeys((A, B, C), lag)) as service:
         assert await service.after(60) == ({A, B}, {A, B, C})
 
 
 @in_virtual_time
-async def test_a_server_that_left_the_service_loses_its_clients_and_is_forgotten():
+async def test_a_server_that_left_the_service_loses_its_clients_and_may_return():
     async with Service({A: SILENT}) as service:
         service.list_only(B, C)
         assert await service.after(9) == ({B}, {B, C})
         service.list_only(A, B, C)
+        service.lags.clear()
+        await service.after(10)
         assert await service.after(10) == ({B}, {A, B, C})
         assert service.asked == [B] * 5
 
 
 @in_virtual_time
-async def test_the_only_server_is_not_checked():
-    async with Service({}) as service:
+async def test_clients_stay_with_the_only_server_of_the_service():
+    async with Service({A: SILENT}) as service:
         service.list_only(A)
-        await service.after(10)
-        assert A not in service.asked
+        assert await service.after(20) == ({A, B}, {A})
 
 
 @in_virtual_time

@@ -12,8 +12,10 @@ from ipaddress import ip_network
 
 import pytest
 
-from podling.aiokit import low_ports, overtaking
+from podling.aiokit import low_ports
 from podling.aiokit.moved_ports import MovedPorts
+from podling.kube.replicas.choice import Pace
+from podling.kube.replicas.finder import ReplicaFinder
 from podling.proxy.failover import Failover
 from podling.proxy.services.listeners import Callers, Listeners, listening_place
 from podling.proxy.services.routing_table import Endpoint, Frontend, Route, Table
@@ -422,18 +424,18 @@ async def test_a_port_of_the_machine_is_served_at_its_substitute(tmp_path, monke
     assert said == [("default/web", "PortMoved", text)]
 
 
-async def test_only_the_api_service_leaves_an_unready_api_server(backends, frontend, monkeypatch):
-    async def is_ready(server, seconds):
+async def test_only_the_api_service_leaves_an_unready_api_server(backends, frontend):
+    async def is_ready(server):
         return server == backends[1].endpoint
 
-    monkeypatch.setattr(overtaking, "PERIOD", 0.01)
-    monkeypatch.setattr(overtaking, "PROMPT", 0.01)
+    finder = ReplicaFinder([backends[1].endpoint], Pace(0.01, 0.01, 0.02, 0.05), is_ready)
     sockets = AnyPortSockets()
-    listeners = Listeners(sockets, print, Callers(api_probe=is_ready))
+    listeners = Listeners(sockets, print, Callers(api_finder=finder))
     route = Route("default/web", "", tuple(each.endpoint for each in backends), ())
     api = frontend._replace(port=443)
     async with asyncio.timeout(TIMEOUT), contextlib.AsyncExitStack() as stack:
         stack.push_async_callback(listeners.close)
+        stack.push_async_callback(finder.close)
         await listeners.apply({frontend: route, api: replace(route, service="default/kubernetes")})
         kept, writer = await asyncio.open_connection(*sockets.held[frontend].getsockname())
         stack.push_async_callback(close, writer)

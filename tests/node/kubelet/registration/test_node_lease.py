@@ -7,6 +7,7 @@ import shutil
 import pytest
 
 from podling.kube import kinds
+from podling.kube.client.transport import TransportError
 from podling.kube.objects import quantity
 from podling.node.kubelet.registration import machine, node_object
 from podling.node.kubelet.registration.node_lease import NodeLease
@@ -87,3 +88,23 @@ async def test_each_beat_renews_the_lease_from_whatever_state_and_tells_the_outc
     assert await beat() == ([], False)
     await lease.stop()
     assert len(asyncio.all_tasks()) == 1
+
+
+@in_virtual_time
+async def test_a_renewal_that_is_aborted_or_late_does_not_wait_for_the_next_beat() -> None:
+    def abort_once(_):
+        tap.answers["PUT"] = dict
+        raise TransportError("the client has left this server")
+
+    tap = Tap()
+    tap.answers = {"POST": dict, "PUT": abort_once}
+    results = []
+    timings = {"duration": 4, "interval": 1, "offset": 0}
+    lease = NodeLease(tap.client, "n", lambda: 0, **timings, on_result=results.append)
+    await lease.start("u", lambda: True)
+    await asyncio.sleep(1.5)
+    tap.delay = 1.25
+    await asyncio.sleep(2)
+    await lease.stop()
+    assert tap.times("PUT") == [1, 1, 2, 3.25]
+    assert results == [True] * 3

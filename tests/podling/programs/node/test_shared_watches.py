@@ -64,12 +64,17 @@ def transport(api: Api) -> Replaceable:
 
 
 @pytest.fixture
-async def node(transport, server: GrpcServer, tmp_path: Path) -> AsyncIterator[SharedWatches]:
+async def channel(server: GrpcServer, tmp_path: Path) -> AsyncIterator[grpc.aio.Channel]:
     """As the agent of node-1."""
     files = ("ca.crt", "kubelet.key", "kubelet.crt")
     tls = grpc.ssl_channel_credentials(*((tmp_path / name).read_bytes() for name in files))
     async with grpc.aio.secure_channel(f"{HOST}:{server.port}", tls) as channel:
-        yield SharedWatches(transport, channel, user_agent="test", request_timeout=PATIENCE)
+        yield channel
+
+
+@pytest.fixture
+def node(transport, channel) -> SharedWatches:
+    return SharedWatches(transport, lambda: channel, user_agent="test", request_timeout=PATIENCE)
 
 
 async def mount(api: Api, *names: str) -> str:
@@ -135,6 +140,14 @@ async def test_a_server_that_goes_breaks_its_watches(
         await server.stop()
         with pytest.raises(TransportError):
             await anext(events)
+
+
+async def test_leaving_a_server_breaks_its_watches_and_cancels_no_task(api, channel, node):
+    revision = await mount(api, "mine")
+    selected = {"field_selector": "metadata.name=mine", "resource_version": revision}
+    async with node.watch(kinds.CONFIG_MAP, "default", **selected) as events:
+        with pytest.raises(TransportError, match="has left"):
+            await asyncio.gather(anext(events), channel.close())
 
 
 async def test_only_a_server_without_grpc_is_watched_over_http(api, server, transport, node):

@@ -1,4 +1,4 @@
-"""Asks single API servers whether they are ready, for the service proxy."""
+"""Asks single API servers whether they are ready. Nodes use `podling.kube.replicas` instead."""
 
 import asyncio
 import ssl

@@ -1,0 +1,1 @@
+"""How the cluster's own processes find an API server that works, and follow it."""

@@ -1,0 +1,181 @@
+"""A transport that sends each request to the replica that its `ReplicaFinder` has chosen.
+
+It reports what it sees, and never chooses. When the choice changes, everything that is open on the
+former replica is aborted: watches end, a GET is sent again, and a write fails, because it may have
+happened.
+"""
+
+import asyncio
+import contextlib
+import ssl
+from collections.abc import AsyncIterator, Sequence
+from http import HTTPStatus
+
+import aiohttp
+from yarl import URL
+
+from podling.aiokit.tasks import TaskSet, contain
+from podling.kube.client import connections
+from podling.kube.client.connections import BROKEN, Answer, Finish, HttpTransportConfig, Pool
+from podling.kube.client.transport import HttpRequest, HttpResponse, HttpStream, TransportError
+from podling.kube.replicas.choice import Pace, Server
+from podling.kube.replicas.finder import ReplicaFinder
+
+READYZ = HttpRequest("GET", "/readyz", headers={"Accept": "*/*", "User-Agent": "podling-probe"})
+PROBE_PATIENCES = 10
+"""A probe's timeout, as a multiple of the pace's patience. It decides no move."""
+STORED = frozenset({"PUT", "PATCH", "DELETE"})
+"""The methods whose success shows a quorum. A GET or a review may be answered from a cache."""
+
+
+class ReplicaTransport:
+    """A `Transport` to the replicas. Its `finder` also guides the process's other connections."""
+
+    def __init__(
+        self,
+        replicas: Sequence[Server],
+        pace: Pace,
+        tls: ssl.SSLContext | None,
+        config: HttpTransportConfig,
+    ) -> None:
+        """`pace` takes the place of the timeouts in `config`."""
+        self._tls = tls
+        self._config = config
+        self._now = asyncio.get_running_loop().time
+        self._requests = asyncio.Semaphore(config.max_requests)
+        self._pools: dict[Server, Pool] = {}
+        self._waiting: dict[asyncio.Timeout, Pool] = {}
+        self._closing: set[Pool] = set()
+        self._tasks = TaskSet("replica-transport", contain)
+        self._is_closed = False
+        self._current = replicas[0]
+        self.finder = ReplicaFinder(replicas, pace, self._is_ready)
+        self.finder.followers.append(self._follow)
+        self.finder.check(self._current)
+
+    async def request(self, request: HttpRequest, *, timeout: float) -> HttpResponse:
+        async with self._requests:
+            return await self._deliver(request, timeout, connections.read)
+
+    async def stream(self, request: HttpRequest, *, timeout: float) -> HttpStream:
+        return await self._deliver(request, timeout, connections.open_stream)
+
+    async def close(self) -> None:
+        self._is_closed = True
+        await self.finder.close()
+        for server in tuple(self._pools):
+            self._reset(server, "the transport is closed")
+        await self._tasks.close()
+        while self._closing:
+            await self._closing.pop().close()
+
+    async def _deliver(
+        self, request: HttpRequest, timeout: float, finish: Finish[Answer]
+    ) -> Answer:
+        try:
+            async with asyncio.timeout(timeout):
+                # Try each server once, plus one extra attempt for a stale keep-alive connection.
+                for _ in range(len(self.finder.choice.replicas) + 1):
+                    server = self._current
+                    try:
+                        return await self._attempt(server, request, finish)
+                    except BROKEN as error:
+                        failure = connections.describe(error)
+                        self.finder.check(server)
+                        if request.method != "GET" and not isinstance(error, connections.UNSENT):
+                            break
+        except TimeoutError:
+            failure = f"no answer within {timeout:g} s"
+        raise TransportError(f"{request.method} {request.path}: {self._url(server)}: {failure}")
+
+    async def _attempt(
+        self, server: Server, request: HttpRequest, finish: Finish[Answer]
+    ) -> Answer:
+        sent_at = self._now()
+        async with self._using(server) as pool:
+            response = await pool.send(request, self._config.connect_timeout_cap)
+            if response.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+                self.finder.check(server)
+            if response.status == HTTPStatus.SERVICE_UNAVAILABLE and request.method == "GET":
+                await self._wait_for_move(response)
+            answer = await finish(pool, response)
+        if answer.status == HTTPStatus.OK and request.method in STORED:
+            self.finder.worked(server, sent_at)
+        return answer
+
+    async def _wait_for_move(self, response: aiohttp.ClientResponse) -> None:
+        """Hold an error back for as long as it takes to leave a server that is stopping."""
+        if len(self.finder.choice.replicas) > 1:
+            try:
+                await asyncio.sleep(3 * self.finder.pace.patience)
+            except asyncio.CancelledError:
+                response.close()
+                raise
+
+    async def _is_ready(self, server: Server) -> bool:
+        sent_at = self._now()
+        seconds = PROBE_PATIENCES * self.finder.pace.patience
+        try:
+            async with asyncio.timeout(seconds), self._using(server) as pool:
+                answer = await connections.read(pool, await pool.send(READYZ, seconds))
+        except TimeoutError:
+            # After a reboot or a long cut, a server has forgotten connections that look open here.
+            if server in self._pools and self._pools[server].heard <= sent_at:
+                self._reset(server, "no answer to a probe")
+            return False
+        except (TransportError, *BROKEN):
+            return False
+        return answer.status == HTTPStatus.OK
+
+    @contextlib.asynccontextmanager
+    async def _using(self, server: Server) -> AsyncIterator[Pool]:
+        """Lend a server's connections. Raises ConnectionAbortedError if they are reset."""
+        if self._is_closed:
+            raise TransportError("the transport is closed")
+        if server not in self._pools:
+            handshakes = asyncio.Semaphore(self._config.handshakes)
+            self._pools[server] = Pool(self._url(server), self._tls, self._config, handshakes)
+        pool = self._pools[server]
+        # Closing a pool does not interrupt a handshake.
+        interruption = asyncio.timeout(None)
+        try:
+            async with interruption:
+                self._waiting[interruption] = pool
+                try:
+                    yield pool
+                finally:
+                    del self._waiting[interruption]
+        except aiohttp.ClientConnectorError as error:
+            if self._pools.get(server) is pool:
+                self._reset(server, connections.describe(error))
+                self.finder.refused(server)
+            raise
+        except TimeoutError:
+            if interruption.expired():
+                raise ConnectionAbortedError("the client has left this server") from None
+            raise
+        pool.alive()
+
+    def _follow(self) -> None:
+        if self._current != self.finder.choice.current:
+            self._reset(self._current, "another server works better")
+            self._current = self.finder.choice.current
+
+    def _reset(self, server: Server, why: str) -> None:
+        if (pool := self._pools.pop(server, None)) is None:
+            return
+        pool.abort_streams(why)
+        for interruption, used in self._waiting.items():
+            if used is pool:
+                # A request that fails by itself in this moment knows whether it was sent.
+                interruption.reschedule(self._now() + self.finder.pace.patience / 10)
+        self._closing.add(pool)
+        self._tasks.spawn(self._discard(pool), name="discard")
+
+    async def _discard(self, pool: Pool) -> None:
+        await pool.close()
+        self._closing.discard(pool)
+
+    def _url(self, server: Server) -> str:
+        scheme = "https" if self._tls else "http"
+        return str(URL.build(scheme=scheme, host=server[0], port=server[1]))
