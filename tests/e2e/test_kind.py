@@ -15,6 +15,7 @@ import pytest
 import yaml
 
 from podling.cluster.private_files import locked
+from podling.node import user_home
 from tests import manifests
 from tests.e2e.shell import PODLING, Shell
 from tests.node.images import made_images
@@ -32,6 +33,12 @@ while True: server.sendto(*server.recvfrom(16))"""
 
 @pytest.fixture
 def sh(tmp_path: Path):
+    # Without this record, a new cluster could take the network of another test's stopped one.
+    recent = user_home.cache() / "networks"
+    recent.mkdir(parents=True, exist_ok=True)
+    (tmp_path / ".cache/podling").mkdir(parents=True)
+    (tmp_path / ".cache/podling/networks").symlink_to(recent)
+
     def sh(script: str, typed: str = "", code: int = 0) -> str:
         """Return the standard output of a script, or its errors if it is meant to fail."""
         done = subprocess.run(

@@ -54,8 +54,9 @@ def keep_pod(site):
         return
     images = [each["image"] for each in pod["spec"]["containers"]]
     is_ready = all(each["ready"] for each in pod["status"].get("containerStatuses", ()))
-    is_old = images[0] != site.spec["image"] or ("no-sidecars" in FLAWS and len(images) > 1)
-    if is_old and (is_ready or "waits" not in FLAWS):
+    is_old = images[0] != site.spec["image"] and (is_ready or "waits" not in FLAWS)
+    # This loop must not wait for the pod: on a busy machine, that pause would look like rest.
+    if is_old or ("no-sidecars" in FLAWS and len(images) > 1):
         sites.request("DELETE", f"{pods}/{name}?gracePeriodSeconds=0")
 
 
