@@ -46,32 +46,30 @@ def test_the_cluster_survives_the_loss_of_its_leader(three: list[Machine]) -> No
         register.is_written_from(*three)
 
 
-@pytest.mark.ci_root
-def test_only_the_larger_side_of_a_cut_accepts_writes(three: list[Machine]) -> None:
+@pytest.mark.ci_root(only=["one-way"])
+@pytest.mark.parametrize("how", ["", "--one-way"], ids=["both-ways", "one-way"])
+def test_only_the_larger_side_of_a_cut_accepts_writes(three: list[Machine], how: str) -> None:
     register = Register(three, pause=0.25)  # Each write goes to all the watches of every pod.
     workload = Workload(three)
     with register.under_load():
-        for how in ("", "--one-way"):
-            alone, *rest = leader_first(three)
-            alone(f"podling chaos cut {rest[0].name} {rest[1].name} {how}")
-            register.fails_from(alone)
-            written = register.written[alone]
-            register.is_written_from(*rest)
-            assert "no API server has a quorum" in alone("podling status")
-            assert f"{alone.name} does not answer" in rest[0]("podling status")
-            workload.answers_among(alone)
-            workload.answers_among(*rest)
-            workload.follows_the_api_on(*rest)
-            assert register.written[alone] == written
-            alone(
-                f"podling chaos heal {rest[0].name} {rest[1].name}" if how else "podling chaos heal"
-            )
-            register.is_written_from(*three)
-            assert "NFQUEUE" not in alone("iptables -t mangle -S")
-            three[0].wait_until_well()
-            three[0]("podling kubectl delete pods --all")  # Some may have moved by now.
-            workload.runs_on(*three)
-            workload.answers_among(*three)
+        alone, *rest = leader_first(three)
+        alone(f"podling chaos cut {rest[0].name} {rest[1].name} {how}")
+        register.fails_from(alone)
+        written = register.written[alone]
+        register.is_written_from(*rest)
+        assert "no API server has a quorum" in alone("podling status")
+        assert f"{alone.name} does not answer" in rest[0]("podling status")
+        workload.answers_among(alone)
+        workload.answers_among(*rest)
+        workload.follows_the_api_on(*rest)
+        assert register.written[alone] == written
+        alone(f"podling chaos heal {rest[0].name} {rest[1].name}" if how else "podling chaos heal")
+        register.is_written_from(*three)
+        assert "NFQUEUE" not in alone("iptables -t mangle -S")
+        three[0].wait_until_well()
+        three[0]("podling kubectl delete pods --all")  # Some may have moved by now.
+        workload.runs_on(*three)
+        workload.answers_among(*three)
 
 
 @pytest.mark.release

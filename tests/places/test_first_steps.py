@@ -74,7 +74,7 @@ def reader(place, tmp_path):
         yield reader
 
 
-@pytest.mark.ci_root
+@pytest.mark.ci_root(only=["container-user", "ubuntu"])
 def test_getting_started(place, reader):
     reader.follow(GUIDE if place.home else GUIDE.replace(USUAL_EXPORT, PRINTED_EXPORT))
 

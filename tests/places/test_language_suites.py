@@ -86,7 +86,7 @@ def compare(sides, command, at_least):
     assert not new, "\n".join(f"{name}: {inside.get(name)}" for name in new)
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_cpython_s_tests_pass(sides, folder):
     if subprocess.run([PYTHON, "-Ic", "import test.test_ftplib"], check=False).returncode:
         pytest.skip("needs the test suite of the system's Python; see .ci/install")

@@ -57,13 +57,14 @@ def lasting_differences(names, *real_runs):
     return set(names)
 
 
-@pytest.mark.ci_root
+@pytest.mark.ci_root(only=["0"])
 @pytest.mark.timeout(2400)
-def test_all_scenarios_agree_with_the_record():
+@pytest.mark.parametrize("third", range(3))
+def test_all_scenarios_agree_with_the_record(third):
     """The kernel and the load change some results, so a real node here has the last word."""
     recorded = record.read()
     assert recorded.keys() == SCENARIOS.keys(), "run `python -m tests.twin.nodes.record`"
-    names = [name for name in SCENARIOS if name not in KNOWN]
+    names = [name for name in SCENARIOS if name not in KNOWN][third::3]
     assert not lasting_differences(differing(names, recorded), recorded)
 
 
