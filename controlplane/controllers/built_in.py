@@ -41,6 +41,7 @@ from podling.controlplane.controllers.nodes.cloud_nodes import CloudNodeControll
 from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
 from podling.controlplane.controllers.nodes.node_lifecycle import NodeLifecycleController
 from podling.controlplane.controllers.nodes.taint_eviction import TaintEvictionController
+from podling.controlplane.controllers.nodes.write_trials import WriteTrials
 from podling.controlplane.controllers.pod_disruption import StaleDisruptionController
 from podling.controlplane.controllers.served_kinds import ServedKinds
 from podling.controlplane.controllers.services.endpoints_mirroring import (
@@ -120,12 +121,17 @@ class Builders:
         grace, partitions = self._config.node_monitor_grace_period, self._config.partitions
         lifecycle = context.named("node-controller")
         eviction = context.named("taint-eviction-controller")
-        monitor = partial(NodeLifecycleController, lifecycle, workers, grace, partitions=partitions)
+        trials = partial(WriteTrials, self._config.trial_write, grace)
+        monitor = partial(
+            NodeLifecycleController, lifecycle, workers, grace, trials(), partitions=partitions
+        )
         yield "node-lifecycle", monitor
         liveness, remove = self._config.liveness, self._config.remove_lost_pods
         yield (
             "taint-eviction",
-            partial(TaintEvictionController, eviction, workers, liveness, remove_lost=remove),
+            partial(
+                TaintEvictionController, eviction, workers, liveness, trials(), remove_lost=remove
+            ),
         )
         if self._provider is not None:
             yield "cloud-node", partial(CloudNodeController, context, self._provider)

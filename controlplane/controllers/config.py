@@ -10,6 +10,7 @@ from podling.controlplane.controllers.fencing import LivenessCheck, unmanaged
 from podling.controlplane.controllers.nodes.node_autoscaler import (
     NodeAutoscalerConfig,
 )
+from podling.controlplane.controllers.nodes.write_trials import TrialWrite
 from podling.controlplane.controllers.served_kinds import PERIOD
 from podling.kube.objects.service_cidrs import Routed
 
@@ -37,6 +38,8 @@ class ControllerConfig:
     partitions: bool = False
     """Whether eviction pauses while most nodes are unhealthy, as it does upstream."""
     liveness: LivenessCheck = field(default=unmanaged, kw_only=True)
+    trial_write: TrialWrite | None = field(default=None, kw_only=True)
+    """Shows whether nodes can write their Leases. None is for a store that has no outages."""
     remove_lost_pods: bool = field(default=True, kw_only=True)
     """Whether the pods of an unreachable node are removed where that is safe."""
     root_ca: str = ""

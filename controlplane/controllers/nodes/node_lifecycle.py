@@ -7,19 +7,22 @@ Silence is measured on this process's monotonic clock from the last renewal that
 clocks of machines need not agree. Before a node is declared silent, its Lease is read once more,
 because this process may have been the one that was paused. While too many nodes are unhealthy, no
 pod is evicted, since it is more likely that the control plane was cut off. A Lease whose duration
-exceeds the grace period is given that longer time.
+exceeds the grace period is given that longer time. Time in which this replica could not write does
+not count (see `write_trials`).
 
 Source: the Kubernetes document "Nodes: heartbeats", pkg/controller/nodelifecycle.
 """
 
 import asyncio
 import logging
+from contextlib import suppress
 from dataclasses import dataclass
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.nodes import taints
+from podling.controlplane.controllers.nodes.write_trials import WriteTrials
 from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH
 from podling.kube.control.event_recorder import NORMAL, WARNING
@@ -110,13 +113,20 @@ class NodeLifecycleController(KeyController):
     name = "node-lifecycle"
 
     def __init__(
-        self, context: ControllerContext, workers: int, grace: float, *, partitions: bool
+        self,
+        context: ControllerContext,
+        workers: int,
+        grace: float,
+        trials: WriteTrials,
+        *,
+        partitions: bool,
     ) -> None:
         """`grace` is the seconds without a Lease renewal after which a node counts as silent."""
         super().__init__(context, workers, clock=context.time.real)
         self._context = context
         self._client = context.client
         self._grace = grace
+        self._trials = trials
         self._partitions = partitions
         self._nodes = context.informers.informer(kinds.NODE)
         self._leases = context.informers.informer(kinds.LEASE)
@@ -136,6 +146,10 @@ class NodeLifecycleController(KeyController):
     async def _subscribe(self) -> None:
         await self._subscriptions.add(self._leases, self._lease_changed)
         await self._subscriptions.add(self._nodes, self._node_changed)
+
+    async def stop(self) -> None:
+        await super().stop()
+        await self._trials.close()
 
     def _lease_changed(self, key: str) -> None:
         namespace, name = meta.split_key(key)
@@ -159,7 +173,7 @@ class NodeLifecycleController(KeyController):
                 is_heard = True
         if is_heard:
             renewed, _ = self._renewals.get(name, ("", 0.0))
-            self._renewals[name] = renewed, asyncio.get_running_loop().time()
+            self._begin_grace(name, renewed)
         self._reconciler.enqueue(name)
 
     def _heard(self, name: str, lease: Object) -> bool:
@@ -170,15 +184,23 @@ class NodeLifecycleController(KeyController):
         known = self._renewals.get(name)
         if known is not None and known[0] == renewed:
             return False
-        self._renewals[name] = renewed, asyncio.get_running_loop().time()
+        self._begin_grace(name, renewed)
         return True
+
+    def _begin_grace(self, name: str, renewed: str) -> None:
+        self._renewals[name] = renewed, asyncio.get_running_loop().time()
+        self._trials.forget(name)
+        if self._nodes.resource_version(name):  # Nothing would end the trials for a stray Lease.
+            grace = self._grace_of(name)
+            self._trials.expect(name, grace, grace)
 
     def _remaining(self, name: str) -> float:
         """Return the seconds until the node counts as silent; zero or less if it already does."""
-        now = asyncio.get_running_loop().time()
         # A node that never renewed has the grace period from when it was first seen.
-        _, seen = self._renewals.setdefault(name, ("", now))
-        return seen + self._grace_of(name) - now
+        if name not in self._renewals:
+            self._begin_grace(name, "")
+        _, seen = self._renewals[name]
+        return seen + self._grace_of(name) - asyncio.get_running_loop().time()
 
     def _grace_of(self, name: str) -> float:
         return max(self._grace, self._durations.get(name, 0))
@@ -188,27 +210,29 @@ class NodeLifecycleController(KeyController):
         if node is None:
             self._renewals.pop(key, None)
             self._durations.pop(key, None)
+            self._trials.forget(key)
             self._silent.discard(key)
             self._declared.discard(key)
             self._unhealthy.discard(key)
             return DONE
-        remaining = self._remaining(key)
-        if remaining <= 0 and not await self._is_heard_after_all(key):
+        is_due = self._remaining(key) <= 0
+        reprieve = await self._trials.reprieve(key) if is_due and key not in self._silent else 0.0
+        if is_due and not reprieve and not await self._is_heard_after_all(key):
             self._became_silent(key)
         else:
             self._became_audible(key)
         self._decide_eviction(node)
         await self._apply(node, silent=key in self._silent)
-        return RequeueAfter(max(self._remaining(key), self._grace_of(key) / 4))
+        return RequeueAfter(reprieve or max(self._remaining(key), self._grace_of(key) / 4))
 
     async def _is_heard_after_all(self, name: str) -> bool:
-        try:
-            lease = await self._client.get(kinds.LEASE, name, LEASE_NAMESPACE)
-        except NotFound:
-            return False
-        return self._heard(name, lease)
+        with suppress(NotFound):
+            self._heard(name, await self._client.get(kinds.LEASE, name, LEASE_NAMESPACE))
+        # The informer may have delivered the renewal while the read was waiting.
+        return self._remaining(name) > 0
 
     def _became_silent(self, name: str) -> None:
+        self._trials.forget(name)
         if name in self._silent:
             return
         log.warning("node %s has not renewed its lease for %.1f s", name, self._grace_of(name))

@@ -8,6 +8,9 @@ proved dead.
 That proof is sought only after the pod was marked for deletion, so that a kubelet which comes back
 a moment later does not start it again.
 
+An unhealthy node may have recovered while it could not say so. After an outage of the store, its
+pods therefore stay for another grace period (see `write_trials`).
+
 Source: the Kubernetes document "Taints and Tolerations: taint based evictions".
 """
 
@@ -20,6 +23,7 @@ from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.fencing import Liveness, LivenessCheck
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.nodes import taints
+from podling.controlplane.controllers.nodes.write_trials import WriteTrials
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
@@ -70,6 +74,13 @@ def _arrival(pod: Object) -> float:
     return timestamps.parse_time(bound or meta.metadata(pod)["creationTimestamp"])
 
 
+def _may_recover(node: Object) -> bool:
+    """Whether the node has an evicting taint that a word from its kubelet would remove."""
+    keys = {taint.get("key") for taint in taints_of(node, NO_EXECUTE)}
+    is_unhealthy = taints.UNREACHABLE in keys or taints.NOT_READY in keys
+    return is_unhealthy and fencing.has_kubelet(node) and not fencing.is_out_of_service(node)
+
+
 class TaintEvictionController(KeyController):
     """Deletes each pod whose toleration of its node's NoExecute taints is missing or has run
     out.
@@ -82,11 +93,13 @@ class TaintEvictionController(KeyController):
         context: ControllerContext,
         workers: int,
         liveness: LivenessCheck,
+        trials: WriteTrials,
         *,
         remove_lost: bool,
     ) -> None:
         super().__init__(context, workers)
         self._liveness = liveness
+        self._trials = trials
         self._remove_lost = remove_lost
         self._context = context
         self._nodes = context.informers.informer(kinds.NODE)
@@ -102,10 +115,19 @@ class TaintEvictionController(KeyController):
         self._waiting: set[str] = set()
         #: The loop time until which each node that may still run is not checked again.
         self._next_check: dict[str, float] = {}
+        #: The steady time until which each node that an earlier leader has tainted keeps its pods.
+        self._inherited: dict[str, float] = {}
 
     async def _subscribe(self) -> None:
         await self._subscriptions.add(self._nodes, self._node_changed)
         await self._subscriptions.add(self._pods, self._pod_changed)
+        # The last leader's term may have ended because the store had no quorum.
+        recovered = self._context.time.steady() + self._trials.recovery
+        self._inherited = dict.fromkeys(self._evicting, recovered)
+
+    async def stop(self) -> None:
+        await super().stop()
+        await self._trials.close()
 
     def clock_jumped(self) -> None:
         self._reconciler.expedite()
@@ -114,6 +136,7 @@ class TaintEvictionController(KeyController):
         node = self._nodes.view(name)
         if node is None or not (taints_of(node, NO_EXECUTE) or fencing.is_out_of_service(node)):
             self._next_check.pop(name, None)
+            self._inherited.pop(name, None)
             self._evicting.discard(name)
             for key in self._pods.keys_by_index(NODE_INDEX, name):
                 self._noticed.pop(key, None)
@@ -136,6 +159,7 @@ class TaintEvictionController(KeyController):
                 self._reconciler.enqueue(key)
 
     def _cancel(self, key: str, *, quietly: bool = False) -> None:
+        self._trials.forget(key)
         if (pod := self._scheduled.pop(key, None)) and not quietly:
             text = f"Cancelling deletion of Pod {key}"
             self._context.recorder.event(pod, NORMAL, "TaintManagerEviction", text)
@@ -149,14 +173,14 @@ class TaintEvictionController(KeyController):
             steady = self._context.time.steady()
             noticed = now - (steady - self._noticed.setdefault(key, steady))
             eviction = plan_eviction(pod, node, now, noticed, remove_lost=self._remove_lost)
-        if pod is None or eviction is None:
+        if pod is None or node is None or eviction is None:
             self._noticed.pop(key, None)
             self._waiting.discard(key)
             self._cancel(key)
             return DONE
-        if eviction.after > 0:
+        if wait := await self._wait(key, node, eviction):
             self._scheduled[key] = pod
-            return RequeueAfter(eviction.after)
+            return wait
         self._cancel(key, quietly=True)
         if eviction.needs_proof and not await self._is_dead(pod_state.node_name(pod)):
             self._explain_wait(pod)
@@ -166,6 +190,22 @@ class TaintEvictionController(KeyController):
             self._context.recorder.event(pod, NORMAL, "TaintManagerEviction", text)
         await pod_disruption.disrupt(self._context, pod, *EVICTED, force=eviction.force)
         return DONE
+
+    async def _wait(self, key: str, node: Object, eviction: Eviction) -> RequeueAfter | None:
+        """Return when to look at a pod again, or None if its eviction is due."""
+        if eviction.needs_proof or not _may_recover(node):
+            self._trials.forget(key)
+            return RequeueAfter(eviction.after) if eviction.after > 0 else None
+        name = meta.name(node)
+        after = max(eviction.after, self._inherited.get(name, 0.0) - self._context.time.steady())
+        if after > 0:
+            self._trials.expect(key, after)
+            return RequeueAfter(after)
+        reprieve = await self._trials.reprieve(key)
+        # The node may have recovered during the trial write.
+        if reprieve or name not in self._evicting:
+            return RequeueAfter(reprieve, repeats=True)
+        return None
 
     async def _is_dead(self, node: str) -> bool:
         """Check a node. Only a refusal is remembered, since a dead node may start at any time."""

@@ -33,6 +33,7 @@ from podling.controlplane.apiserver.frontends.shared_addresses import SharedAddr
 from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClient
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
+from podling.controlplane.apiserver.storage.trial_write import trial_write
 from podling.controls.clock import wiring as clock_wiring
 from podling.controls.fault_watch import FaultWatch
 from podling.launcher.forking import process_lock
@@ -80,7 +81,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
     machines.subscribers.append(server.disconnect_revoked)
     programs = _grpc_server(layout, cluster, entry, server, store, machines)
     managers = Managers(
-        _managers_config(layout, cluster, name),
+        _managers_config(layout, cluster, name, store),
         server.core,
         clock,
         ids.system_rng(),
@@ -146,7 +147,9 @@ def _grpc_server(
     return GrpcServer(config, server.core, report)
 
 
-def _managers_config(layout: Layout, cluster: Cluster, name: str) -> ManagersConfig:
+def _managers_config(
+    layout: Layout, cluster: Cluster, name: str, store: StorageClient | EtcdStorage
+) -> ManagersConfig:
     local = {replica.name for replica in cluster.replicas}
 
     def has_ended(replica: str) -> bool:
@@ -155,7 +158,11 @@ def _managers_config(layout: Layout, cluster: Cluster, name: str) -> ManagersCon
 
     election = Election(name, PROFILES[cluster.timings], has_ended)
     config = manager_settings.managers_config(layout, cluster)
-    controllers = replace(config.controllers, liveness=partial(node_liveness.check, layout))
+    controllers = replace(
+        config.controllers,
+        liveness=partial(node_liveness.check, layout),
+        trial_write=partial(trial_write, store),
+    )
     config = replace(config, controllers=controllers, election=election)
     if cluster.machine is not None:
         return replace(config, folders=RemoteVolumes(layout, shared=bool(cluster.shared_volumes)))
