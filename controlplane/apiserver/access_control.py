@@ -48,6 +48,7 @@ class AccessControl:
         self.observer = observer
         self.observed: Authorizer = _Observed(self)
         """The authorizer for checks of admission whose permissions a user needs."""
+        self._cache: WatchCache | None = None
         self._graph = NodeGraph()
         self.index = RbacIndex()
         self.index.load(obj for obj in policy.objects() if meta.name(obj) == PUBLIC)
@@ -57,6 +58,7 @@ class AccessControl:
 
     def follow(self, cache: WatchCache, catalogue: Catalogue) -> None:
         """Feed the authorizers from the watch cache. Call this before the cache starts."""
+        self._cache = cache
         for index, kinds in ((self.index, rbac.KINDS), (self._graph, node_graph.KINDS)):
             cache.add_index(index, [each for each in catalogue if each.kind.kind in kinds])
 
@@ -70,6 +72,8 @@ class AccessControl:
         except (errors.Forbidden, errors.NotFound):
             # Anonymous users must not be able to load the store.
             if users.AUTHENTICATED not in user.groups:
+                if self._cache is not None:
+                    self._cache.require_current()
                 raise
         await self.catch_up()
         return decide()

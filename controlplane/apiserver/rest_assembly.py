@@ -137,7 +137,7 @@ class RestAssembly:
             OpenApi(catalogue, str(version), schema_descriptions.load, remote, without),
             self._issuer_documents(),
             self.dependencies.heavy,
-            self.lists.refresh,
+            self.lists,
         )
         info = version_info(version, self.config.podling_version)
         store = self.dependencies.store

@@ -12,6 +12,7 @@ from typing import TypeVar
 import pytest
 
 from podling.aiokit.tasks import TaskSet
+from podling.controlplane.apiserver.storage import trial_write
 from podling.controlplane.apiserver.storage.interface import (
     Compacted,
     Event,
@@ -104,6 +105,11 @@ class KeysContract:
         result = await storage.get(key("missing"))
         assert result.kv is None
         assert result.revision >= written.revision
+
+    async def test_a_trial_write_changes_nothing(self, storage: Storage) -> None:
+        before = await storage.get(trial_write.KEY)
+        assert await trial_write.trial_write(storage)
+        assert await storage.get(trial_write.KEY) == before
 
     async def test_a_created_key_is_read_back_whole(self, storage: Storage) -> None:
         value = bytes(range(256))

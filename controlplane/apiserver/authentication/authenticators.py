@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.storage import api_errors
+from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.controlplane.apiserver.users import InvalidToken, User
 from podling.kube.objects import errors
 
@@ -69,6 +71,8 @@ class Authenticators:
             return (await self.token(token.strip(), self.audiences)).user
         except InvalidToken:
             raise errors.Unauthorized() from None
+        except StorageError as error:
+            raise api_errors.to_api_error(error) from error
 
     async def token(self, token: str, audiences: Sequence[str]) -> Authenticated:
         """Authenticate a bearer token.

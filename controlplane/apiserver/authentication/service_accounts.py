@@ -12,6 +12,7 @@ from podling.controlplane.apiserver.authentication import service_account_claims
 from podling.controlplane.apiserver.authentication.authenticators import Authenticated
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
 from podling.controlplane.apiserver.authorization.authz import Objects
+from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.controlplane.apiserver.users import InvalidToken, User
 from podling.kube.objects.meta import Object
 
@@ -117,7 +118,7 @@ class ServiceAccountTokens:
         """
         try:
             return user_of(claims, self._objects, self._clock())
-        except InvalidToken:
+        except (InvalidToken, StorageError):
             await self._catch_up()
         return user_of(claims, self._objects, self._clock())
 

@@ -6,14 +6,13 @@
                                        keys of the tokens of service accounts
 """
 
-from collections.abc import Awaitable, Callable
-
 from podling.controlplane.apiserver.discovery.discovery import Discovery, Document
 from podling.controlplane.apiserver.discovery.issuer import IssuerDocuments
 from podling.controlplane.apiserver.discovery.openapi import OpenApi
 from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse
 from podling.controlplane.apiserver.request.routes import Route
+from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
 from podling.kube.objects import errors
 
 HEAVY = 1 << 20
@@ -33,20 +32,22 @@ class RestDocuments:
         openapi: OpenApi,
         issuer: IssuerDocuments | None,
         heavy: HeavyWork,
-        refresh: Callable[[], Awaitable[None]],
+        lists: ObjectLists,
     ) -> None:
-        """`refresh` waits until every kind that was established before is known here."""
         self._discovery = discovery
         self._openapi = openapi
         self._issuer = issuer
         self._heavy = heavy
-        self._refresh = refresh
+        self._lists = lists
 
     async def answer(self, request: ApiRequest, route: Route) -> ApiResponse:
         """Respond with the document at the request's path. Raises NotFound."""
+        if route.path.startswith(("/apis", "/openapi/")) and not self._lists.is_loaded:
+            # Until the cache has loaded, these lack all custom and aggregated kinds.
+            await self._lists.refresh()
         document = await self._find(request, route)
         if document is None and route.path.startswith(OF_GROUPS):
-            await self._refresh()
+            await self._lists.refresh()
             document = await self._find(request, route)
         if document is None:
             raise errors.NotFound()

@@ -126,6 +126,11 @@ class RestObjects:
         include = http.query.get("includeObject", "")
         return ObjectRequest(http, route, resource, Form(resource, accepted, include, self._clock))
 
+    @property
+    def is_current(self) -> bool:
+        """Whether the watch cache has loaded, and is not known to be stale."""
+        return self._lists.is_current
+
     async def refresh(self) -> None:
         """Wait until this server has seen all earlier writes, including new CRDs."""
         await self._lists.refresh()

@@ -32,6 +32,7 @@ from podling.controlplane.apiserver.request.messages import (
 )
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
+from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.rest import controls, serving
 from podling.controlplane.apiserver.rest.handlers import streams
 from podling.controlplane.apiserver.rest.handlers.subresources import RestSubresources
@@ -208,12 +209,16 @@ class RequestHandler:
                     self._deadlines.timeout(seconds),
                 ):
                     await self._access.authorize(routes.attributes(request.user, route))
+                    resource = serving.find(self._catalogue, route)
+                    if self._needs_refresh(resource, route):
+                        await self._objects.refresh()
+                        resource = serving.find(self._catalogue, route)
                     if (route.group, route.version) in self._aggregated:
                         self._seats.release(ticket)  # The other server has its own seats.
                         server = self._aggregated[route.group, route.version]
                         response = await server.forward(request, route, body)
                     else:
-                        response = await self._resource(request, route, body)
+                        response = await self._resource(request, route, resource, body)
             elif route.path.startswith(controls.PREFIX):
                 self._seats.release(ticket)  # They may wait for the cluster's own requests.
                 response = await self._controls.handle(request, body)
@@ -267,21 +272,36 @@ class RequestHandler:
 
     async def _path(self, request: ApiRequest, route: Route, seconds: float) -> ApiResponse:
         await self.authorize(request, route)
-        match route.path.split("/"):
-            case ["", "apis", group, version] if server := self._aggregated.get((group, version)):
-                with (
-                    self._in_flight.admitted("get", request.user),
-                    self._deadlines.timeout(seconds),
-                ):
-                    return await server.forward(request, route, None)
-        return await self._paths.handle(request, route)
+        if (server := self._server_of(route.path)) is None:
+            try:
+                return await self._paths.handle(request, route)
+            except errors.NotFound:
+                # The search has refreshed the cache, which may have brought a new APIService.
+                if (server := self._server_of(route.path)) is None:
+                    raise
+        with self._in_flight.admitted("get", request.user), self._deadlines.timeout(seconds):
+            return await server.forward(request, route, None)
 
-    async def _resource(self, http: ApiRequest, route: Route, body: Body | None) -> ApiResponse:
-        resource = serving.find(self._catalogue, route)
-        if resource is None and route.group:
-            # Another server may have established it a moment ago.
-            await self._objects.refresh()
-            resource = serving.find(self._catalogue, route)
+    def _server_of(self, path: str) -> Forwarder | None:
+        """Return the aggregated server whose discovery document has this path."""
+        match path.split("/"):
+            case ["", "apis", group, version]:
+                return self._aggregated.get((group, version))
+        return None
+
+    def _needs_refresh(self, resource: Resource | None, route: Route) -> bool:
+        """Whether an outdated cache could lead to a wrong answer to a request."""
+        if resource is None or (
+            route.subresource and route.subresource not in resource.subresources
+        ):
+            # Its CRD or APIService may have been written through another server a moment ago.
+            return bool(route.group) and (route.group, route.version) not in self._aggregated
+        # Admission takes defaults, limits and policies from the cache.
+        return route.verb not in READING and resource.is_stored and not self._objects.is_current
+
+    async def _resource(
+        self, http: ApiRequest, route: Route, resource: Resource | None, body: Body | None
+    ) -> ApiResponse:
         resource = serving.require(resource, route)
         if route.subresource == "proxy":
             return await self._subresources.proxy.handle(http, route, resource, body)

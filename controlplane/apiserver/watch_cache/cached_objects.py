@@ -15,4 +15,7 @@ class CachedObjects:
     def get(self, resource: str, namespace: str, name: str) -> Object | None:
         found = self._resources[resource]
         entry = self._cache.of(found).get(found.storage_key(namespace, name))
-        return None if entry is None else entry.decode()
+        if entry is None:
+            self._cache.require_current()
+            return None
+        return entry.decode()

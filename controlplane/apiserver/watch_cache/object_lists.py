@@ -174,6 +174,7 @@ class ObjectLists:
         entry = self._cache.of(resource).get(resource.storage_key(namespace, name))
         if entry is None:
             await self._cache.encoded(resource)  # It may exist, and not be decryptable.
+            self._cache.require_current()
             raise errors.NotFound(kind=resource.kind, name=name)
         return entry
 
@@ -201,22 +202,32 @@ class ObjectLists:
         else:
             await self.catch_up(int(resource_version))
 
+    @property
+    def is_loaded(self) -> bool:
+        return self._cache.loaded.is_set()
+
+    @property
+    def is_current(self) -> bool:
+        """Whether the cache has loaded, and is not known to be stale."""
+        return self._cache.is_current
+
     async def refresh(self) -> None:
-        """Wait until the cache is as new as the store. Raises errors.Timeout."""
+        """Wait until the cache is as new as the store. Raises errors.ServiceUnavailable."""
         try:
             await self._cache.refresh(REFRESH_SECONDS)
         except TimeoutError:
-            raise errors.Timeout(
+            raise errors.ServiceUnavailable(
                 f"the cache, at revision {self._cache.revision}, did not catch up with the store",
                 retry_after=1,
             ) from None
 
     async def catch_up(self, revision: int) -> None:
-        """Wait until the cache holds `revision`. Raises errors.Timeout."""
+        """Wait until the cache holds `revision`. Raises errors.Timeout or ServiceUnavailable."""
         try:
             async with asyncio.timeout(self._catch_up_seconds):
                 await self._cache.reached(revision)
         except TimeoutError:
+            self._cache.require_current()
             raise errors.too_large_resource_version(revision, self._cache.revision) from None
 
     async def _continue(self, token: str, prefix: bytes) -> tuple[bytes, int]:

@@ -38,6 +38,7 @@ from podling.controlplane.apiserver.watch_cache.indexes import Index, Indexes
 from podling.controlplane.apiserver.watch_cache.kind_cache import KindCache, Stored, encode_all
 from podling.controlplane.apiserver.watch_cache.unreadable import Unreadable
 from podling.controlplane.apiserver.watch_cache.watchers import End, Watcher, Watchers
+from podling.kube.objects.errors import ServiceUnavailable
 
 log = logging.getLogger(__name__)
 
@@ -76,6 +77,7 @@ class WatchCache:
         loading        `loaded` is clear, and `of` raises NotLoaded
         following      `loaded` is set, and `_watch` delivers the store's events
         disconnected   `loaded` is set, but no watch is open; the content is served, and ages
+        stale          the store has been silent for long; the content is served, but not watched
 
     Only the task `_feed` applies events, and it yields only between revisions. So code that does
     not await sees every kind as of `revision`, without a lock. That is how a watch begins with no
@@ -95,6 +97,7 @@ class WatchCache:
         self.revision = 0
         """The revision up to which all events are in the cache and were sent to all watchers."""
         self.loaded = asyncio.Event()
+        self.is_stale = False
         self._storage = storage
         self._config = config
         self._caches: dict[bytes, KindCache] = {}
@@ -130,7 +133,27 @@ class WatchCache:
     @property
     def lost(self) -> str:
         """The reason why the store cannot be watched right now, or "" if it can."""
+        if self.is_stale:
+            return End.STALE.value
         return self._complaint if self._watch is None else ""
+
+    @property
+    def is_current(self) -> bool:
+        """Whether the cache has loaded, and is not known to be stale."""
+        return self.loaded.is_set() and not self.is_stale
+
+    def require_current(self) -> None:
+        """Raise ServiceUnavailable if the cache is no ground for saying that something is
+        missing.
+        """
+        if not self.is_current:
+            text = End.STALE.value if self.is_stale else "this replica has not read the store yet"
+            raise ServiceUnavailable(text, retry_after=1)
+
+    def mark_stale(self) -> None:
+        """End all watches, and accept no new ones until the store is heard again."""
+        self.is_stale = True
+        self._end_watches(End.STALE)
 
     async def start(self) -> None:
         self._tasks.spawn(self._feed(), name="feed")
@@ -156,10 +179,12 @@ class WatchCache:
         return storage_prefix.encode() in self._caches
 
     def add_watcher(self, resource: Resource, watcher: Watcher) -> None:
-        """Send all future changes to a watcher, or end it at once if the server is stopping."""
+        """Send all future changes to a watcher, or end it at once if none can be expected."""
         self._watchers[resource.storage_prefix.encode()].add(watcher)
         if self._stopping:
             watcher.end(End.STOPPING)
+        elif self.is_stale:
+            watcher.end(End.STALE)
 
     def discard_watcher(self, resource: Resource, watcher: Watcher) -> None:
         watchers = self._watchers.get(resource.storage_prefix.encode())
@@ -194,6 +219,7 @@ class WatchCache:
             # The key need not exist: any read reports the store's current revision.
             revision = (await self._storage.get(b"/registry/health")).revision
             await self.reached(revision)
+        self.is_stale = False
         return revision
 
     async def reached(self, revision: int) -> None:
@@ -421,7 +447,9 @@ class WatchCache:
         return second if second in self._caches else None
 
     def _advance(self, revision: int) -> None:
-        self.revision = max(self.revision, revision)
+        if revision > self.revision:
+            self.revision = revision
+            self.is_stale = False
         while self._waiting and self._waiting[0][0] <= self.revision:
             arrived = heapq.heappop(self._waiting)[2]
             if not arrived.done():

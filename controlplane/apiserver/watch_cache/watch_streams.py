@@ -92,6 +92,7 @@ class WatchStreams:
         version = options.resource_version
         if version in ("", "0") or options.send_initial_events:
             await self._lists.catch_up_for(version)
+        self._cache.require_current()
         await self._cache.encoded(resource)
         stream = _WatchStream(self, resource, selection, options, form)
         stream.caller = caller
@@ -240,6 +241,9 @@ class _WatchStream:
                 beginning.watcher.write_error(
                     errors.Expired("The watch missed events: list again.")
                 )
+            case End.STALE:
+                error = errors.ServiceUnavailable(reason.value, retry_after=1)
+                beginning.watcher.write_error(error)
             case End.REDEFINED | End.STOPPING | None:
                 pass
 

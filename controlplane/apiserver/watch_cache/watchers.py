@@ -29,6 +29,7 @@ class End(Enum):
     EXPIRED = "the cache was reloaded, events may have been missed"
     REDEFINED = "the CRD has changed"
     SLOW = "the client reads too slowly"
+    STALE = "this replica has lost contact with the store or its quorum"
     STOPPING = "the server is stopping"
 
 

@@ -34,6 +34,7 @@ from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClie
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
 from podling.controlplane.apiserver.storage.trial_write import trial_write
+from podling.controlplane.apiserver.watch_cache.stale_check import StaleCheck
 from podling.controls.clock import wiring as clock_wiring
 from podling.controls.fault_watch import FaultWatch
 from podling.launcher.forking import process_lock
@@ -97,6 +98,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         *controls.install(layout, cluster, name, server.core),
         server,
         programs,
+        StaleCheck(server.core.cache),
         SharedAddresses(store, peers, [server.http.share, programs.share]),
         *managers.components(),
         ScheduledCollector(metrics),

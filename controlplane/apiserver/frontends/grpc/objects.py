@@ -239,10 +239,23 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         )
 
     async def _resource(self, context: Any, request: Any) -> Resource:
-        found = self._core.catalogue.find_kind(request.kind.api_version, request.kind.kind)
-        if found is None:
-            text = f"no kind {request.kind.kind!r} in {request.kind.api_version!r} is served here"
+        kind = request.kind
+        if found := self._core.catalogue.find_kind(kind.api_version, kind.kind):
+            return found
+        try:  # This server may not have seen its CRD yet.
+            return await self._core.access.settle(
+                self._user_of(context), lambda: self._served(kind)
+            )
+        except errors.NotFound:
+            text = f"no kind {kind.kind!r} in {kind.api_version!r} is served here"
             await status_codes.abort(context, ApiError(text, code=404, reason="NotFound"))
+        except (ApiError, StorageError) as error:
+            await status_codes.abort(context, error)
+
+    def _served(self, kind: cluster_pb2.Kind) -> Resource:
+        found = self._core.catalogue.find_kind(kind.api_version, kind.kind)
+        if found is None:
+            raise errors.NotFound()
         return found
 
     async def _object_path(self, context: Any, request: Any, subresource: str = "") -> str:

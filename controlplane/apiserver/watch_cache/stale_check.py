@@ -1,0 +1,58 @@
+"""Notices that the watch cache hears nothing because its store is paused or has no quorum."""
+
+import asyncio
+import logging
+
+from podling.aiokit.clock import next_beat
+from podling.aiokit.tasks import TaskSet
+from podling.controlplane.apiserver.storage.interface import StorageError
+from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
+
+log = logging.getLogger(__name__)
+
+PERIOD = 2.0
+"""Seconds between two looks at the cache's revision."""
+PATIENCE = 6.0
+"""Seconds for which reads may fail. Watches should outlast an election, also on a busy machine."""
+RETRY = 0.2
+
+
+class StaleCheck:
+    """The component that marks a cache as stale. It reads from the store only while the revision
+    stands still, which the renewals of Leases prevent in a healthy cluster.
+    """
+
+    name = "stale-check"
+
+    def __init__(self, cache: WatchCache) -> None:
+        self._cache = cache
+        self._tasks = TaskSet(self.name)
+
+    async def start(self) -> None:
+        self._tasks.keep(self._run, name="check")
+
+    async def stop(self) -> None:
+        await self._tasks.close()
+
+    async def _run(self) -> None:
+        now = asyncio.get_running_loop().time
+        while True:
+            await self._cache.loaded.wait()
+            revision = self._cache.revision
+            await asyncio.sleep(next_beat(now() + RETRY, PERIOD) - now())
+            began = now()
+            while await self._is_stuck_at(revision):
+                await asyncio.sleep(RETRY)
+                is_overdue = now() - began >= PATIENCE and self._cache.revision == revision
+                if is_overdue and self._cache.is_current:
+                    log.warning("ending all watches, because the store cannot be read")
+                    self._cache.mark_stale()
+
+    async def _is_stuck_at(self, revision: int) -> bool:
+        if self._cache.revision != revision:
+            return False
+        try:
+            await self._cache.refresh(PATIENCE)
+        except (StorageError, TimeoutError):
+            return True
+        return False
