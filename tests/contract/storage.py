@@ -105,11 +105,8 @@ class KeysContract:
         result = await storage.get(key("missing"))
         assert result.kv is None
         assert result.revision >= written.revision
-
-    async def test_a_trial_write_changes_nothing(self, storage: Storage) -> None:
-        before = await storage.get(trial_write.KEY)
         assert await trial_write.trial_write(storage)
-        assert await storage.get(trial_write.KEY) == before
+        assert await storage.get(trial_write.KEY) == result, "a trial write changes nothing"
 
     async def test_a_created_key_is_read_back_whole(self, storage: Storage) -> None:
         value = bytes(range(256))

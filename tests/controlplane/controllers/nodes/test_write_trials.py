@@ -169,3 +169,35 @@ def test_a_users_taint_needs_no_trial():
     with just_tainted(a.taint("NoExecute")) as (bench, store):
         bench.rests_for(19)
         assert not store.trials
+
+
+def test_a_long_lease_gets_its_whole_time_after_an_outage():
+    with just_renewed() as (bench, store):
+        bench.change("Lease/node-a", renewTime=format_micro_time(1), leaseDurationSeconds=2 * GRACE)
+        store.fail(bench, "refuses", 30)
+        store.fail(bench, None, GRACE)
+        acts_after_a_grace_period(bench)
+
+
+def test_a_change_of_the_pod_does_not_undo_its_reprieve():
+    with just_tainted() as (bench, store):
+        store.fail(bench, "refuses", 16)
+        bench.patch("Pod", metadata={"labels": {"more": "x"}})
+        bench.wait(GRACE - 3)
+        assert bench.all("Pod")
+
+
+@pytest.mark.parametrize("waited", [1, 14])
+def test_a_former_leader_tries_no_more(waited):
+    with just_tainted() as (bench, store):
+        bench.patch("Pod", metadata={"labels": {"more": "x"}})
+        bench.wait(waited)
+        bench.stop()
+        tries_no_more(bench, store)
+
+
+def test_overdue_nodes_share_their_trials():
+    with running("nodelifecycle") as (bench, store):
+        bench.create(*a.nodes("abc"))
+        bench.wait(GRACE - 1)
+        assert store.trials == 8
