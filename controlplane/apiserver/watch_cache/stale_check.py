@@ -2,6 +2,8 @@
 
 import asyncio
 import logging
+import math
+from collections.abc import Awaitable, Callable
 
 from podling.aiokit.clock import next_beat
 from podling.aiokit.tasks import TaskSet
@@ -20,11 +22,15 @@ RETRY = 0.2
 class StaleCheck:
     """The component that marks a cache as stale. It reads from the store only while the revision
     stands still, which the renewals of Leases prevent in a healthy cluster.
+
+    Open watches end only if another replica is ready. Without a quorum they miss nothing, and many
+    clients would not survive the errors of their attempts to resume.
     """
 
     name = "stale-check"
 
-    def __init__(self, cache: WatchCache) -> None:
+    def __init__(self, cache: WatchCache, is_another_ready: Callable[[], Awaitable[bool]]) -> None:
+        self._is_another_ready = is_another_ready
         self._cache = cache
         self._tasks = TaskSet(self.name)
 
@@ -40,13 +46,20 @@ class StaleCheck:
             await self._cache.loaded.wait()
             revision = self._cache.revision
             await asyncio.sleep(next_beat(now() + RETRY, PERIOD) - now())
-            began = now()
+            next_verdict = now() + PATIENCE
             while await self._is_stuck_at(revision):
                 await asyncio.sleep(RETRY)
-                is_overdue = now() - began >= PATIENCE and self._cache.revision == revision
-                if is_overdue and self._cache.is_current:
-                    log.warning("ending all watches, because the store cannot be read")
-                    self._cache.mark_stale()
+                if now() >= next_verdict and self._cache.revision == revision:
+                    next_verdict = math.inf if await self._mark_stale() else now() + PERIOD
+
+    async def _mark_stale(self) -> bool:
+        """Return whether the open watches were ended too."""
+        self._cache.is_stale = True
+        if not await self._is_another_ready() or self._cache.is_current:
+            return False
+        log.warning("ending all watches, because only other replicas can read from the store")
+        self._cache.dismiss_watchers()
+        return True
 
     async def _is_stuck_at(self, revision: int) -> bool:
         if self._cache.revision != revision:

@@ -77,7 +77,7 @@ class WatchCache:
         loading        `loaded` is clear, and `of` raises NotLoaded
         following      `loaded` is set, and `_watch` delivers the store's events
         disconnected   `loaded` is set, but no watch is open; the content is served, and ages
-        stale          the store has been silent for long; the content is served, but not watched
+        stale          the store has been silent for long; the content is served, but no new watch
 
     Only the task `_feed` applies events, and it yields only between revisions. So code that does
     not await sees every kind as of `revision`, without a lock. That is how a watch begins with no
@@ -150,9 +150,8 @@ class WatchCache:
             text = End.STALE.value if self.is_stale else "this replica has not read the store yet"
             raise ServiceUnavailable(text, retry_after=1)
 
-    def mark_stale(self) -> None:
-        """End all watches, and accept no new ones until the store is heard again."""
-        self.is_stale = True
+    def dismiss_watchers(self) -> None:
+        """End all watches without an error, so that their clients resume at another replica."""
         self._end_watches(End.STALE)
 
     async def start(self) -> None:

@@ -241,10 +241,7 @@ class _WatchStream:
                 beginning.watcher.write_error(
                     errors.Expired("The watch missed events: list again.")
                 )
-            case End.STALE:
-                error = errors.ServiceUnavailable(reason.value, retry_after=1)
-                beginning.watcher.write_error(error)
-            case End.REDEFINED | End.STOPPING | None:
+            case End.REDEFINED | End.STALE | End.STOPPING | None:
                 pass
 
 

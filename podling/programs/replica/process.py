@@ -1,5 +1,6 @@
 """The process of one replica: API server, scheduler and controllers. Its store runs separately."""
 
+import asyncio
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
@@ -90,6 +91,11 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
     )
     load_tls = partial(tls.client_context, layout, ADMIN)
     peers = [partial(is_ready, load_tls, each.api_url) for each in cluster.stores if each != entry]
+
+    async def is_another_ready() -> bool:
+        others = (each for each in machines.api_servers or cluster.replicas if each.name != name)
+        return any(await asyncio.gather(*(is_ready(load_tls, each.api_url) for each in others)))
+
     parts: list[Component] = [
         faults,
         LoopLag(metrics),
@@ -98,7 +104,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         *controls.install(layout, cluster, name, server.core),
         server,
         programs,
-        StaleCheck(server.core.cache),
+        StaleCheck(server.core.cache, is_another_ready),
         SharedAddresses(store, peers, [server.http.share, programs.share]),
         *managers.components(),
         ScheduledCollector(metrics),

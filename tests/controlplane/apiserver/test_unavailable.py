@@ -57,9 +57,13 @@ class Store(MemoryStorage):
     """A store whose watches stay open during a fault."""
 
     fault = None
+    has_quorum = False
     get = _faulty(MemoryStorage.get)
     list = _faulty(MemoryStorage.list)
     put_all = _faulty(MemoryStorage.put_all)
+
+    async def serves_others(self):
+        return self.has_quorum
 
 
 class Aborted(Exception):
@@ -96,7 +100,7 @@ async def starting(fault, store=None):
     core = ApiCore(CONFIG, store, ApiCoreDependencies(*parts))
     LeanStart(core)
     async with contextlib.AsyncExitStack() as stack, TaskSet("test") as tasks:
-        for component in (core, StaleCheck(core.cache)):
+        for component in (core, StaleCheck(core.cache, store.serves_others)):
             await component.start()
             stack.push_async_callback(component.stop)
         yield Api(core, store, tasks)
@@ -200,12 +204,15 @@ async def test_a_stale_replica_still_serves_what_it_has():
 
 @FAULTS
 @in_virtual_time
-async def test_watches_outlast_an_election_but_not_a_long_outage(fault):
+async def test_watches_outlast_an_election_and_a_lost_quorum_but_not_a_cut(fault):
     async with healthy() as api:
         watch = await api.watch(PODS)
         request = pb.WatchRequest(kind=pb.Kind(api_version="v1", kind="Pod"), bookmarks=True)
         events = ObjectsService(api.core, lambda _: ADMIN).Watch(request, Call())
         await anext(events)
+        api.storage.fault = fault
+        await asyncio.sleep(30)
+        api.storage.has_quorum = True
         for state in (None, fault, None):
             api.storage.fault = state
             await asyncio.sleep(5)
@@ -214,9 +221,7 @@ async def test_watches_outlast_an_election_but_not_a_long_outage(fault):
         api.storage.fault = fault
         async with asyncio.timeout(11):
             await watch.ended()
-            await assert_unavailable(anext(events))
-        [(event, status)] = await watch.events(1)
-        assert (event, status["code"]) == ("ERROR", 503)
+            assert await anext(events, None) is None
         assert b"lost contact" in (await api.get("/readyz")).body
 
         api.storage.fault = None
