@@ -397,7 +397,7 @@ class Kubelet:
                 ),
             ),
             messages=self._parts.messages(self._config.root_directory),
-            images=ImagePuller(self._runtime, self._objects, self._clock.real),
+            images=ImagePuller(self._runtime, self._clock.real),
             objects=self._objects,
             claims=ClaimedVolumes(self._client),
             csi=self._csi,

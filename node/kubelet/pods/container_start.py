@@ -4,16 +4,17 @@ from functools import partial
 
 from podling.aiokit import os_errors
 from podling.kube.client.transport import TransportError
-from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.node import lasting_volumes, real_images
 from podling.node.cripb import api_pb2 as cri
+from podling.node.images.logins import Credentials
 from podling.node.kubelet.containers import (
     container_config,
     environment,
     linux_resources,
     pod_dns,
+    pull_secrets,
     references,
     security_context,
     unsupported_fields,
@@ -29,6 +30,7 @@ from podling.node.kubelet.pods import user_namespaces
 from podling.node.kubelet.pods.image_puller import ImagePullError
 from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
 from podling.node.kubelet.pods.pod_actions import PodActions
+from podling.node.kubelet.pods.start_objects import StartObjects
 from podling.node.kubelet.probes.prober import Target
 from podling.node.kubelet.volumes import volume_files
 
@@ -40,9 +42,12 @@ POST_START_LIMIT = 600.0
 class ContainerStart:
     """Carries out a planned `Start` in the pod's newest sandbox."""
 
-    def __init__(self, tools: NodeTools, view: PodView, start: Start) -> None:
+    def __init__(
+        self, tools: NodeTools, view: PodView, start: Start, objects: StartObjects
+    ) -> None:
         self._tools = tools
         self._start = start
+        self._read = partial(objects.read, restart=start.restart)
         self._view = view
         self._sandbox = view.runtime.sandboxes[0]
         self._pod = tools.mountable(view.pod, self._sandbox.handler)
@@ -83,12 +88,26 @@ class ContainerStart:
     async def _pull(self, spec: Object) -> cri.Image:
         wanted = self._image_spec(spec)
         wanted.runtime_handler = self._sandbox.handler
+        credentials = await self._credentials(wanted.image)
         try:
             return await self._tools.images.ensure(
-                self._pod, spec, self._sandbox_config, wanted, self._event
+                credentials, spec, self._sandbox_config, wanted, self._event
             )
         except ImagePullError as error:
             raise ActionFailedError(Waiting(error.reason, str(error))) from None
+
+    async def _credentials(self, image: str) -> list[Credentials]:
+        secrets = pull_secrets.of_pod(self._pod)
+        if not secrets:
+            return []
+        try:
+            found = await self._read(secrets)
+        except (ApiError, TransportError):
+            return []  # The registry says whether they were needed.
+        if missing := [one.name for one in secrets if (one.kind, one.name) not in found.objects]:
+            text = f"Unable to retrieve some image pull secrets ({', '.join(missing)})"
+            self._event(WARNING, "FailedToRetrieveImagePullSecret", text)
+        return pull_secrets.credentials(image, secrets, found)
 
     def _image_spec(self, spec: Object) -> cri.ImageSpec:
         name = spec.get("image", "")
@@ -99,9 +118,7 @@ class ContainerStart:
 
     async def _environment(self) -> dict[str, str]:
         tools, pod = self._tools, self._pod
-        sources = references.Sources()
-        if wanted := list(references.of_environment(self._spec)):
-            sources = await tools.objects.read(meta.namespace(pod), wanted)
+        sources = await self._read(references.of_environment(self._spec))
         inputs = EnvironmentInputs(
             sources,
             tools.service_variables(pod),

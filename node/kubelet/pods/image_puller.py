@@ -1,21 +1,15 @@
 """Ensures that a container's image is on the node (upstream's image manager)."""
 
-import contextlib
 from collections.abc import Callable
 from typing import Final
 
 from podling.aiokit.clock import WallClock
-from podling.kube.client.transport import TransportError
-from podling.kube.objects import meta
-from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images import references
 from podling.node.images.logins import Credentials
-from podling.node.kubelet.containers import container_config, pull_secrets
-from podling.node.kubelet.containers.references import Sources
+from podling.node.kubelet.containers import container_config
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
-from podling.node.kubelet.volumes.object_source import ObjectSource
 
 SUBSTITUTION: Final = "podling.io/runs-on-node"
 """The annotation with which Podling's runtime says why it could not pull an image."""
@@ -43,14 +37,13 @@ class ImagePullError(Exception):
 class ImagePuller:
     """Pulls the images of all pods on a node, following their pull policies."""
 
-    def __init__(self, runtime: RuntimeClient, objects: ObjectSource, clock: WallClock) -> None:
+    def __init__(self, runtime: RuntimeClient, clock: WallClock) -> None:
         self._runtime = runtime
-        self._objects = objects
         self._clock = clock
 
     async def ensure(
         self,
-        pod: Object,
+        credentials: list[Credentials],
         spec: Object,
         sandbox: cri.PodSandboxConfig,
         wanted: cri.ImageSpec,
@@ -59,11 +52,10 @@ class ImagePuller:
         """The image of a container, pulled if its policy says so. Raises ImagePullError."""
         image, policy = wanted.image, container_config.pull_policy(spec)
         _check_name(image, report)
-        await self._check_secrets(pod, report)
         try:
             if policy != "Always":
                 present = await self._runtime.image(wanted)
-                if present is not None and await self._may_use(pod, image, present):
+                if present is not None and _may_use(credentials, image, present):
                     text = f'Container image "{image}" already present on machine'
                     _report_use(present, text, report)
                     return present
@@ -72,21 +64,25 @@ class ImagePuller:
                 report("Warning", "ErrImageNeverPull", text)
                 report("Warning", "Failed", "Error: ErrImageNeverPull")
                 raise ImagePullError("ErrImageNeverPull", text)
-            return await self._pull(pod, wanted, sandbox, report)
+            return await self._pull(credentials, wanted, sandbox, report)
         except RuntimeCallError as error:
             report("Warning", "Failed", f'Failed to pull image "{image}": {error}')
             report("Warning", "Failed", "Error: ErrImagePull")
             raise ImagePullError("ErrImagePull", str(error)) from None
 
     async def _pull(
-        self, pod: Object, wanted: cri.ImageSpec, sandbox: cri.PodSandboxConfig, report: Report
+        self,
+        credentials: list[Credentials],
+        wanted: cri.ImageSpec,
+        sandbox: cri.PodSandboxConfig,
+        report: Report,
     ) -> cri.Image:
         image = wanted.image
         report("Normal", "Pulling", f'Pulling image "{image}"')
         began = self._clock()
-        await self._pull_with_any(wanted, await self._credentials(pod, image), sandbox)
+        await self._pull_with_any(wanted, credentials, sandbox)
         pulled = await self._runtime.image(wanted) or cri.Image()
-        if not await self._may_use(pod, image, pulled):
+        if not _may_use(credentials, image, pulled):
             text = f'image "{image}" was pulled with credentials that this pod does not have'
             raise ImagePullError("ErrImagePull", text)
         if reason := pulled.spec.annotations.get(STALE):
@@ -109,31 +105,13 @@ class ImagePuller:
                 continue
         return await self._runtime.pull_image(image, last, sandbox)
 
-    async def _may_use(self, pod: Object, name: str, image: cri.Image) -> bool:
-        """Whether an image is open to all, or the pod has credentials that it was pulled with."""
-        logins = image.spec.annotations.get(LOGINS)
-        return not logins or any(
-            each.fingerprint(references.parse(name)) in logins.split(",")
-            for each in await self._credentials(pod, name)
-        )
 
-    async def _check_secrets(self, pod: Object, report: Report) -> None:
-        secrets = pull_secrets.of_pod(pod)
-        with contextlib.suppress(ApiError, TransportError):
-            found = (await self._objects.read(meta.namespace(pod), secrets)).objects
-            if missing := [each.name for each in secrets if (each.kind, each.name) not in found]:
-                text = f"Unable to retrieve some image pull secrets ({', '.join(missing)})"
-                report("Warning", "FailedToRetrieveImagePullSecret", text)
-
-    async def _credentials(self, pod: Object, image: str) -> list[Credentials]:
-        secrets = pull_secrets.of_pod(pod)
-        if not secrets:
-            return []
-        try:
-            sources: Sources = await self._objects.read(meta.namespace(pod), secrets)
-        except (ApiError, TransportError):
-            return []  # The registry says whether they were needed.
-        return pull_secrets.credentials(image, secrets, sources)
+def _may_use(credentials: list[Credentials], name: str, image: cri.Image) -> bool:
+    """Whether an image is open to all, or the pod has credentials that it was pulled with."""
+    logins = image.spec.annotations.get(LOGINS)
+    return not logins or any(
+        each.fingerprint(references.parse(name)) in logins.split(",") for each in credentials
+    )
 
 
 def _report_use(image: cri.Image, usual: str, report: Report) -> None:

@@ -2,7 +2,7 @@
 
 import asyncio
 import math
-from collections.abc import Awaitable, Callable, Container
+from collections.abc import Awaitable, Callable, Container, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -18,9 +18,11 @@ from podling.node.kubelet.containers.references import (
     VolumeError,
 )
 from podling.node.kubelet.planning import pod_spec
+from podling.node.kubelet.planning.pod_plan import Start
 from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.planning.start_failures import RETRY
 from podling.node.kubelet.pods.node_tools import WARNING, ActionFailedError, NodeTools
+from podling.node.kubelet.pods.start_objects import RESTART_PATIENCE
 
 
 class PodVolumes:
@@ -46,6 +48,8 @@ class PodVolumes:
         self._inputs = _inputs(pod)
         self._retry_at = math.inf
         """The event-loop time at which to retry a failed update of volumes that are in use."""
+        self._timeout: asyncio.Timeout | None = None
+        """The timeout of the update that is under way. It has no deadline until `hurry_for`."""
         self._objects = tools.objects.follow(
             meta.namespace(pod), tools.volume_references(pod), self._object_changed
         )
@@ -92,12 +96,17 @@ class PodVolumes:
         left = min(self._tokens.renewal, self._certificates.renewal) - self._tools.clock.real()
         if self.update_failed:
             left = self._retry_at - asyncio.get_running_loop().time()
-        if left <= 0:
+        if left <= 0 and self._timeout is None:  # An update that is under way may renew it.
             self.is_current = False
         return left if 0 < left < math.inf else None
 
-    async def update(self, view: PodView) -> None:
-        """Set up or refresh the volumes.
+    def hurry_for(self, starts: Sequence[Start]) -> None:
+        """Limit an update for which a restart waits, because the API may hang."""
+        if self._timeout and self._timeout.when() is None and any(start.restart for start in starts):
+            self._timeout.reschedule(asyncio.get_running_loop().time() + RESTART_PATIENCE)
+
+    async def update(self, view: PodView, starts: Sequence[Start]) -> None:
+        """Set up or refresh the volumes, before the containers of `starts` start.
 
         A failure raises ActionFailedError, unless the pod has a ready sandbox; then it is retried.
         """
@@ -107,8 +116,10 @@ class PodVolumes:
         self._delay.cancel()
         self._inputs = _inputs(view.pod)
         try:
-            await self._set_up(await self._mountable(view.pod))
-        except ActionFailedError:
+            async with asyncio.timeout(None) as self._timeout:
+                self.hurry_for(starts)
+                await self._set_up(await self._mountable(view.pod))
+        except (ActionFailedError, TimeoutError):
             if view.runtime.ready_sandbox is None:
                 self.is_current = False
                 raise
@@ -117,6 +128,8 @@ class PodVolumes:
         except BaseException:
             self.is_current = False
             raise
+        finally:
+            self._timeout = None
 
     async def remove(self, pod: Object) -> None:
         """Remove the volumes in a thread, because an emptyDir may hold any number of files.

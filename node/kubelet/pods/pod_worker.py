@@ -41,6 +41,7 @@ from podling.node.kubelet.pods.pod_kills import PodKills
 from podling.node.kubelet.pods.pod_resizer import PodResizer
 from podling.node.kubelet.pods.pod_timers import PodTimers
 from podling.node.kubelet.pods.pod_volumes import PodVolumes
+from podling.node.kubelet.pods.start_objects import StartObjects
 from podling.node.kubelet.pods.status_manager import StatusManager
 from podling.node.kubelet.probes.pod_probes import PodProbes
 from podling.node.kubelet.probes.probe_state import ProbeKind
@@ -83,6 +84,7 @@ class PodWorker:
         self._clock = settings.tools.clock
         self._timers = PodTimers(self._clock, self.key, self.poke)
         self._volumes = PodVolumes(pod, settings.tools, self._actions.mountable, self.poke)
+        self._objects = StartObjects(pod, settings.tools.objects)
         self._resizer = PodResizer(settings.tools, self._timers.real, self._volumes.invalidate)
         self._timeline = Timeline()
         self._history = RestartHistory(settings.crash_loop)
@@ -129,6 +131,8 @@ class PodWorker:
 
     def start(self) -> None:
         self._tasks.keep(self._run, name="worker")
+        if self._admitted and self._reported.get("phase") not in pod_state.FINISHED:
+            self._tasks.spawn(self._objects.read_ahead(self._pod), name="read-ahead")
         self.poke()
 
     async def stop(self) -> None:
@@ -137,6 +141,7 @@ class PodWorker:
         self._volumes.close()
         await self._probes.close()
         await self._tasks.close()
+        self._objects.close()
 
     def update(self, pod: Object) -> None:
         """Take a new state of the pod from the API, and trigger a sync."""
@@ -258,10 +263,12 @@ class PodWorker:
             self._kills.hurry(view)
         if plan.finished:
             self._volumes.close()
+            self._objects.close()
             self._tools.admissions.release(self.uid)
         resizing = not stopping and self._resizer.is_due(view)
         for kill in plan.kill:
             self._kills.begin(view, kill)
+        self._volumes.hurry_for(plan.start)
         if self._bringing_up is not None or self._ending is not None:
             return
         if plan.stop_sandboxes:
@@ -336,7 +343,7 @@ class PodWorker:
                 if not self._admitted:
                     return
             if not self._volumes.is_current or self._volumes.lags:
-                await self._volumes.update(view)
+                await self._volumes.update(view, plan.start)
             for container_id in plan.remove:
                 old = view.runtime.by_id(container_id)
                 await self._actions.remove_container(container_id, old.log_path if old else "")
@@ -392,7 +399,7 @@ class PodWorker:
         if pod_spec.has_post_start_hook(view.pod, start.name):
             self._starting = start.name
         try:
-            await ContainerStart(self._tools, view, start).run()
+            await ContainerStart(self._tools, view, start, self._objects).run()
             self._failures.succeeded(start.name)
         except ActionFailedError as error:
             self._failed(start.name, error.waiting)

@@ -26,6 +26,7 @@ from podling.node.kubelet.containers.references import (
     Reference,
     Sources,
 )
+from podling.node.kubelet.volumes.seen_objects import Key, SeenObjects
 
 KINDS: dict[str, Kind] = {
     CONFIG_MAP: kinds.CONFIG_MAP,
@@ -35,9 +36,6 @@ KINDS: dict[str, Kind] = {
 
 READS: Final = 4
 """The most objects that are read concurrently."""
-
-#: Kind, namespace and name; without a name, all objects of the kind.
-Key = tuple[str, str, str]
 
 ABSENT: Final = ""
 """The placeholder resourceVersion of an object that does not exist."""
@@ -58,6 +56,9 @@ class ObjectSource:
         self._shared = SharedReads(self._fetch)
         self._followed: dict[Key, _Followed] = {}
         self._tasks = TaskSet(self.name)
+        self._patience: dict[asyncio.Timeout, float] = {}
+        """The timeouts that begin again with each answer, and their lengths."""
+        self.seen = SeenObjects()
 
     async def stop(self) -> None:
         await self._tasks.close()
@@ -69,7 +70,27 @@ class ObjectSource:
         """
         return await self._shared.get(key)
 
+    async def get_unless_silent(self, key: Key, seconds: float) -> list[Object]:
+        """Like `get`, but raise TimeoutError once the API has answered no read for `seconds`.
+
+        On a busy node, a read may wait longer than that for its turn although the API works.
+        """
+        async with asyncio.timeout(seconds) as timeout:
+            self._patience[timeout] = seconds
+            try:
+                return await self.get(key)
+            finally:
+                del self._patience[timeout]
+
     async def _fetch(self, key: Key) -> list[Object]:
+        objects = await self._request(key)
+        self.seen.record(key, objects)
+        for timeout, seconds in self._patience.items():
+            if not timeout.expired():
+                timeout.reschedule(asyncio.get_running_loop().time() + seconds)
+        return objects
+
+    async def _request(self, key: Key) -> list[Object]:
         kind, namespace, name = key
         async with self._reads:
             if not name:
@@ -78,10 +99,6 @@ class ObjectSource:
                 return [await self._client.get(KINDS[kind], name, namespace)]
             except NotFound:
                 return []
-
-    async def read(self, namespace: str, references: Iterable[Reference]) -> Sources:
-        """Read the referenced objects, leaving out absent ones. Raises the API client's errors."""
-        return await PodObjects(self, namespace, references, lambda: None).read()
 
     def follow(
         self, namespace: str, references: Iterable[Reference], changed: Callable[[], None]

@@ -183,7 +183,7 @@ async def test_an_environment_is_read_without_being_followed(
     source: ObjectSource, client: Client, api: MemoryApiServer
 ) -> None:
     await client.create(kinds.CONFIG_MAP, config_map("settings", "a"))
-    found = await source.read("default", [SETTINGS, LOGIN])
+    found = await PodObjects(source, "default", [SETTINGS, LOGIN], lambda: None).read()
     assert [meta.name(obj) for obj in found.objects.values()] == ["settings"]
     assert api.watches == 0
 
@@ -217,5 +217,5 @@ async def test_only_a_few_objects_are_read_at_once():
     tap = Tap()
     source = ObjectSource(tap.client, Random(1), SharedConnections(1))
     tap.delay = 1
-    await asyncio.gather(*(source.read("n", [Reference(SECRET, name)]) for name in "abcde"))
+    await asyncio.gather(*(source.get((SECRET, "n", name)) for name in "abcde"))
     assert tap.times("GET") == [0, 0, 0, 0, 1]
