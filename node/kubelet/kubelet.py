@@ -72,6 +72,8 @@ NOT_HIDDEN = (
 )
 NO_CGROUPS = "this node cannot enforce all CPU, memory and process limits"
 SHUTTING_DOWN = Readiness(False, "KubeletNotReady", "node is shutting down")
+RECOVERY_CHECK = 1.0
+"""Seconds between checks of a failed runtime, so that a brief failure causes no eviction."""
 WATCHES = 4
 """The connections for watching objects that pods mount; further objects take turns on them."""
 BY_NAMESPACE = "kubelet/namespace"
@@ -211,8 +213,9 @@ class Kubelet:
         await self._check_runtime()
         self._report_weak_isolation()
         self.ready.set()
+        usual = self._config.runtime_check_interval
         while True:
-            await asyncio.sleep(self._config.runtime_check_interval)
+            await asyncio.sleep(usual if self._readiness is READY else min(usual, RECOVERY_CHECK))
             await self._check_runtime()
 
     def _run_static_pods(self) -> None:
@@ -241,7 +244,7 @@ class Kubelet:
         elsewhere.
         """
         try:
-            conditions = await self._runtime.conditions()
+            conditions = await self._runtime.conditions(verbose=False)
             if not conditions.network_ready:  # The range came late, or the runtime forgot it.
                 await self._runtime.set_pod_cidrs(self._node.pod_cidrs)
             works = conditions.ready and conditions.network_ready

@@ -116,8 +116,9 @@ class RuntimeClient:
         answer = await _checked("Version", call)
         return answer.runtime_name, answer.runtime_version
 
-    async def conditions(self) -> RuntimeConditions:
-        request = cri.StatusRequest(verbose=True)
+    async def conditions(self, *, verbose: bool = True) -> RuntimeConditions:
+        """Return the runtime's status. It has capabilities only if `verbose`."""
+        request = cri.StatusRequest(verbose=verbose)
         answer = await _checked("Status", self._runtime.Status(request, timeout=self._timeout))
         states = {condition.type: condition for condition in answer.status.conditions}
         troubles = [f"{c.reason}: {c.message}" for c in states.values() if not c.status]

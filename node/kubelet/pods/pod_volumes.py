@@ -102,7 +102,11 @@ class PodVolumes:
 
     def hurry_for(self, starts: Sequence[Start]) -> None:
         """Limit an update for which a restart waits, because the API may hang."""
-        if self._timeout and self._timeout.when() is None and any(start.restart for start in starts):
+        if (
+            self._timeout
+            and self._timeout.when() is None
+            and any(start.restart for start in starts)
+        ):
             self._timeout.reschedule(asyncio.get_running_loop().time() + RESTART_PATIENCE)
 
     async def update(self, view: PodView, starts: Sequence[Start]) -> None:

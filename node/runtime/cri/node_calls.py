@@ -19,6 +19,9 @@ class NodeCalls:
     def __init__(self, shim: ShimClient, network: PodNetwork) -> None:
         self._shim = shim
         self._network = network
+        self._features = cri.StatusResponse()
+        self._features_of: object = None
+        """What `_features` was computed from. A kubelet asks for them every few seconds."""
 
     def unary(self) -> list[Callable[..., Awaitable[object]]]:
         return [self.Version, self.Status, self.RuntimeConfig, self.UpdateRuntimeConfig]
@@ -38,24 +41,32 @@ class NodeCalls:
         `none`), `mount_namespace_reason` (why it is `none`), `cgroup_controllers`,
         `cgroup_reason` and `levels` (the features that each isolation level lacks).
         """
-        offered = levels.available(self._shim.capabilities, self._network.has_namespaces)
-        response = cri.StatusResponse(
-            runtime_handlers=[
-                _handler(name, offered[name or default_level(offered)]) for name in ("", *offered)
-            ],
-            features=cri.RuntimeFeatures(supplemental_groups_policy=True),
-        )
+        response = cri.StatusResponse()
+        response.CopyFrom(self._current_features())
         response.status.conditions.extend(
             [
-                _condition("RuntimeReady", "ShimUnreachable", self._shim.trouble),
+                _condition("RuntimeReady", "ShimUnreachable", self._shim.check()),
                 _condition("NetworkReady", "NetworkNotConfigured", self._network.trouble),
             ]
         )
         if request.verbose:
+            offered = levels.available(self._shim.capabilities, self._network.has_namespaces)
             response.info["capabilities"] = json.dumps(
                 {**self._shim.capabilities, "levels": offered}
             )
         return response
+
+    def _current_features(self) -> cri.StatusResponse:
+        facts = self._shim.capabilities, self._network.has_namespaces
+        if facts != self._features_of:
+            offered = levels.available(*facts)
+            handlers = [
+                _handler(one, offered[one or default_level(offered)]) for one in ("", *offered)
+            ]
+            features = cri.RuntimeFeatures(supplemental_groups_policy=True)
+            self._features = cri.StatusResponse(runtime_handlers=handlers, features=features)
+            self._features_of = facts
+        return self._features
 
     async def RuntimeConfig(self, request: cri.RuntimeConfigRequest) -> cri.RuntimeConfigResponse:
         return cri.RuntimeConfigResponse(

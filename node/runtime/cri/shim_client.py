@@ -6,6 +6,7 @@ import logging
 import os
 import random
 import socket
+import struct
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -14,7 +15,8 @@ from typing import Any
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet
 from podling.node import layer_deletions
-from podling.node.runtime.shim import protocol
+from podling.node.runtime.cri.shim_watchdog import ShimWatchdog
+from podling.node.runtime.shim import process_table, protocol
 from podling.node.runtime.shim.protocol import (
     ExecResult,
     ExecSpec,
@@ -26,6 +28,10 @@ from podling.node.runtime.shim.protocol import (
 )
 
 log = logging.getLogger(__name__)
+
+HUNG = "the node's shim, which owns its pods, has stopped answering"
+PING = protocol.encode({"call": -1, "do": "cancel", "cancelled": -1})
+"""A call that does nothing, and that the shims of earlier releases answer too."""
 
 
 class ShimGone(Exception):
@@ -57,6 +63,8 @@ class ShimClient:
         self._waiting: dict[int, asyncio.Future[dict[str, Any]]] = {}
         self._calls = 0
         self._connected = asyncio.Event()
+        self._pid = 0
+        self._watchdog = ShimWatchdog(self._ping, lambda: process_table.stat(self._pid))
         self.trouble = "not connected yet"
         """The reason why the shim cannot be used; empty if it can."""
         self.capabilities: dict[str, str] = {}
@@ -75,6 +83,20 @@ class ShimClient:
     async def stop(self) -> None:
         await self._tasks.close()
         self._disconnected()
+
+    def check(self) -> str:
+        """Return why the shim can start nothing, or "". A hang shows only at a later check.
+
+        Calls to a hung shim keep waiting, because it carries them out if it continues.
+        """
+        if self.trouble:
+            return self.trouble
+        self._watchdog.check(owes_answer=bool(self._waiting))
+        return HUNG if self._watchdog.is_hung else ""
+
+    def _ping(self) -> None:
+        if self._writer is not None and not self._writer.is_closing():
+            self._writer.write(PING)
 
     async def create_sandbox(self, sandbox_id: str, spec: SandboxSpec) -> None:
         await self._call("create_sandbox", id=sandbox_id, spec=spec)
@@ -221,6 +243,7 @@ class ShimClient:
     async def _connection(self) -> None:
         reader, writer = await asyncio.open_unix_connection(self._path)
         self._writer = writer
+        self._pid = _peer_pid(writer.get_extra_info("socket"))
         hello = await self._read(reader)
         if hello.get("shim") != protocol.VERSION:
             raise ProtocolError(
@@ -231,6 +254,7 @@ class ShimClient:
         writer.write(protocol.encode({"call": 0, "do": "watch"}))
         while True:
             message = await self._read(reader)
+            self._watchdog.reset()
             if message.get("call") == 0:
                 self._snapshot(message)
             elif "exited" in message:
@@ -261,9 +285,16 @@ class ShimClient:
             answer.set_result(message["result"])
 
     def _disconnected(self) -> None:
+        self._watchdog.reset()
         if self._writer is not None:
             self._writer.close()
             self._writer = None
         for answer in self._waiting.values():
             if not answer.done():
                 answer.set_exception(ShimGone("the node's shim went away before it answered"))
+
+
+def _peer_pid(connection: socket.socket) -> int:
+    """Return the PID of the other end, or 0 if it is outside of this PID namespace."""
+    credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
+    return int(struct.unpack("3i", credentials)[0])

@@ -132,6 +132,16 @@ async def test_the_node_s_readiness_is_logged_once_for_each_change(node, caplog)
 
 
 @on_virtual_node
+async def test_a_node_is_ready_within_a_second_of_its_runtime_s_recovery(node):
+    await node.start()
+    for trouble, seconds, ready in ("hung", 5.5, "False"), ("", 1, "True"), ("", 5, "True"):
+        node.runtime.trouble = trouble
+        await asyncio.sleep(seconds)
+        assert condition(await node.client.get(kinds.NODE, "node-1"), "Ready") == ready
+    assert node.wire.times("Status")[-4:] == [0, 5, 6, 11]
+
+
+@on_virtual_node
 async def test_a_broken_stream_of_events_is_opened_again_ever_more_slowly(node):
     node.wire.answers["GetContainerEvents"] = UNAVAILABLE
     await node.start(runtime_check_interval=3600)

@@ -14,7 +14,7 @@ from podling.node.runtime.shim.shim import ShimLimits
 from podling.node.runtime.shim.stdio.output import PREFIX
 from tests.node.runtime.launched import ShimProcess
 from tests.node.runtime.served import Node
-from tests.waiting import until
+from tests.waiting import becomes, until
 
 pytestmark = pytest.mark.also_as_root
 
@@ -75,3 +75,15 @@ async def test_on_a_full_disk_containers_run_on_and_can_be_removed(small: Node) 
     await small.cri.RemovePodSandbox(cri.RemovePodSandboxRequest(pod_sandbox_id=sandbox))
     (small.folder / "filler").unlink()
     assert (await small.ended(await small.run("true", name="late"))).exit_code == 0
+
+
+@pytest.mark.ci
+async def test_the_runtime_is_not_ready_while_its_shim_hangs(node: Node) -> None:
+    async def is_ready() -> bool:
+        return (await node.cri.Status(cri.StatusRequest())).status.conditions[0].status
+
+    node.shim.process.send_signal(signal.SIGSTOP)
+    await becomes(is_ready, False)
+    node.shim.process.send_signal(signal.SIGCONT)
+    await becomes(is_ready, True)
+    assert (await node.ended(await node.run("true"))).exit_code == 0
