@@ -33,7 +33,7 @@ from podling.launcher import (
     stuck_objects,
 )
 from podling.launcher.chaos import api_rules
-from podling.launcher.status import ClusterStatus, observe
+from podling.launcher.status import ClusterStatus, observe, through_serving_replica
 
 OVERDUE = "scheduled backups are overdue; see the log of the first replica's store"
 
@@ -76,13 +76,17 @@ def status(layout: Layout, output: str, check: bool) -> None:
         fields, notices = _notices(layout, cluster, system_wall_clock() + offset)
         content |= fields
         lines += notices
-        problems += stuck_objects.problems(layout, cluster, system_wall_clock() + offset)
-        lines += stuck_objects.notes(layout, cluster) if output == "text" else []
+        direct = through_serving_replica(cluster, seen.replicas)
+        problems += stuck_objects.problems(layout, direct, system_wall_clock() + offset)
+        lines += stuck_objects.notes(layout, direct) if output == "text" else []
     problems += _faults_in_api(layout, seen)
     abilities = machine_limits.of_nodes(layout, cluster)
     problems += machine_limits.problems(abilities)
-    content |= {"version": podling.__version__, "problems": problems}
-    content["limits"] = machine_limits.limits(abilities)
+    content |= {
+        "version": podling.__version__,
+        "problems": problems,
+        "limits": machine_limits.limits(abilities),
+    }
     lines += machine_limits.describe(abilities)
     content["not_checked"] = not_checked = [paths.not_checked] if paths.not_checked else []
     text = "\n".join([*lines, *health.notes(host), *not_checked, *(problems or [well])])

@@ -1,13 +1,13 @@
 """Finds the problems of the cluster on this machine, and their remedies, for `podling status`."""
 
 import shutil
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Set
 from dataclasses import dataclass, field
 
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
 from podling.cluster.state import faults
-from podling.cluster.state.cluster_file import NETWORK, Cluster, member_of
+from podling.cluster.state.cluster_file import NETWORK, Cluster, member_of, store_of
 from podling.cluster.state.faults import Fault
 from podling.launcher import outdated, supervision
 from podling.launcher.cluster_processes import ClusterProcesses
@@ -15,10 +15,12 @@ from podling.launcher.drill_traces import DrillTraces
 from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking import fork_client, process_logs
 from podling.launcher.outdated import Outdated
-from podling.launcher.status import ClusterStatus
+from podling.launcher.status import ClusterStatus, NodeState
 
 DISK_FREE_MIN = 200 * 1024 * 1024
 """Minimum free disk space in bytes. The kubelets also start to evict pods below this."""
+HELPERS = fork_client.NAME, supervision.NAME, faults.PROCESS
+"""The processes that are no targets of `podling chaos`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +31,8 @@ class Host:
     """Processes that are not running and are not about to be restarted."""
     restarting: tuple[str, ...] = ()
     paused: tuple[str, ...] = ()
+    paused_helpers: Mapping[str, int] = field(default_factory=dict)
+    """The PIDs of those `HELPERS` that are paused."""
     outdated: Outdated = Outdated()  # noqa: RUF009 - it is frozen
     upgrade_command: str = "up"
     disk_free: int = DISK_FREE_MIN
@@ -63,6 +67,9 @@ def observe(layout: Layout, cluster: Cluster) -> Host:
         stopped=tuple(name for name in stopped if name not in restarting),
         restarting=tuple(restarting),
         paused=tuple(filter(processes.is_paused, cluster.process_names)),
+        paused_helpers={
+            name: pid for name in processes.paused(HELPERS) if (pid := processes.pid(name))
+        },
         outdated=outdated.find(layout, cluster),
         upgrade_command="upgrade" if cluster.machine else "up",
         disk_free=shutil.disk_usage(layout.root).free,
@@ -100,7 +107,11 @@ def host_problems(host: Host, directory: str) -> Iterator[str]:
     for name in host.restarting:
         yield f"{name} crashed and is being restarted; the cause is in {directory}/logs/{name}.log"
     for member in dict.fromkeys(map(member_of, host.paused)):
-        yield f"{member} is paused; let it continue with: podling chaos resume {member}"
+        # A store or a shim is named only if it alone is paused.
+        name = min((each for each in host.paused if member_of(each) == member), key=len)
+        yield f"{name} is paused; let it continue with: podling chaos resume {member}"
+    for name, pid in host.paused_helpers.items():
+        yield f"{name} is paused; let it continue with: kill -CONT {pid}"
     if host.lacks_supervisor:
         yield "the supervisor is not running, so killed processes stay down; run: podling up"
     if host.misplaced_service:
@@ -124,23 +135,34 @@ def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> It
     if NETWORK in host.stopped:  # Without it, no replica can be asked.
         yield _stopped(host.stopped)
         return
-    serving = [replica for replica in seen.replicas if replica.serves]
+    serving = any(replica.serves for replica in seen.replicas)
     if not serving:
-        yield _no_api(seen, has_stores=has_stores)
+        yield _no_api(seen, host, has_stores=has_stores)
     # With old code, what seems stopped may be a process that its version does not have.
     if host.stopped and not host.outdated:
         yield _stopped(host.stopped)
     explained = set(map(member_of, (*host.stopped, *host.restarting, *host.paused)))
-    for replica in seen.replicas:
-        if replica.name not in explained and replica.error and (serving or not explained):
-            logs = f"{seen.directory}/logs/{replica.name}*.log"
-            yield f"{replica.name} does not serve: {replica.error}; see {logs}"
+    hit = {end for fault in host.faults for end in (fault.target, fault.peer)}
+    # Without a quorum, the healthy replicas do not serve either.
+    if serving or (explained | hit).isdisjoint(replica.name for replica in seen.replicas):
+        for replica in seen.replicas:
+            if replica.name not in explained and replica.error:
+                logs = f"{seen.directory}/logs/{replica.name}*.log"
+                yield f"{replica.name} does not serve: {replica.error}; see {logs}"
+    if serving:
+        yield from _node_problems(seen, host, explained, hit)
+
+
+def _node_problems(
+    seen: ClusterStatus, host: Host, explained: Set[str], hit: Set[str]
+) -> Iterator[str]:
+    if any(node.registered is None for node in seen.nodes):
+        yield "the nodes could not be checked, because the API did not list them; see: podling logs"
+        return
     for node in seen.nodes:
-        if serving and node.name not in explained and node.ready != "True":
-            refusal = host.refusals.get(node.name) if node.ready == "Unknown" else ""
-            why = refusal or f"see: podling kubectl describe node {node.name}"
-            yield f"{node.name} is not Ready; {why}"
-    if serving and (hollow := seen.hollow_nodes) and hollow.pid and hollow.ready < hollow.count:
+        if node.name not in explained and node.ready != "True":
+            yield _unready(node, host, hit)
+    if (hollow := seen.hollow_nodes) and hollow.pid and hollow.ready < hollow.count:
         yield (
             f"only {hollow.ready} of {hollow.count} hollow nodes are known to be Ready; "
             "see: podling kubectl get nodes"
@@ -178,9 +200,28 @@ def notes(host: Host) -> Iterator[str]:
         )
 
 
-def _no_api(seen: ClusterStatus, *, has_stores: bool) -> str:
+def _unready(node: NodeState, host: Host, hit: Set[str]) -> str:
+    """Return the problem of a node whose processes run. `hit` has the ends of injected faults."""
+    name = node.name
+    if node.ready == "Unknown" and (refusal := host.refusals.get(name)):
+        return f"{name} is not Ready; {refusal}"
+    if not node.registered:
+        return f"the Node {name} was deleted or is not registered yet; register it with: podling up"
+    if node.ready == "Unknown" and name in hit:
+        return f"{name} is not Ready while a fault is in force; end that with: podling chaos heal"
+    why = node.message.rstrip(".") or "it has not said why"
+    return (
+        f"{name} is not Ready: {why}; see `podling logs {name}`. "
+        f"If that lasts, kill and restart the node and its pods with: podling chaos restart {name}"
+    )
+
+
+def _no_api(seen: ClusterStatus, host: Host, *, has_stores: bool) -> str:
     replicas = len(seen.replicas)
-    stores = sum(each.store_pid is not None for each in seen.replicas)
+    stores = sum(
+        each.store_pid is not None and store_of(each.name) not in host.paused
+        for each in seen.replicas
+    )
     if all(each.role in ("down", "silent") for each in seen.replicas) and (
         stores > replicas // 2 or not has_stores
     ):

@@ -15,6 +15,7 @@ from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import Cluster, NodeEntry, ReplicaEntry, shim_of, store_of
 from podling.compat import old_names
 from podling.kube.objects import conditions, meta
+from podling.kube.objects.meta import Object
 from podling.launcher import hollow_nodes
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.hollow_nodes import HollowNodesState
@@ -54,6 +55,10 @@ class NodeState:
     address: str
     pid: int | None
     shim_pid: int | None
+    registered: bool | None = None
+    """Whether its Node object exists; None if no API server has listed the Nodes."""
+    message: str = ""
+    """The message of its Ready condition."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,12 +95,12 @@ def observe(layout: Layout) -> ClusterStatus:
             pool.submit(_replica, processes, probe, cluster.reachable(replica))
             for replica in cluster.replicas
         ]
-        ready = readiness(cluster, probe, ASK_SECONDS)
+        listed = list_nodes(cluster, probe, ASK_SECONDS)
         replicas = tuple(future.result() for future in asked)
-    direct = _through_serving_replica(cluster, replicas)
-    if not ready and direct is not cluster:
-        ready = readiness(direct, probe, ASK_SECONDS)
-    nodes = tuple(_node(processes, node, ready) for node in cluster.nodes)
+    direct = through_serving_replica(cluster, replicas)
+    if listed is None and direct is not cluster:
+        listed = list_nodes(direct, probe, ASK_SECONDS)
+    nodes = tuple(_node(processes, node, listed) for node in cluster.nodes)
     hollow = hollow_nodes.observe(layout, direct)
     grpc_target = addresses.grpc_target(cluster)
     if cluster.in_memory:
@@ -107,7 +112,7 @@ def observe(layout: Layout) -> ClusterStatus:
     return ClusterStatus(str(layout.root), cluster.api_url, replicas, nodes, hollow, grpc_target)
 
 
-def _through_serving_replica(cluster: Cluster, replicas: tuple[ReplicaState, ...]) -> Cluster:
+def through_serving_replica(cluster: Cluster, replicas: tuple[ReplicaState, ...]) -> Cluster:
     """The cluster's own address may lead to a replica that is cut off, and cannot list nodes."""
     for replica in replicas:
         if replica.serves:
@@ -138,22 +143,27 @@ def _replica(processes: ClusterProcesses, probe: ApiProbe, replica: ReplicaEntry
     return dataclasses.replace(state, serves=True)
 
 
-def readiness(cluster: Cluster, probe: ApiProbe, timeout: float) -> dict[str, str]:
-    """Return each node's Ready condition, or {} if no API server responds."""
+def list_nodes(cluster: Cluster, probe: ApiProbe, timeout: float) -> dict[str, Object] | None:
+    """Return the Nodes by name, or None if no API server responds."""
     try:
         nodes = probe.get_json(cluster.api_address, cluster.api_port, hollow_nodes.REAL, timeout)
     except ProbeError:
-        return {}
-    return {meta.name(node): conditions.status_of(node, "Ready") for node in nodes["items"]}
+        return None
+    return {meta.name(node): node for node in nodes["items"]}
 
 
-def _node(processes: ClusterProcesses, node: NodeEntry, readiness: dict[str, str]) -> NodeState:
+def _node(
+    processes: ClusterProcesses, node: NodeEntry, listed: dict[str, Object] | None
+) -> NodeState:
+    found = (listed or {}).get(node.name, {})
     return NodeState(
         name=node.name,
-        ready=readiness.get(node.name, "Unknown"),
+        ready=conditions.status_of(found, "Ready"),
         address=node.address,
         pid=processes.pid(node.name),
         shim_pid=processes.pid(shim_of(node.name)),
+        registered=None if listed is None else node.name in listed,
+        message=(conditions.of(found, "Ready") or {}).get("message", ""),
     )
 
 

@@ -11,7 +11,7 @@ from podling.cluster.machines import machine_reports
 from podling.cluster.machines.machine_messages import CLOCK_SKEW_MAX, Link, Report
 from podling.cluster.machines.roster import Machine
 from podling.cluster.state.cluster_file import Cluster, member_of
-from podling.kube.objects import meta, timestamps
+from podling.kube.objects import conditions, meta, timestamps
 from podling.launcher import health, hollow_nodes, status
 from podling.node.network.peers.peer_network import ROUTED_LABEL
 
@@ -33,17 +33,25 @@ class MachineState:
     """The Ready condition of its node."""
     time: float | None = None
     """The time on a machine that gives no report, but answers without certificates."""
+    lacks_node: bool = False
+    """Whether the API is known to have no Node of this machine."""
 
 
 def observe(layout: Layout, cluster: Cluster) -> list[MachineState]:
     """Query all machines concurrently, which needs no quorum. Raises MachineError."""
     with ThreadPoolExecutor() as pool:
         asked = pool.submit(machine_reports.collect, layout)
-        ready = status.readiness(cluster, ApiProbe.of(layout), machine_reports.ASK_SECONDS)
+        nodes = status.list_nodes(cluster, ApiProbe.of(layout), machine_reports.ASK_SECONDS)
         silent = [machine for machine, report in asked.result() if report is None]
         times = dict(zip(silent, pool.map(machine_reports.time_of, silent), strict=True))
     return [
-        MachineState(machine, report, ready.get(machine.node_name, "Unknown"), times.get(machine))
+        MachineState(
+            machine,
+            report,
+            conditions.status_of((nodes or {}).get(machine.node_name, {}), "Ready"),
+            times.get(machine),
+            lacks_node=nodes is not None and machine.node_name not in nodes,
+        )
         for machine, report in asked.result()
     ]
 
@@ -107,7 +115,8 @@ def problems(
             yield f"{stopped} stopped on {name}: run `podling up` there, and follow its advice"
         elif served and not report.paused:
             yield from _out_of_service(state, report)
-            if state.machine.has_node and state.ready != "True" and has_asked_api:
+            has_node = state.machine.has_node and not state.lacks_node  # See `stray_nodes`.
+            if has_node and state.ready != "True" and has_asked_api:
                 node = state.machine.node_name
                 yield f"{node} is not Ready; see: podling kubectl describe node {node}"
         if name != here:  # The command finds these itself for the local machine.

@@ -83,6 +83,12 @@ def test_a_node_that_is_not_ready_is_named() -> None:
     assert found.startswith("node-n is not Ready")
 
 
+def test_nobody_is_told_to_describe_a_deleted_node() -> None:
+    *others, node = states()
+    deleted = replace(node, ready="Unknown", lacks_node=True)
+    assert not list(diagnosis.problems([*others, deleted], 0.0))
+
+
 def test_a_stopped_machine_knows_nothing_of_the_other_nodes():
     unknown = [replace(each, ready="Unknown") for each in states(a=None)]
     (found,) = diagnosis.problems(unknown, 0.0, here="a")
