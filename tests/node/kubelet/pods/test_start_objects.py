@@ -171,3 +171,16 @@ async def test_a_slow_update_of_a_volume_goes_on_while_no_container_waits(node):
     await change(node)
     await asyncio.sleep(1)
     assert key_file(node).read_text() == "new"
+
+
+@on_virtual_node
+async def test_a_restart_waits_for_current_volumes_while_the_api_answers(node):
+    await node.create(kinds.CONFIG_MAP, "c", data={"k": "old"})
+    await node.start(volume_delay=60)
+    await node.run(pod(**mounting(configMap={"name": "c"})))
+    node.api.answer_delay = 2
+    await change(node)
+    await crash(node)
+    assert not node.runtime.running("web")
+    await asyncio.sleep(1.5)
+    assert (node.runtime.running("web"), key_file(node).read_text()) == (["app"], "new")
