@@ -3,9 +3,12 @@
 import contextlib
 import dataclasses
 import json
+import os
 from collections.abc import Callable
+from functools import partial
 
 import click
+from click.core import ParameterSource
 
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
@@ -55,7 +58,8 @@ def chaos() -> None:
 
     A TARGET is a replica such as replica-2, its store (replica-2-store), a node such as node-1
     (including its pods), pod/NAME, or a role: `leader` or `follower` in Raft, or the replica that
-    runs the `scheduler` or the `controllers`.
+    runs the `scheduler` or the `controllers`. replica-2-process is an API server without its store,
+    node-1-process is a node process without its pods, and node-1-shim is their shim.
     """
 
 
@@ -314,6 +318,19 @@ def list_faults(layout: Layout, output: str) -> None:
     "--seed", type=int, metavar="N", help="Seed of the schedule of faults (default: a random one)."
 )
 @click.option(
+    "--sweep",
+    is_flag=True,
+    help="Inject every single fault in turn, and hold each for longer than an eviction takes. "
+    "This takes about 10 minutes with the default timings (default: random faults).",
+)
+@click.option(
+    "--only",
+    multiple=True,
+    metavar="FAULT",
+    help="Sweep only the faults with this name or pattern, such as pause-shim or 'cut-*'. "
+    "Repeatable, and implies --sweep.",
+)
+@click.option(
     "--inject",
     type=click.Choice(BUGS),
     help="Run on a new, temporary cluster whose stores have this bug, to see a run fail. The "
@@ -321,13 +338,29 @@ def list_faults(layout: Layout, output: str) -> None:
 )
 @output_format
 @click.pass_obj
-def run(layout: Layout, seconds: int, seed: int | None, inject: str | None, output: str) -> None:
-    """Inject random faults, and check the cluster's consistency.
+def run(
+    layout: Layout,
+    seconds: int,
+    seed: int | None,
+    sweep: bool,
+    only: tuple[str, ...],
+    inject: str | None,
+    output: str,
+) -> None:
+    """Inject faults, and check that each harms only what it hits.
 
-    The exit status is 1 if an acknowledged write was lost, if the history is not linearizable, or
-    if the cluster does not recover. The faults also hit whatever else runs in the cluster, and can
-    evict its pods: those without a controller, and the data in emptyDir volumes, are then lost.
+    The exit status is 1 if a fault harmed something else, if an acknowledged write was lost, if the
+    history is not linearizable, or if the cluster does not recover. It is 2 if a sweep could not
+    judge a fault, as on a starved machine. The faults also hit whatever else runs in the cluster,
+    and can evict its pods: those without a controller, and the data in emptyDir volumes, are then
+    lost.
     """
+    is_sweep = sweep or bool(only)
+    source = click.get_current_context().get_parameter_source("seconds")
+    if is_sweep and (seed is not None or source is not ParameterSource.DEFAULT):
+        raise click.UsageError("--seconds and --seed are for random faults, not for a sweep")
+    # gRPC would log every connection that a fault breaks.
+    os.environ.setdefault("GRPC_VERBOSITY", "NONE")
     verdicts.interrupt_on_signals()
     with contextlib.ExitStack() as stack:
         launcher = local_cluster(layout)
@@ -335,9 +368,9 @@ def run(layout: Layout, seconds: int, seed: int | None, inject: str | None, outp
             from podling.tools.chaos import runner
 
             launcher = stack.enter_context(runner.cluster_with_bug(inject))
-        verdict = Chaos(launcher, ids.system_rng()).run(
-            seconds, seed, lambda text: click.echo(text, err=output == "json")
-        )
+        injector = Chaos(launcher, ids.system_rng())
+        say = partial(click.echo, err=output == "json")
+        verdict = injector.sweep(*only, say=say) if is_sweep else injector.run(seconds, seed, say)
     click.echo(json.dumps(verdict.to_json(), indent=2) if output == "json" else f"\n{verdict}")
     if not verdict:
-        raise click.exceptions.Exit(1)
+        raise click.exceptions.Exit(1 if verdict.violations else 2)

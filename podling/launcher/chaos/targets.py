@@ -42,6 +42,8 @@ REPLICA_SECONDS = 2.0
 """How long one replica may take to tell what it has in memory."""
 LEASES = {"scheduler": "kube-scheduler", "controllers": "kube-controller-manager"}
 ROLES = ("leader", "follower", *LEASES)
+PROCESS_SUFFIX = "-process"
+"""Names a replica's API server without its store, or a node process without its shim and pods."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +65,17 @@ class Target:
 def names(cluster: Cluster) -> list[str]:
     """Return every target of the cluster, except its pods."""
     members = dict.fromkeys(map(member_of, cluster.process_names))
-    return [*ROLES, *members, *(store_of(replica.name) for replica in cluster.stores)]
+    return [*ROLES, *members, *_parts(cluster)]
+
+
+def _parts(cluster: Cluster) -> list[str]:
+    """Return the targets that are one process of a replica or node."""
+    return [
+        *(store_of(each.name) for each in cluster.stores),
+        *(each.name + PROCESS_SUFFIX for each in cluster.replicas),
+        *(each.name + PROCESS_SUFFIX for each in cluster.nodes),
+        *(shim_of(each.name) for each in cluster.nodes),
+    ]
 
 
 def replica(name: str, description: str) -> Target:
@@ -122,6 +134,9 @@ class Targets:
             return Target(target, (target, shim_of(target)), node=target, name=target)
         if target in (HOLLOW_NODES, AGENT, *names(cluster)) and target in cluster.process_names:
             return Target(target, (target,), name=target)
+        if target in _parts(cluster):
+            process = target.removesuffix(PROCESS_SUFFIX)
+            return Target(target, (process,), name=process)
         if target.startswith("pod/"):
             return self._pod(cluster, namespace, target.removeprefix("pod/"))
         raise ChaosError(
@@ -131,7 +146,7 @@ class Targets:
     def ends(self, given: Collection[str], namespace: str) -> dict[str, LinkedPod | None]:
         """Return the different ends that the names stand for, in order, each with its pod."""
         cluster = self.load()
-        known = {name: name for name in names(cluster) if name == member_of(name)}
+        known = {name: name for name in names(cluster) if name not in _parts(cluster)}
         if cluster.machine is not None:
             known = {each.name: each.node_name for each in roster.load(self._layout).machines}
         found: dict[str, LinkedPod | None] = {}

@@ -1,4 +1,4 @@
-"""`podling chaos run`: random faults under a workload, and a verdict on what its clients saw."""
+"""`podling chaos run`: faults under a workload, and a verdict on what its clients and pods saw."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING
@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 class Chaos(Injector):
-    """The commands of `podling chaos`: single faults, and a run of random ones."""
+    """The commands of `podling chaos`: single faults, and runs of many with a verdict."""
 
     def run(
         self,
@@ -27,3 +27,13 @@ class Chaos(Injector):
         self._targets.load()
         chosen = self._rng.randrange(1_000_000) if seed is None else seed
         return runner.run(self._cluster, seconds, chosen, say or (lambda _: None))
+
+    def sweep(self, *only: str, say: Callable[[str], None] | None = None) -> "Verdict":
+        """Inject every single fault in turn, or those with these names or patterns.
+
+        See `podling chaos run --sweep`. `say` is called with each line of progress.
+        """
+        from podling.tools.chaos import runner
+
+        self._targets.load()
+        return runner.run_sweep(self._cluster, only, say or (lambda _: None))

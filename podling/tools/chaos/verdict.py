@@ -6,6 +6,8 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from podling.tools.chaos import fault_verdict
+from podling.tools.chaos.fault_verdict import NOT_JUDGED, PASSED, FaultVerdict
 from podling.tools.simulate.checkers import linearizability
 from podling.tools.simulate.checkers.histories import Operation, Outcome
 
@@ -80,7 +82,7 @@ class Traffic:
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """The result of a run. It is true if there was no violation."""
+    """The result of a run. It is true without a violation, if a sweep also judged every fault."""
 
     seed: int
     seconds: float
@@ -99,13 +101,18 @@ class Verdict:
     service: Traffic | None
     """None if the cluster has no node that runs processes."""
     recovery_seconds: float | None
-    """The time from the end of the last fault until all was well; None if it never was."""
+    """The longest wait after healing until all was well; None if it never was."""
     unrecovered: str = ""
     """What was still wrong when the run gave up waiting."""
+    during: tuple[FaultVerdict, ...] = ()
+    """What happened during each fault."""
+    unchecked: tuple[str, ...] = ()
+    """What cannot be checked in this cluster, and why."""
+    sweep: bool = False
 
     @property
     def violations(self) -> tuple[str, ...]:
-        """The promises that were broken. Outages and failed requests are not among them."""
+        """The promises that were broken."""
         found = []
         if lost := self.lost_writes:
             names = ", ".join(lost[:NAMES_SHOWN])
@@ -114,13 +121,24 @@ class Verdict:
             found.append(f"the history is {self.counterexample}")
         if self.recovery_seconds is None:
             found.append(f"the cluster did not recover: {self.unrecovered}")
+        found += [f"{each.name}: {text}" for each in self.during for text in each.violations]
         return tuple(found)
 
+    @property
+    def not_judged(self) -> tuple[str, ...]:
+        """Why faults could not be judged, as when the machine starved."""
+        return tuple(f"{each.name}: {text}" for each in self.during for text in each.not_judged)
+
     def __bool__(self) -> bool:
-        return not self.violations
+        return not self.violations and not (self.sweep and self.not_judged)
 
     def to_json(self) -> dict[str, Any]:
-        return dataclasses.asdict(self) | {"passed": bool(self), "violations": self.violations}
+        return dataclasses.asdict(self) | {
+            "during": [dataclasses.asdict(each) | {"result": each.result} for each in self.during],
+            "passed": bool(self),
+            "violations": self.violations,
+            "not_judged": self.not_judged,
+        }
 
     def __str__(self) -> str:
         recovery = "never" if self.recovery_seconds is None else f"{self.recovery_seconds:.1f}s"
@@ -132,11 +150,23 @@ class Verdict:
             "Service requests": self.service or "none, because no node runs processes",
             "time to recover": recovery,
         }
-        result = "passed" if self else "FAILED"
         return "\n".join(
             [
+                *fault_verdict.table(self.during),
                 *(f"{label:<26}{value}" for label, value in rows.items()),
+                *(f"not checked: {each}" for each in self.unchecked),
+                *(f"not judged: {each}" for each in self.not_judged),
                 *(f"violation: {each}" for each in self.violations),
-                f"{result}; repeat with: --seconds {self.seconds:g} --seed {self.seed}",
+                self._conclusion(),
             ]
         )
+
+    def _conclusion(self) -> str:
+        result = "FAILED" if self.violations else "passed"
+        if self.not_judged and not self.violations:
+            count = sum(each.result == NOT_JUDGED for each in self.during)
+            result = f"no violation, but {count} of {len(self.during)} faults were not judged"
+        if not self.sweep:
+            return f"{result}; repeat with: --seconds {self.seconds:g} --seed {self.seed}"
+        options = [f"--only {each.name}" for each in self.during if each.result != PASSED]
+        return f"{result}; repeat with: {' '.join(options)}" if options else result

@@ -20,6 +20,7 @@ from podling.aiokit.clock import system_stopwatch
 from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSession
 from podling.cluster.state.cluster_file import HOLLOW_LABEL, ReplicaEntry
 from podling.kube import kinds
+from podling.tools.chaos.fault_verdict import Call
 from podling.tools.chaos.verdict import INITIAL, Access
 from podling.tools.simulate.checkers.histories import Recorder
 
@@ -29,6 +30,7 @@ REQUEST_SECONDS = 1.0
 FINAL_SECONDS = 30.0
 ACCESS_PAUSE, CREATE_PAUSE, SERVICE_PAUSE = 0.05, 0.2, 0.05
 """Seconds between the requests of one client."""
+SERVICE_PAUSE_MAX = 0.3
 SERVER = f"""
 import http.server, os
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -45,9 +47,9 @@ def register(name: str, value: str = INITIAL, version: str = "") -> dict[str, An
     return {"metadata": {"name": name, "resourceVersion": version}, "data": {"value": value}}
 
 
-def service() -> dict[str, Any]:
+def service(name: str = "web") -> dict[str, Any]:
     spec = {"selector": {"app": "web"}, "ports": [{"port": PORT}]}
-    return {"metadata": {"name": "web"}, "spec": spec}
+    return {"metadata": {"name": name}, "spec": spec}
 
 
 def deployment(image: str, replicas: int) -> dict[str, Any]:
@@ -86,8 +88,15 @@ class Workload:
     """Runs the clients, and holds what they saw."""
 
     def __init__(
-        self, probe: ApiProbe, replicas: tuple[ReplicaEntry, ...], namespace: str, rng: Random
+        self,
+        probe: ApiProbe,
+        replicas: tuple[ReplicaEntry, ...],
+        namespace: str,
+        rng: Random,
+        pace: float = 1.0,
     ) -> None:
+        """`pace` multiplies the pauses between requests."""
+        self._pace = pace
         self._probe = probe
         self._replicas = replicas
         self._path = kinds.CONFIG_MAP.path(namespace)
@@ -97,6 +106,7 @@ class Workload:
         self._numbers = itertools.count(1)
         self.recorder = Recorder(system_stopwatch)
         self.acknowledged: list[str] = []
+        self.service_calls: list[Call] = []
         self.ends: dict[str, list[tuple[float, bool]]] = {"write": [], "read": [], "service": []}
         """When each request ended, and whether it succeeded."""
 
@@ -142,7 +152,7 @@ class Workload:
 
     def _create(self, replica: ReplicaEntry) -> None:
         with self._probe.session(REQUEST_SECONDS) as session:
-            while not self._stop.wait(CREATE_PAUSE):
+            while not self._stop.wait(CREATE_PAUSE * self._pace):
                 name = f"write-{next(self._numbers)}"
                 body = json.dumps({"metadata": {"name": name}}).encode()
                 try:
@@ -156,7 +166,7 @@ class Workload:
     def _access_registers(self, replica: ReplicaEntry, write_share: float, rng: Random) -> None:
         known: dict[str, tuple[str, str]] = {}
         with self._probe.session(REQUEST_SECONDS) as session:
-            while not self._stop.wait(ACCESS_PAUSE):
+            while not self._stop.wait(ACCESS_PAUSE * self._pace):
                 key, version = rng.choice(REGISTERS), ""
                 access = Access(key)
                 if rng.random() < write_share:
@@ -200,8 +210,11 @@ class Workload:
         return found["data"]["value"], found["metadata"]["resourceVersion"]
 
     def _request_service(self, address: str) -> None:
-        while not self._stop.wait(SERVICE_PAUSE):
-            self._record_result("service", service_responds(address))
+        while not self._stop.wait(min(SERVICE_PAUSE * self._pace, SERVICE_PAUSE_MAX)):
+            start = system_stopwatch()
+            succeeded = service_responds(address)
+            self.service_calls.append(Call(start, system_stopwatch(), succeeded))
+            self._record_result("service", succeeded)
 
     def _record_result(self, kind: str, succeeded: bool) -> None:
         if not self._stop.is_set():

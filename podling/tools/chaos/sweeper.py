@@ -1,0 +1,122 @@
+"""Goes through the faults of a sweep: aims each, holds it, and waits for the recovery."""
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+
+from podling.aiokit.clock import system_stopwatch
+from podling.cluster.state.faults import CUT, ChaosError
+from podling.tools.chaos import connections
+from podling.tools.chaos.fault_verdict import FaultVerdict
+from podling.tools.chaos.schedule import Step
+from podling.tools.chaos.stage import Stage, wait_until
+from podling.tools.chaos.sweep import Case, Members
+from podling.tools.chaos.trial import Trial
+from podling.tools.chaos.witnesses import READY_SECONDS, Witnesses, wait_until_fine
+
+CHECK_SECONDS = 600.0
+"""More than all checks of a fault can take, apart from the time of evictions."""
+
+
+class Sweeper:
+    def __init__(self, stage: Stage, witnesses: Witnesses, say: Callable[[str], None]) -> None:
+        self._stage = stage
+        self._witnesses = witnesses
+        self._say = say
+
+    def play(self, cases: Sequence[Case]) -> Iterator[FaultVerdict]:
+        for number, case in enumerate(cases, 1):
+            progress = f"[{number}/{len(cases)}] "
+            try:
+                verdict = self._play(case, progress)
+            except ChaosError as error:
+                self._say(f"{progress}{case.name}")
+                verdict = FaultVerdict(case.name, "", not_judged=(str(error),))
+            for line in str(verdict), *verdict.violations, *verdict.not_judged:
+                self._say(" " * len(progress) + line)
+            yield verdict
+
+    def _play(self, case: Case, progress: str) -> FaultVerdict:
+        stage = self._stage
+        timings = self._witnesses.timings
+        members = self._aim(case)
+        if stage.unrecovered:
+            raise ChaosError("the cluster has not recovered from an earlier fault")
+        self._witnesses.api.avoid(members["replica"])
+        seconds = case.seconds(timings)
+        trial = Trial(self._witnesses, case.name)
+        with stage.broken(case.steps_for(members), 2 * seconds + CHECK_SECONDS) as (hits, impact):
+            began = system_stopwatch()
+            hit = "; ".join(hits)
+            if "replica" in case.placeholders and members["client"]:
+                hit += f" ({members['client'][0]} uses {members['replica'][0]})"
+            self._say(f"{progress}{case.name}: {hit}")
+            trial.begin(hit, impact)
+            trial.doubts += stage.skipped
+            if not case.is_brief:
+                trial.check(members["client"])
+            wait_until(began + seconds)
+            trial.end()
+        stage.recover(self._witnesses)
+        if not impact.has_quorum:
+            self._await_aftermath()
+        return trial.verdict(system_stopwatch(), stage.clients.service_calls)
+
+    def _await_aftermath(self) -> None:
+        """Give the controllers the time in which they could harm nodes after an outage."""
+        witnesses = self._witnesses
+        canaries = witnesses.canaries
+        name = canaries.new_name("change")
+
+        def check() -> str:
+            canaries.change(name)
+            late = [n for n in canaries.names if not canaries.has_seen(n, f"Service {name}")]
+            return witnesses.restore_canaries() or ", ".join(late)
+
+        if problem := wait_until_fine(check):
+            self._stage.unrecovered = f"a new Service does not work: {problem}"
+        wait_until(system_stopwatch() + witnesses.timings.node_monitor_grace_period)
+
+    def _aim(self, case: Case) -> Members:
+        """Choose a replica that a node uses, and a node that has a pod of the Service."""
+        stage = self._stage
+        candidates = stage.holders(case.role)
+        replica = max(candidates, key=lambda name: len(self._clients_of(name)))
+        peers = [name for name in stage.replicas if name != replica]
+        if "replica" in case.placeholders and stage.nodes and not self._clients_of(replica):
+            self._lead_node_to(replica, peers)
+        pods = Counter(self._witnesses.observer.view.web_nodes())
+        nodes = sorted(stage.nodes, key=lambda node: (not pods[node], pods[node]))
+        return {
+            "replica": [replica],
+            "peers": peers,
+            "leader": stage.holders("leader"),
+            "majority": [*peers, replica][: (len(stage.replicas) + 1) // 2],
+            "client": self._clients_of(replica)[:1],
+            "node": nodes[:1],
+            "neighbor": nodes[1:2],
+        }
+
+    def _clients_of(self, replica: str) -> list[str]:
+        stage = self._stage
+        return [
+            node
+            for node in stage.nodes
+            if (pid := stage.launcher.pid(node))
+            and connections.replica_of(pid, stage.cluster.replicas) == replica
+        ]
+
+    def _lead_node_to(self, replica: str, peers: Sequence[str]) -> None:
+        """Nodes stay where an earlier fault has sent them, so cut one from the other replicas."""
+        stage = self._stage
+
+        def check() -> str:
+            return "" if self._clients_of(replica) else f"no node could be led to {replica}"
+
+        if peers and not stage.unrecovered:
+            node = max(map(self._clients_of, peers), key=len)[:1] or stage.nodes[:1]
+            seconds = READY_SECONDS + self._witnesses.timings.node_monitor_grace_period
+            with stage.broken([Step(CUT, (*node, *peers))], seconds):
+                wait_until_fine(check, seconds)
+            stage.recover(self._witnesses)
+        if problem := check():
+            raise ChaosError(problem)
