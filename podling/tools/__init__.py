@@ -2,7 +2,7 @@
 
     explore/      `podling explore` searches for an operator's bugs
     drill/        `podling chaos drill` puts an application through faults
-    chaos/        `podling chaos run` checks the cluster itself under random faults
+    chaos/        `podling chaos run` checks the cluster itself under faults
     preview/      `podling preview` shows what a change would do
     ui/           `podling ui` serves the live page
     conformance/  `podling conformance` runs the conformance tests

@@ -6,7 +6,7 @@ import json
 import ssl
 from collections.abc import Iterator
 from http import HTTPStatus
-from typing import Protocol
+from typing import Any, Protocol
 
 import grpc
 
@@ -70,7 +70,8 @@ class GrpcDoor:
         files = layout.certificate("ca"), layout.key(ADMIN), layout.certificate(ADMIN)
         tls = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))
         self._channel = grpc.secure_channel(address, tls, CHANNEL_OPTIONS)
-        self._objects = ObjectsStub(self._channel)
+        # The stub works with either kind of channel, but its types describe only asyncio's.
+        self._objects: Any = ObjectsStub(self._channel)  # type: ignore[arg-type]
         self._kind = pb.Kind(api_version=kind.api_version, kind=kind.kind)
         self._namespace = namespace
 

@@ -124,10 +124,13 @@ class Stage:
         generation = witnesses.counter.acknowledged + 1
         problem = wait_until_fine(self._problem, RECOVERY_SECONDS)
         self.recovery_seconds = max(self.recovery_seconds, system_stopwatch() - healed)
-        self.unrecovered = problem or wait_until_fine(
-            lambda: witnesses.restore_canaries() or witnesses.late_clients(generation),
-            RECOVERY_SECONDS,
-        )
+        polls = witnesses.observer.polls
+
+        def check() -> str:
+            late = witnesses.restore_canaries() or witnesses.late_clients(generation)
+            return late if witnesses.observer.polls > polls else "the nodes cannot be listed"
+
+        self.unrecovered = problem or wait_until_fine(check, RECOVERY_SECONDS)
 
     def holders(self, role: str) -> list[str]:
         """Return the replicas that have a role. Where nobody can have it, any will do."""

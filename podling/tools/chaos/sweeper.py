@@ -25,7 +25,7 @@ class Sweeper:
 
     def play(self, cases: Sequence[Case]) -> Iterator[FaultVerdict]:
         for number, case in enumerate(cases, 1):
-            progress = f"[{number}/{len(cases)}] "
+            progress = f"[{number:{len(str(len(cases)))}}/{len(cases)}] "
             try:
                 verdict = self._play(case, progress)
             except ChaosError as error:

@@ -113,6 +113,7 @@ class Witnesses:
                 jobs.append(partial(self.counter.read, client, door))
                 jobs.append(partial(self.counter.watch, client, door))
             pool = undo.enter_context(ThreadPoolExecutor(len(jobs)))
+            undo.callback(problem_of, self._delete_definition)  # This wakes the watches.
             undo.callback(stop.set)
             started = [pool.submit(job, stop) for job in jobs]
             self._start_canaries()

@@ -3,6 +3,7 @@
 import itertools
 from dataclasses import replace
 
+from podling.tools.chaos.fault_verdict import FaultVerdict
 from podling.tools.chaos.verdict import INITIAL, Access, Traffic, Verdict, check
 from podling.tools.simulate.checkers.histories import Recorder
 
@@ -56,3 +57,28 @@ def test_only_broken_promises_fail_a_run():
         failed = replace(passed, **change)
         assert not failed and text in failed.to_json()["violations"][0]
         assert "FAILED; repeat with: --seconds 60 --seed 7" in str(failed)
+
+
+def verdict_of(*during, sweep):
+    calm = Traffic(100, 0, 0.1)
+    return Verdict(
+        7, 60, (), (), 10, (), True, "", calm, calm, None, 2.0, during=during, sweep=sweep
+    )
+
+
+def test_harm_during_a_fault_fails_a_run_that_has_recovered():
+    harmful = FaultVerdict("b", "hit", violations=("x lost a pod",), not_judged=("starved",))
+    found = verdict_of(FaultVerdict("a", "hit", 10, 1.5, 0.0), harmful, sweep=True)
+    assert not found and found.violations == ("b: x lost a pod",)
+    assert [each["result"] for each in found.to_json()["during"]] == ["passed", "failed"]
+    assert str(found).startswith("a  passed      longest outage: API 1.5s, Service 0.0s\n")
+    assert str(found).endswith("\nFAILED; repeat with: --only b")
+
+
+def test_a_fault_that_was_not_judged_is_never_called_passed():
+    starved = FaultVerdict("a", "hit", not_judged=("starved",))
+    for sweep in False, True:
+        found = verdict_of(starved, sweep=sweep)
+        assert "passed" not in str(found) and "not judged: a: starved" in str(found)
+        assert "no violation, but 1 of 1 faults were not judged" in str(found)
+        assert bool(found) is not sweep
