@@ -85,6 +85,7 @@ class MachineSweep:
 
     def play(self, name, fault):
         own, other = self._aim(fault)
+        self._expose(own, fault)
         hit = [own, other] if "quorum" in fault.hits else [own]
         impact = Impact(
             has_quorum="quorum" not in fault.hits,
@@ -141,6 +142,17 @@ class MachineSweep:
             self.recover()
         ordered.remove(self._home)
         return ordered if fault.on_leader else ordered[::-1]
+
+    def _expose(self, machine, fault):
+        """Undo what earlier faults have moved away from the machine."""
+        node = f"node-{machine.name}"
+        if "replica-" in fault.command:  # A node begins with its own machine's replica.
+            machine(f"podling chaos restart {node}-process")
+            self.witnesses.canaries.replace(node)
+        if "node" in fault.hits and node not in self.witnesses.observer.view.web_nodes():
+            machine(f"podling kubectl -n {NAMESPACE} delete pods -l app=web")
+            machine(f"podling kubectl -n {NAMESPACE} rollout status deployment/web")
+        self.recover()
 
     def _pids(self):
         running = [each.pid for each in self._machines if each.pid]

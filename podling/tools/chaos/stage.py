@@ -138,7 +138,13 @@ class Stage:
             return self.replicas
         if role == "follower":
             return sorted(set(self.replicas) - set(self.holders("leader")))
-        return [self._targets.resolve(role).name]
+
+        def holder() -> str:
+            with contextlib.suppress(ChaosError):  # There may be an election.
+                return self._targets.resolve(role).name
+            return ""
+
+        return [Deadline(RECOVERY_SECONDS).wait_for(holder, lambda: f"the {role}", POLL_SECONDS)]
 
     def _site(self) -> Site:
         shared = replace(

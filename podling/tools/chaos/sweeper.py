@@ -5,7 +5,9 @@ from collections.abc import Callable, Iterator, Sequence
 
 from podling.aiokit.clock import system_stopwatch
 from podling.cluster.state.faults import CUT, ChaosError
+from podling.cluster.waiting import WaitTimeout
 from podling.tools.chaos import connections
+from podling.tools.chaos.canaries import CHANGES
 from podling.tools.chaos.fault_verdict import FaultVerdict
 from podling.tools.chaos.schedule import Step
 from podling.tools.chaos.stage import Stage, wait_until
@@ -28,7 +30,7 @@ class Sweeper:
             progress = f"[{number:{len(str(len(cases)))}}/{len(cases)}] "
             try:
                 verdict = self._play(case, progress)
-            except ChaosError as error:
+            except (ChaosError, WaitTimeout) as error:
                 self._say(f"{progress}{case.name}")
                 verdict = FaultVerdict(case.name, "", not_judged=(str(error),))
             for line in str(verdict), *verdict.violations, *verdict.not_judged:
@@ -38,9 +40,11 @@ class Sweeper:
     def _play(self, case: Case, progress: str) -> FaultVerdict:
         stage = self._stage
         timings = self._witnesses.timings
-        members = self._aim(case)
         if stage.unrecovered:
             raise ChaosError("the cluster has not recovered from an earlier fault")
+        members = self._aim(case)
+        if problem := stage.unrecovered or wait_until_fine(self._witnesses.restore_canaries):
+            raise ChaosError(f"before the fault, {problem}")
         self._witnesses.api.avoid(members["replica"])
         seconds = case.seconds(timings)
         trial = Trial(self._witnesses, case.name)
@@ -57,23 +61,28 @@ class Sweeper:
             wait_until(began + seconds)
             trial.end()
         stage.recover(self._witnesses)
-        if not impact.has_quorum:
+        if not impact.has_quorum and not stage.unrecovered:
             self._await_aftermath()
         return trial.verdict(system_stopwatch(), stage.clients.service_calls)
 
     def _await_aftermath(self) -> None:
-        """Give the controllers the time in which they could harm nodes after an outage."""
+        """Wait until the controllers work again, and have had the time to harm a node."""
         witnesses = self._witnesses
         canaries = witnesses.canaries
         name = canaries.new_name("change")
 
         def check() -> str:
             canaries.change(name)
-            late = [n for n in canaries.names if not canaries.has_seen(n, f"Service {name}")]
+            late = [
+                f"a {what} change did not reach {node}"
+                for node in canaries.names
+                for what in CHANGES
+                if not canaries.has_seen(node, f"{what} {name}")
+            ]
             return witnesses.restore_canaries() or ", ".join(late)
 
-        if problem := wait_until_fine(check):
-            self._stage.unrecovered = f"a new Service does not work: {problem}"
+        seconds = READY_SECONDS + witnesses.timings.volume_delay
+        self._stage.unrecovered = wait_until_fine(check, seconds)
         wait_until(system_stopwatch() + witnesses.timings.node_monitor_grace_period)
 
     def _aim(self, case: Case) -> Members:
@@ -112,7 +121,7 @@ class Sweeper:
         def check() -> str:
             return "" if self._clients_of(replica) else f"no node could be led to {replica}"
 
-        if peers and not stage.unrecovered:
+        if peers:
             node = max(map(self._clients_of, peers), key=len)[:1] or stage.nodes[:1]
             seconds = READY_SECONDS + self._witnesses.timings.node_monitor_grace_period
             with stage.broken([Step(CUT, (*node, *peers))], seconds):
