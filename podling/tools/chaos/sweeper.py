@@ -43,7 +43,7 @@ class Sweeper:
         if stage.unrecovered:
             raise ChaosError("the cluster has not recovered from an earlier fault")
         members = self._aim(case)
-        if problem := stage.unrecovered or wait_until_fine(self._witnesses.restore_canaries):
+        if problem := wait_until_fine(self._witnesses.restore_canaries):
             raise ChaosError(f"before the fault, {problem}")
         self._witnesses.api.avoid(members["replica"])
         seconds = case.seconds(timings)
@@ -127,5 +127,5 @@ class Sweeper:
             with stage.broken([Step(CUT, (*node, *peers))], seconds):
                 wait_until_fine(check, seconds)
             stage.recover(self._witnesses)
-        if problem := check():
+        if problem := stage.unrecovered or check():
             raise ChaosError(problem)
