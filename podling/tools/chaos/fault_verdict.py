@@ -1,5 +1,6 @@
 """The verdict on one fault: what was wrong while it lasted, and whether that counts. No I/O."""
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
@@ -101,9 +102,8 @@ class FaultVerdict:
 
 def table(verdicts: Sequence[FaultVerdict]) -> list[str]:
     width = max((len(each.name) for each in verdicts), default=0)
-    lines = []
-    for each in verdicts:
-        lines.append(f"{each.name:<{width}}  {each}")
-        if each.unchecked:
-            lines.append(f"  it ended before these checks: {', '.join(each.unchecked)}")
+    lines = [f"{each.name:<{width}}  {each}" for each in verdicts]
+    if counts := Counter(name for each in verdicts for name in each.unchecked):
+        listed = ", ".join(f"{name} ({count})" for name, count in counts.items())
+        lines.append(f"checks for which faults were too short, unlike those of --sweep: {listed}")
     return [*lines, ""] if lines else []

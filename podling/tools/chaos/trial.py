@@ -70,12 +70,16 @@ class Trial:
     def check(self, preferred: Collection[str] = ()) -> None:
         """Return when all is checked, or after `end`. A container crashes on a `preferred` node."""
         node = min(self._with_canary, key=lambda each: each not in preferred, default="")
+        witnesses = self._witnesses
+        generation = witnesses.counter.acknowledged + 2  # One write may be older than the fault.
         if self._impact.has_quorum:
             self._check_heartbeats()
             self._check_changes()
         if node:
             self._check_restart(node)
         if self._impact.has_quorum:
+            shared = [witnesses.site.shared]
+            self.expect({"clients": partial(witnesses.late_clients, generation, shared)})
             self._check_pods(node)
 
     def end(self) -> None:
@@ -169,10 +173,7 @@ class Trial:
             late = [n for n in nodes if not self._canaries.has_seen(n, f"{what} {name}")]
             return _naming(f"a {what} change did not reach", late)
 
-        generation = witnesses.counter.acknowledged + 2  # One write may be older than the fault.
-        checks = {"clients": partial(witnesses.late_clients, generation, [witnesses.site.shared])}
-        if self._with_canary:
-            checks |= {what: partial(check, what) for what in CHANGES}
+        checks = {what: partial(check, what) for what in CHANGES if self._with_canary}
         # The Service's pods may all have been on a node that was hit.
         eviction = witnesses.timings.default_toleration if self._impact.nodes else 0.0
         self.expect(checks, max(witnesses.timings.volume_delay, eviction))

@@ -75,6 +75,11 @@ def test_harm_during_a_fault_fails_a_run_that_has_recovered():
     assert str(found).endswith("\nFAILED; repeat with: --only b")
 
 
+def test_the_report_counts_the_checks_that_faults_have_cut_short():
+    short = [FaultVerdict("a", "hit", unchecked=names) for names in (("DNS", "restart"), ("DNS",))]
+    assert ": DNS (2), restart (1)\n" in str(verdict_of(*short, sweep=False))
+
+
 def test_a_fault_that_was_not_judged_is_never_called_passed():
     starved = FaultVerdict("a", "hit", not_judged=("starved",))
     for sweep in False, True:
