@@ -26,6 +26,8 @@ class Case:
     role: str = "follower"
     """The role that `replica` has."""
     is_brief: bool = False
+    flickers: bool = False
+    """Whether it comes several times, each too short for an election."""
 
     @property
     def placeholders(self) -> set[str]:
@@ -33,6 +35,8 @@ class Case:
 
     def seconds(self, timings: Timings) -> float:
         """Return the least time for which the fault is held."""
+        if self.flickers:
+            return timings.election_timeout / 2
         if self.is_brief:
             return BRIEF_SHARE * timings.renew_deadline
         seconds = timings.node_monitor_grace_period + timings.default_toleration
@@ -76,6 +80,7 @@ CASES = (
     ),
     Case("cut-leader-one-way", (_step(CUT, "replica", "peers", one_way=True),), "leader"),
     Case("cut-follower-from-leader", (_step(CUT, "replica", "leader"),)),
+    Case("short-cuts-of-leader", (_step(CUT, "leader", "replica"),), is_brief=True, flickers=True),
     Case("kill-api-server", (_step(KILL, "replica-process"),), "controllers"),
     Case("pause-api-server", (_step(PAUSE, "replica-process"),), "controllers"),
     Case("short-quorum-loss", (_step(PAUSE, "majority-store"),), "controllers", is_brief=True),

@@ -15,6 +15,7 @@ from podling.tools.chaos.sweep import Case, Members
 from podling.tools.chaos.trial import Trial
 from podling.tools.chaos.witnesses import READY_SECONDS, Witnesses, wait_until_fine
 
+FLICKERS = 3
 CHECK_SECONDS = 600.0
 """More than all checks of a fault can take, apart from the time of evictions."""
 
@@ -60,10 +61,23 @@ class Sweeper:
                 trial.check(members["client"])
             wait_until(began + seconds)
             trial.end()
+        if case.flickers:
+            self._repeat(case.steps_for(members), seconds, trial.start)
         stage.recover(self._witnesses)
         if not impact.has_quorum and not stage.unrecovered:
             self._await_aftermath()
         return trial.verdict(system_stopwatch(), stage.clients.service_calls)
+
+    def _repeat(self, steps: Sequence[Step], seconds: float, start: float) -> None:
+        """Repeat a fault at other moments between two renewals, so that one may lose a renewal."""
+        timings = self._witnesses.timings
+        period = timings.node_monitor_grace_period
+        period += timings.node_lease_renew_interval * (1 + 1 / FLICKERS)
+        for number in range(1, FLICKERS):
+            wait_until(start + number * period)
+            with self._stage.broken(steps, seconds):
+                wait_until(system_stopwatch() + seconds)
+        wait_until(start + FLICKERS * period)
 
     def _await_aftermath(self) -> None:
         """Wait until the controllers work again, and have had the time to harm a node."""
