@@ -63,7 +63,7 @@ class NodeLease:
             try:
                 if wanted():
                     async with asyncio.timeout(self._duration):
-                        self._lease = await self._renew_anywhere(node_uid)
+                        self._lease = await self._renew_insistently(node_uid)
             except (ApiError, TransportError, TimeoutError) as error:
                 why = str(error) or "no API server answered in time"
                 log.warning("cannot renew the lease of node %s: %s", self._node_name, why)
@@ -74,11 +74,34 @@ class NodeLease:
                 now = loop.time() - self._offset
                 await asyncio.sleep(next_beat(now, self._interval) - now)
 
-    async def _renew_anywhere(self, node_uid: str) -> Object:
+    async def _renew_insistently(self, node_uid: str) -> Object:
+        """Send another renewal in each interval, until one of them has a result.
+
+        A write that is lost between two replicas gets no answer for longer than the grace period.
+        Earlier renewals are not cancelled, or none would succeed while the store is slow.
+        """
+        outcome: asyncio.Future[Object | Exception] = asyncio.get_running_loop().create_future()
+
+        async def attempt() -> None:
+            result = await self._try(node_uid)
+            if isinstance(result, TransportError):  # A move to another server aborts requests.
+                result = await self._try(node_uid)
+            if not outcome.done():
+                outcome.set_result(result)
+
+        async with TaskSet("node-lease") as attempts:
+            while not outcome.done():
+                attempts.spawn(attempt(), name="attempt")
+                await asyncio.wait([outcome], timeout=self._interval)
+        if isinstance(result := outcome.result(), Exception):
+            raise result
+        return result
+
+    async def _try(self, node_uid: str) -> Object | Exception:
         try:
             return await self._renew(node_uid)
-        except TransportError:  # A move to another API server aborts the request.
-            return await self._renew(node_uid)
+        except (ApiError, TransportError, TimeoutError) as error:
+            return error
 
     async def _renew(self, node_uid: str) -> Object:
         try:

@@ -106,5 +106,20 @@ async def test_a_renewal_that_is_aborted_or_late_does_not_wait_for_the_next_beat
     tap.delay = 1.25
     await asyncio.sleep(2)
     await lease.stop()
-    assert tap.times("PUT") == [1, 1, 2, 3.25]
+    assert tap.times("PUT") == [1, 1, 2, 3, 3.25]
     assert results == [True] * 3
+
+
+@in_virtual_time
+async def test_a_renewal_that_gets_no_answer_does_not_hold_up_the_next() -> None:
+    tap = Tap()
+    tap.answers = {"POST": dict, "PUT": dict}
+    results = []
+    timings = {"duration": 4, "interval": 1, "offset": 0}
+    lease = NodeLease(tap.client, "n", lambda: 0, **timings, on_result=results.append)
+    await lease.start("u", lambda: True)
+    for tap.delay in (0, 60, 0):
+        await asyncio.sleep(0.75)
+    await lease.stop()
+    assert results == [True, True]
+    assert len(asyncio.all_tasks()) == 1
