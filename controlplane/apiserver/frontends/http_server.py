@@ -7,6 +7,7 @@ that serves it is canceled.
 """
 
 import asyncio
+import contextlib
 import socket
 import ssl
 from collections.abc import Awaitable, Callable, Mapping
@@ -391,5 +392,6 @@ async def _stream(
     await response.stream(sink)
     sink.flush()
     if not sink.aborted:
-        await answer.write_eof()
+        with contextlib.suppress(ConnectionError):  # The client left as the stream ended.
+            await answer.write_eof()
     return answer
