@@ -17,10 +17,10 @@ from podling.aiokit.cluster_clock import ClusterClock
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.reconciler import DONE, Reconciler, Result
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.planning import resize
+from podling.node.kubelet.planning import resize, static_pod
 
 log = logging.getLogger(__name__)
 
@@ -162,7 +162,19 @@ class StatusManager:
             report.pod = meta.newer(report.pod, pod)
 
 
+def _is_outdated(report: _Report) -> bool:
+    """Whether the status was made before its worker saw that the pod has a final phase.
+
+    Only a static pod can run again after that.
+    """
+    if not pod_state.is_finished(report.pod) or static_pod.is_mirror(report.pod):
+        return False
+    return bool(report.status.get("phase") != report.pod["status"]["phase"])
+
+
 def _needs_write(report: _Report) -> bool:
+    if _is_outdated(report):
+        return False
     if report.written == report.status and report.answered == report.pod.get("status"):
         return False
     return bool(patch_of(report.pod, report.status))

@@ -7,6 +7,7 @@ from random import Random
 import pytest
 
 from podling.kube import kinds
+from podling.kube.objects import meta
 from podling.node.kubelet.pods.status_manager import StatusManager, patch_of
 from tests.node.kubelet.builders import pod
 from tests.node.kubelet.virtual_node import ApiWire, assert_backs_off, on_virtual_node
@@ -166,3 +167,13 @@ def test_conditions_keep_their_places_and_those_of_a_finished_resize_go():
     assert patch_of({"status": {"conditions": old}}, {"conditions": [new, busy, changed]}) == {
         "conditions": [changed, old[2], busy, old[4], new]
     }
+
+
+@pytest.mark.parametrize(("notes", "phase"), [({}, "Failed"), ({meta.MIRROR: "a"}, "Pending")])
+@on_virtual_node
+async def test_only_a_mirror_pod_ever_leaves_a_final_phase(node, notes, phase):
+    async with reporting(node) as (manager, _, _):
+        failed = await set_status(node, FAILED)
+        failed["metadata"]["annotations"] = notes
+        manager.publish(failed, {"phase": "Pending"})
+    assert (await node.status())["phase"] == phase
