@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from tests import abilities
 from tests.e2e.test_chaos import leftovers
 
 pytestmark = pytest.mark.e2e
@@ -19,6 +20,7 @@ TELLING = (
 
 @pytest.mark.ci
 @pytest.mark.timeout(600)
+@abilities.needs(abilities.PRIVATE_MOUNTS)
 @pytest.mark.podling(fresh=True, replicas=3, nodes=2)
 def test_a_fault_harms_only_what_it_hits(podling_cluster):
     verdict = podling_cluster.chaos.sweep(*TELLING, say=print)
@@ -31,6 +33,7 @@ def test_a_fault_harms_only_what_it_hits(podling_cluster):
 
 
 @pytest.mark.release
+@abilities.needs(abilities.PRIVATE_MOUNTS)
 @pytest.mark.podling(fresh=True, replicas=1, nodes=2)
 def test_a_sweep_sees_what_else_breaks_during_a_fault(podling_cluster):
     cluster = podling_cluster

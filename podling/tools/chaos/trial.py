@@ -147,7 +147,8 @@ class Trial:
         return not problems
 
     def _check_heartbeats(self) -> None:
-        seen: dict[str, set[str]] = {n: set() for n in self._spared if n in self._canaries.names}
+        real = self._witnesses.site.nodes
+        seen: dict[str, set[str]] = {node: set() for node in self._spared if node in real}
 
         def silent() -> list[str]:
             return [node for node, times in seen.items() if len(times) <= RENEWALS]
