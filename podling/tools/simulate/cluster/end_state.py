@@ -7,11 +7,19 @@ out.
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
+from podling.controlplane.controllers.services.selected_pods import TRIGGER_TIME
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 IGNORED = frozenset(
-    {"managedFields", "generation", "observedGeneration", "allocatable", "lastScaleTime"}
+    {
+        "managedFields",
+        "generation",
+        "observedGeneration",
+        "allocatable",
+        "lastScaleTime",
+        TRIGGER_TIME,
+    }
 )
 """Fields that are not compared, including everything nested in them."""
 COMPARED_TEXTS = frozenset({
