@@ -143,9 +143,12 @@ def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> It
         yield _stopped(host.stopped)
     explained = set(map(member_of, (*host.stopped, *host.restarting, *host.paused)))
     hit = {end for fault in host.faults for end in (fault.target, fault.peer)}
-    # Without a quorum, the healthy replicas do not serve either.
+    is_leader_hit = any(each.role == "leader" and each.name in hit for each in seen.replicas)
+    # Without a quorum, or with a faulty leader, the healthy replicas do not serve either.
     if serving or (explained | hit).isdisjoint(replica.name for replica in seen.replicas):
         for replica in seen.replicas:
+            if is_leader_hit and replica.name not in hit:
+                continue
             if replica.name not in explained and replica.error:
                 logs = f"{seen.directory}/logs/{replica.name}*.log"
                 yield f"{replica.name} does not serve: {replica.error}; see {logs}"

@@ -69,6 +69,11 @@ def test_the_healthy_replica_is_not_blamed_for_a_lost_quorum():
     assert "no quorum" in found and "replica-3" not in found and "node" not in found
 
 
+def test_followers_are_not_blamed_for_a_fault_of_their_leader():
+    (found,) = problems(failing="23", role="leader", faults=cut("replica-1"))
+    assert found.startswith("a fault is in force")
+
+
 def test_each_replica_gives_its_error_if_nothing_explains_a_lost_quorum():
     assert str(problems(UNLISTED, "123", stopped=("node-1",))).count("does not serve") == 3
 
