@@ -230,6 +230,21 @@ def test_a_run_passes_and_cleans_up_also_when_interrupted(podling_cluster):
 
 
 @pytest.mark.release
+def test_a_run_removes_what_a_killed_one_has_left(podling):
+    podling("up", "--replicas", "1", "--nodes", "1")
+    podling("kubectl", "create", "namespace", "copy")
+    podling("kubectl", "label", "namespace", "copy", "podling.io/chaos-run=another")
+    options = "chaos", "run", "--only", "slow-disk-leader"
+    with subprocess.Popen([PODLING, "--dir", podling.root, *options]) as run:
+        eventually(lambda: "counters" in podling("kubectl", "get", "crds"), 60, lambda: "the kind")
+        run.kill()
+    podling("chaos", "heal")
+    assert "which an earlier run has left" in podling(*options)
+    left = podling("kubectl", "get", "namespaces,crds")
+    assert "chaos" not in left and "copy" in left
+
+
+@pytest.mark.release
 def test_a_run_detects_an_injected_bug_in_a_cluster_of_its_own(podling):
     options = f"--inject stale-read --seconds 6 --seed {CUTS_THE_LEADER} -o json".split()
     printed = podling("chaos", "run", *options, fails=True)

@@ -26,12 +26,16 @@ RETRY_PAUSE = 0.1
 ACCOUNT = "reader"
 
 
+def kind_of(namespace: str) -> Kind:
+    return Kind(f"{namespace}.podling.io", "v1", "Counter", "counters", True)
+
+
 class Counter:
     """`write`, `read` and `watch` each run in a thread until `stop` is set."""
 
     def __init__(self, namespace: str) -> None:
         self._namespace = namespace
-        self.kind = Kind(f"{namespace}.podling.io", "v1", "Counter", "counters", True)
+        self.kind = kind_of(namespace)
         self.acknowledged = 0
         """The generation of the last write that succeeded."""
         self.writes: list[Call] = []

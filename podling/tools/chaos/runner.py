@@ -72,7 +72,7 @@ def run_sweep(launcher: LocalCluster, only: Sequence[str], say: Callable[[str], 
         seconds = sum(case.seconds(PROFILES[cluster.timings]) for case in cases)
         # Each fault gets about the same number of requests, however long it is held.
         stage = Stage(launcher, 0, say, pace=2 * seconds / len(cases))
-        say(f"a sweep of {len(cases)} fault(s), which takes over {seconds / 60:.1f} minutes")
+        say(f"sweeping {len(cases)} of {len(sweep.chosen(()))} faults, for over {seconds:.0f}s")
         found = _judge(stage, lambda witnesses: list(Sweeper(stage, witnesses, say).play(cases)))
     names = tuple(case.name for case in cases)
     return replace(found, schedule=names, sweep=True, unchecked=(*found.unchecked, *notes))

@@ -30,7 +30,7 @@ from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking.fork_client import ForkClient
 from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.machine_ports import MachinePorts
-from podling.tools.chaos import impact, schedule, verdict, workload
+from podling.tools.chaos import counter, impact, schedule, verdict, workload
 from podling.tools.chaos.impact import Impact
 from podling.tools.chaos.witnesses import (
     Site,
@@ -46,6 +46,8 @@ GRACE_SECONDS = 10.0
 """How much later than planned a fault ends by itself, in case this process is killed."""
 PODS_MAX = 3
 IMAGE = "podling-chaos-web"
+LABEL = "podling.io/chaos-run"
+"""Marks the namespace of a run. Its value is the name, so that a copy does not count."""
 
 Result = TypeVar("Result")
 
@@ -87,6 +89,7 @@ class Stage:
     @contextlib.contextmanager
     def set_up(self) -> Iterator[Witnesses]:
         """Create the workload and start its witnesses, and remove both however the run ends."""
+        self._remove_leftovers()
         self._warn_of_bare_pods()
         witnesses = Witnesses(self._site(), self._namespace)
         with self._objects(), witnesses.running():
@@ -163,6 +166,18 @@ class Stage:
     def _crash(self, node: str, container: str) -> None:
         Signals(self.launcher).kill(Target("a canary", node=node, containers=(container,)))
 
+    def _remove_leftovers(self) -> None:
+        """Remove the objects of runs that were killed. Only one run uses a cluster at a time."""
+        for each in self._request("GET", f"{kinds.NAMESPACE.path()}?labelSelector={LABEL}")[
+            "items"
+        ]:
+            if (name := meta.name(each)) == meta.labels(each)[LABEL]:
+                self._say(f"removing the namespace {name}, which an earlier run has left")
+                definition = counter.kind_of(name).resource
+                with contextlib.suppress(ProbeError):  # That run may not have got so far.
+                    self._request("DELETE", kinds.CUSTOM_RESOURCE_DEFINITION.path("", definition))
+                self._delete_namespace(name)
+
     def _warn_of_bare_pods(self) -> None:
         pods = self._request("GET", kinds.POD.path())["items"]
         if bare := [
@@ -209,9 +224,10 @@ class Stage:
             if self._pods:  # A mapped image is never pulled.
                 images.add(IMAGE, (sys.executable, "-I", "-S", "-c", workload.SERVER))
                 undo.callback(images.remove, IMAGE)
-            undo.callback(self._delete_namespace)
+            undo.callback(self._delete_namespace, namespace)
+            metadata = {"name": namespace, "labels": {LABEL: namespace}}
             try:
-                self._request("POST", kinds.NAMESPACE.path(), {"metadata": {"name": namespace}})
+                self._request("POST", kinds.NAMESPACE.path(), {"metadata": metadata})
                 for key in workload.REGISTERS:
                     self._request("POST", kinds.CONFIG_MAP.path(namespace), workload.register(key))
                 if self._pods:
@@ -227,8 +243,8 @@ class Stage:
                 raise ChaosError(f"the workload did not start: {problem}")
             yield
 
-    def _delete_namespace(self) -> None:
-        path = kinds.NAMESPACE.path("", self._namespace)
+    def _delete_namespace(self, name: str) -> None:
+        path = kinds.NAMESPACE.path("", name)
 
         def is_gone() -> bool:
             try:
@@ -241,7 +257,7 @@ class Stage:
         try:
             Deadline(CLEANUP_SECONDS).wait_for(is_gone, str, POLL_SECONDS)
         except WaitTimeout:
-            self._say(f"the namespace {self._namespace} could not be removed; delete it later")
+            self._say(f"the namespace {name} could not be removed; delete it later")
 
     def _problem(self) -> str:
         try:
