@@ -16,6 +16,7 @@ from podling.launcher.chaos import Chaos, ChaosError
 from podling.launcher.fault_board import FaultBoard
 from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.status import STATE_PATH, observe
+from tests.e2e.chaos_leftovers import leftovers
 from tests.e2e.shell import PODLING, Shell
 from tests.waiting import eventually
 
@@ -199,12 +200,6 @@ def test_an_in_memory_cluster_has_only_api_faults(podling):
     assert chaos.heal(first.target) == (first,)
     assert chaos.heal() == (second,)
     assert chaos.list() == ()
-
-
-def leftovers(cluster):
-    namespaces = cluster.api.request("GET", kinds.NAMESPACE.path())["items"]
-    names = [each["metadata"]["name"] for each in namespaces]
-    return [*cluster.chaos.list(), *(name for name in names if "chaos" in name)]
 
 
 @pytest.mark.release

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests import abilities
-from tests.e2e.test_chaos import leftovers
+from tests.e2e.chaos_leftovers import leftovers
 
 pytestmark = pytest.mark.e2e
 

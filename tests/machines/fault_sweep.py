@@ -28,7 +28,7 @@ from podling.tools.chaos.trial import Trial
 from podling.tools.chaos.witnesses import Site, Witnesses, wait_until_fine
 from tests.machines.guarded_shop import GuardedShop
 from tests.machines.lan import Lan
-from tests.machines.test_faults import leader_first
+from tests.machines.leaders import leader_first
 
 NAMESPACE = "sweep"
 

@@ -5,9 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import podling
-from podling.cluster.waiting import wait_for
 from podling.controlplane.store.machine import commands
 from tests.machines.lan import USER, Lan, Machine, join_line
+from tests.machines.leaders import leader_first
 from tests.machines.register import Register
 from tests.machines.removal import wait_until_locked_out
 from tests.machines.workload import Workload
@@ -19,17 +19,6 @@ pytestmark = pytest.mark.timeout(900)
 @pytest.fixture
 def three(lan: Lan) -> list[Machine]:
     return lan.cluster("both", "both")
-
-
-def leader_first(machines: list[Machine]) -> list[Machine]:
-    machines[0].wait_until_well()
-
-    def leaders() -> list[str]:
-        answering = [each for each in machines[0].status()["machines"] if each["report"]]
-        return [m["machine"]["name"] for m in answering if m["report"]["store"] == "leader"]
-
-    found = wait_for(leaders, 90, lambda: "a leader")
-    return sorted(machines, key=lambda each: each.name not in found)
 
 
 @pytest.mark.release

@@ -10,92 +10,15 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from aiohttp import web
 
 from podling.aiokit.tasks import TaskSet
 from podling.kube.client.http_transport import HttpTransport, HttpTransportConfig
 from podling.kube.client.transport import HttpRequest, TransportError
 from tests.kube.authority import Authority
+from tests.kube.echo_server import GET, GONE, POST, WATCH, Server, ask, serving
 from tests.waiting import until
 
 CONFIG = HttpTransportConfig(connect_timeout=0.3, probe_interval=0.1, probe_timeout=0.2)
-GET = HttpRequest("GET", "/echo")
-POST = HttpRequest("POST", "/echo", body=b"{}")
-WATCH = HttpRequest("GET", "/watch")
-GONE = "http://127.0.0.1:1"
-"""Where nobody listens, ever: no port 1 is given to who asks for any."""
-
-
-class Server:
-    """Answers /echo and /watch; can freeze (accept bytes, answer nothing), refuse and break."""
-
-    def __init__(self, name: str) -> None:
-        self.name = name
-        self.url = ""
-        self.frozen = asyncio.Event()
-        self.ready = True
-        self.break_next = False
-        self.calls: list[str] = []
-        self.peers: set[object] = set()
-        self.open_streams = 0
-        self._feeds: list[asyncio.Queue[bytes]] = []
-
-    def application(self) -> web.Application:
-        application = web.Application()
-        application.router.add_route("*", "/echo", self._echo)
-        application.router.add_get("/watch", self._watch)
-        application.router.add_get("/livez", self._echo)
-        application.router.add_get("/readyz", self._echo)
-        return application
-
-    def tell(self, piece: bytes) -> None:
-        for feed in self._feeds:
-            feed.put_nowait(piece)
-
-    async def _echo(self, request: web.Request) -> web.Response:
-        self.calls.append(f"{request.method} {request.path_qs}")
-        self.peers.add(request.transport.get_extra_info("peername") if request.transport else None)
-        if self.frozen.is_set():
-            await asyncio.sleep(30)
-        if self.break_next and request.transport is not None:
-            self.break_next = False
-            request.transport.abort()
-        if not self.ready:
-            return web.Response(status=503, text="not ready")
-        peer = request.get_extra_info("peercert") or {}
-        return web.json_response(
-            {"server": self.name, "peer": str(peer.get("subject", "")), "q": dict(request.query)}
-        )
-
-    async def _watch(self, request: web.Request) -> web.StreamResponse:
-        response = web.StreamResponse()
-        await response.prepare(request)
-        feed: asyncio.Queue[bytes] = asyncio.Queue()
-        self._feeds.append(feed)
-        self.open_streams += 1
-        try:
-            while piece := await feed.get():
-                await response.write(piece)
-        finally:
-            self.open_streams -= 1
-        return response
-
-
-@asynccontextmanager
-async def serving(name: str, tls: ssl.SSLContext | None = None) -> AsyncIterator[Server]:
-    server = Server(name)
-    runner = web.AppRunner(
-        server.application(), handler_cancellation=True, shutdown_timeout=0.1, access_log=None
-    )
-    await runner.setup()
-    site = web.TCPSite(runner, "127.0.0.1", 0, ssl_context=tls)
-    await site.start()
-    host, port = runner.addresses[0][:2]
-    server.url = f"{'https' if tls else 'http'}://{host}:{port}"
-    try:
-        yield server
-    finally:
-        await runner.cleanup()
 
 
 @asynccontextmanager
@@ -108,12 +31,6 @@ async def talking(
         yield transport
     finally:
         await transport.close()
-
-
-async def ask(transport: HttpTransport, request: HttpRequest = GET, timeout: float = 15) -> str:
-    response = await transport.request(request, timeout=timeout)
-    assert response.status == 200
-    return response.body.decode()
 
 
 async def test_it_carries_method_query_and_body_and_keeps_its_connection() -> None:

@@ -13,7 +13,7 @@ from podling.kube.client.transport import HttpRequest, TransportError
 from podling.kube.replicas.choice import Pace
 from podling.kube.replicas.transport import ReplicaTransport
 from tests.kube.authority import Authority
-from tests.kube.client.test_http_transport import GET, GONE, POST, WATCH, ask, serving
+from tests.kube.echo_server import GET, GONE, POST, WATCH, ask, serving
 from tests.waiting import until
 
 PACE = Pace(quiet=0.1, patience=0.1)

@@ -5,6 +5,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.node_selection import taints_of
 from podling.kube.objects.timestamps import format_micro_time, format_time
 from tests.controlplane.bench import on_bench
+from tests.controlplane.controllers.nodes.leases import lease
 from tests.twin import objects as a
 
 
@@ -21,10 +22,6 @@ def test_the_ttl_grows_with_the_cluster(most: int, ttls: str) -> None:
 
 READY = [{"type": "Ready", "status": "True"}]
 NOT_READY = [{"type": "Ready", "status": "False"}]
-
-
-def lease(name="node-a", **spec):
-    return a.meta(a.thing("Lease", name, spec=spec), namespace="kube-node-lease")
 
 
 def evicting(bench):

@@ -7,7 +7,7 @@ import pytest
 
 from podling.kube.objects.timestamps import format_micro_time
 from tests.controlplane.bench import Bench
-from tests.controlplane.controllers.nodes.test_node_lifecycle import lease
+from tests.controlplane.controllers.nodes.leases import lease
 from tests.twin import objects as a
 
 GRACE = 12
