@@ -29,6 +29,7 @@ NAMES: Mapping[str, Mapping[str, str]] = {
     },
     "podling.launcher.chaos.injector": {"Chaos": "podling.tools.chaos:Chaos"},
     "podling.launcher.local_cluster": {"Wanted": "podling.cluster.cluster_spec:ClusterSpec"},
+    "podling.launcher.status": {"readiness": "podling.compat.node_readiness:readiness"},
     "podling.programs.in_memory": {"run": "podling.programs.in_memory.process:run"},
     "podling.programs.node": {"run": "podling.programs.node.process:run"},
     "podling.programs.replica": {"run": "podling.programs.replica.process:run"},

@@ -155,6 +155,7 @@ def test_the_launcher_takes_its_old_arguments(tmp_path: Path):
     ]
     status = importlib.import_module("podling.launcher.status")
     assert status.NodeState("n", "True", "127.0.0.1", 1, launcher_pid=2).launcher_pid == 2
+    assert list(inspect.signature(status.readiness).parameters) == ["cluster", "probe", "timeout"]
     wanted = local_cluster.Wanted(1, 1, "local")
     for launcher in launchers:
         assert testing.Chaos(launcher, dice=dice)
