@@ -35,6 +35,8 @@ CORDON, CLIENT = "cordon", "client"
 """What a drill has put into the API. These are listed and healed, but are not in the file."""
 BY_DRILL = (DRILL,)
 """The `named` of a drill's faults. Shims of earlier versions would not accept a new field."""
+PROCESS_SUFFIX = "-process"
+"""Names a replica's API server without its store, or a node process without its shim and pods."""
 LINK_KINDS, DISK_KINDS = (CUT, DELAY), (SLOW_DISK, FULL_DISK)
 IN_MEMORY = (
     "an in-memory cluster is a single process, without replicas, links or disks to break; inject "
@@ -112,6 +114,8 @@ class Fault:
         link = f"from {self.target} to" if self.one_way else f"between {self.target} and"
         loss = f" and {self.loss:.0%} loss" if self.loss else ""
         target = f"{self.target} in {self.namespace}" if self.namespace else self.target
+        if self.named == (f"{self.target}{PROCESS_SUFFIX}",):
+            target = self.named[0]
         return {
             CUT: f"cut {link} {peer}",
             DELAY: f"{self.delay * 1000:g}ms delay{loss} {link} {peer}",

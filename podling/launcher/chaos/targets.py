@@ -27,6 +27,7 @@ from podling.cluster.state.cluster_file import (
 from podling.cluster.state.faults import (
     IN_MEMORY,
     NOBODY,
+    PROCESS_SUFFIX,
     ChaosError,
     FaultFile,
     LinkedPod,
@@ -42,8 +43,6 @@ REPLICA_SECONDS = 2.0
 """How long one replica may take to tell what it has in memory."""
 LEASES = {"scheduler": "kube-scheduler", "controllers": "kube-controller-manager"}
 ROLES = ("leader", "follower", *LEASES)
-PROCESS_SUFFIX = "-process"
-"""Names a replica's API server without its store, or a node process without its shim and pods."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -26,6 +26,11 @@ def test_format_1_is_read_and_written(empty):
     assert faults.load(empty) == content
 
 
+def test_a_fault_of_one_process_is_not_shown_as_one_of_its_whole_node():
+    assert str(Fault(faults.KILL, "node-1", named=("node-1-process",))) == "killed node-1-process"
+    assert str(Fault(faults.KILL, "replica-1", named=("leader",))) == "killed replica-1"
+
+
 def test_a_pod_at_the_end_of_a_link_adds_nothing_that_an_earlier_shim_refuses(empty):
     pods = {"pod/a": faults.LinkedPod("default", "a", "1", "node-1", "10.44.64.2")}
     content = FaultFile(1, (Fault(faults.CUT, "pod/a", "*"),), {}, pods, filters_packets=True)
