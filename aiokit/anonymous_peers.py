@@ -94,6 +94,9 @@ class AnonymousPeers:
         if peer := self._peers.get(request.protocol):
             peer.requested(request.content)
 
+    def find(self, protocol: asyncio.BaseProtocol) -> "AnonymousPeer | None":
+        return self._peers.get(protocol)
+
     def authenticated(self, request: web.BaseRequest) -> None:
         """Lift the limits from the connection of this request."""
         if peer := self._peers.get(request.protocol):
@@ -105,7 +108,7 @@ class AnonymousPeers:
 
     def charge(self, peer: "AnonymousPeer", size: int) -> None:
         """Count `size` more bytes for `peer`. Going over the limit may drop `peer` itself."""
-        if peer.protocol not in self._peers:
+        if peer.key not in self._peers:
             return
         peer.bytes += size
         self.bytes += size
@@ -114,7 +117,7 @@ class AnonymousPeers:
 
     def discard(self, peer: "AnonymousPeer") -> None:
         self.end_handshake(peer)
-        if self._peers.pop(peer.protocol, None):
+        if self._peers.pop(peer.key, None):
             self.bytes -= peer.bytes
 
 
@@ -134,6 +137,8 @@ class AnonymousPeer(asyncio.Protocol):
     def __init__(
         self, peers: AnonymousPeers, protocol: asyncio.Protocol, cancel: Callable[[], object]
     ) -> None:
+        self.key = protocol
+        """The protocol that the server made for this connection."""
         self.protocol = protocol
         self.bytes = 0
         self.heard = asyncio.Event()
@@ -149,6 +154,13 @@ class AnonymousPeer(asyncio.Protocol):
     def requested(self, body: StreamReader) -> None:
         self._head, self._body = 0, body
         self.heard.set()
+
+    def hand_over(self, protocol: asyncio.Protocol) -> None:
+        """Let another protocol than HTTP/1 serve the connection. It limits its own headers."""
+        self.protocol = protocol
+
+    def charge(self, size: int) -> None:
+        self._peers.charge(self, size)
 
     def step_aside(self) -> None:
         self._peers.discard(self)
@@ -170,7 +182,7 @@ class AnonymousPeer(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         assert self._transport is not None
-        if self._body is None or self._body.is_eof():
+        if self.protocol is self.key and (self._body is None or self._body.is_eof()):
             self._head += len(data)
         self.protocol.data_received(data)
         # aiohttp pauses reading once it has buffered much of a body that is not served yet.

@@ -12,6 +12,7 @@ from podling.aiokit.links import ANY_ORIGIN, Origin
 from podling.aiokit.tasks import OnDeath
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
+from podling.controlplane.apiserver.frontends.http2_relay import Http2Relay
 from podling.controlplane.apiserver.frontends.http_server import HttpServer, HttpServerConfig
 from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.rest.handlers.node_client import (
@@ -47,6 +48,8 @@ class ApiServerDependencies:
     """Replaces the client that `ApiServerConfig.kubelet_client` describes."""
     heavy: HeavyWork = field(default_factory=HeavyWork, kw_only=True)
     origin: Origin = field(default=ANY_ORIGIN, kw_only=True)
+    grpc_relay: Http2Relay | None = field(default=None, kw_only=True)
+    """Takes the connections of gRPC clients that come to the REST port."""
 
 
 class ApiServer:
@@ -79,6 +82,7 @@ class ApiServer:
             self.core.handler.handle,
             self.core.authentication.callers.request,
             dependencies.on_death,
+            dependencies.grpc_relay,
         )
 
     async def start(self) -> None:

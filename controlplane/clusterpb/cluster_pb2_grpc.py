@@ -70,6 +70,16 @@ class ObjectsStub(object):
                 request_serializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.WatchRequest.SerializeToString,
                 response_deserializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.WatchEvent.FromString,
                 _registered_method=True)
+        self.Apply = channel.unary_unary(
+                '/podling.cluster.v1.Objects/Apply',
+                request_serializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.ApplyRequest.SerializeToString,
+                response_deserializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.ApplyResponse.FromString,
+                _registered_method=True)
+        self.Kinds = channel.unary_unary(
+                '/podling.cluster.v1.Objects/Kinds',
+                request_serializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.KindsRequest.SerializeToString,
+                response_deserializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.KindsResponse.FromString,
+                _registered_method=True)
 
 
 class ObjectsServicer(object):
@@ -122,6 +132,21 @@ class ObjectsServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Apply(self, request, context):
+        """Applies manifests on the server, in their order, as `kubectl apply --server-side` does. It
+        stops at the first document that fails. The error names it, and all before it were applied.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Kinds(self, request, context):
+        """Lists the kinds that are served, as `kubectl api-resources` does.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_ObjectsServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -159,6 +184,16 @@ def add_ObjectsServicer_to_server(servicer, server):
                     servicer.Watch,
                     request_deserializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.WatchRequest.FromString,
                     response_serializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.WatchEvent.SerializeToString,
+            ),
+            'Apply': grpc.unary_unary_rpc_method_handler(
+                    servicer.Apply,
+                    request_deserializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.ApplyRequest.FromString,
+                    response_serializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.ApplyResponse.SerializeToString,
+            ),
+            'Kinds': grpc.unary_unary_rpc_method_handler(
+                    servicer.Kinds,
+                    request_deserializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.KindsRequest.FromString,
+                    response_serializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.KindsResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -351,6 +386,182 @@ class Objects(object):
             '/podling.cluster.v1.Objects/Watch',
             podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.WatchRequest.SerializeToString,
             podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.WatchEvent.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Apply(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/podling.cluster.v1.Objects/Apply',
+            podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.ApplyRequest.SerializeToString,
+            podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.ApplyResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Kinds(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/podling.cluster.v1.Objects/Kinds',
+            podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.KindsRequest.SerializeToString,
+            podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.KindsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+
+class PodsStub(object):
+    """The containers of pods.
+    """
+
+    def __init__(self, channel):
+        """Constructor.
+
+        Args:
+            channel: A grpc.Channel.
+        """
+        self.Logs = channel.unary_stream(
+                '/podling.cluster.v1.Pods/Logs',
+                request_serializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.LogsRequest.SerializeToString,
+                response_deserializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.LogsResponse.FromString,
+                _registered_method=True)
+        self.Exec = channel.stream_stream(
+                '/podling.cluster.v1.Pods/Exec',
+                request_serializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.ExecRequest.SerializeToString,
+                response_deserializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.ExecResponse.FromString,
+                _registered_method=True)
+
+
+class PodsServicer(object):
+    """The containers of pods.
+    """
+
+    def Logs(self, request, context):
+        """Streams a container's log, as `kubectl logs` does.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Exec(self, request_iterator, context):
+        """Runs a command in a container, without a terminal. The first request has `start`, and later
+        ones have `stdin`. The command's input ends when the client stops sending. The last response
+        has the exit code, and the call succeeds whatever that code is.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+
+def add_PodsServicer_to_server(servicer, server):
+    rpc_method_handlers = {
+            'Logs': grpc.unary_stream_rpc_method_handler(
+                    servicer.Logs,
+                    request_deserializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.LogsRequest.FromString,
+                    response_serializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.LogsResponse.SerializeToString,
+            ),
+            'Exec': grpc.stream_stream_rpc_method_handler(
+                    servicer.Exec,
+                    request_deserializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.ExecRequest.FromString,
+                    response_serializer=podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.ExecResponse.SerializeToString,
+            ),
+    }
+    generic_handler = grpc.method_handlers_generic_handler(
+            'podling.cluster.v1.Pods', rpc_method_handlers)
+    server.add_generic_rpc_handlers((generic_handler,))
+    server.add_registered_method_handlers('podling.cluster.v1.Pods', rpc_method_handlers)
+
+
+ # This class is part of an EXPERIMENTAL API.
+class Pods(object):
+    """The containers of pods.
+    """
+
+    @staticmethod
+    def Logs(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_stream(
+            request,
+            target,
+            '/podling.cluster.v1.Pods/Logs',
+            podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.LogsRequest.SerializeToString,
+            podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.LogsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Exec(request_iterator,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.stream_stream(
+            request_iterator,
+            target,
+            '/podling.cluster.v1.Pods/Exec',
+            podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.ExecRequest.SerializeToString,
+            podling_dot_controlplane_dot_clusterpb_dot_cluster__pb2.ExecResponse.FromString,
             options,
             channel_credentials,
             insecure,

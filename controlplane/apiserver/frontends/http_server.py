@@ -28,7 +28,8 @@ from podling.aiokit.tasks import OnDeath, TaskSet, contain
 from podling.aiokit.tls_contexts import serving_context
 from podling.controlplane.apiserver.authentication import web_socket_tokens
 from podling.controlplane.apiserver.authorization import impersonation
-from podling.controlplane.apiserver.frontends import web_socket_body
+from podling.controlplane.apiserver.frontends import http2_relay, web_socket_body
+from podling.controlplane.apiserver.frontends.http2_relay import Http2Relay
 from podling.controlplane.apiserver.frontends.request_bodies import (
     BodyBudget,
     BodyShare,
@@ -99,10 +100,11 @@ class HttpServerConfig:
     """Decides by its IP address whether a client may connect (default: all may)."""
 
 
-def server_context(files: TlsFiles) -> ssl.SSLContext:
+def server_context(files: TlsFiles, *, http2: bool = False) -> ssl.SSLContext:
     """Return a TLS context in which client certificates are optional. Raises OSError."""
     context = serving_context(files.certificate, files.key, files.client_ca, ssl.CERT_OPTIONAL)
-    context.set_alpn_protocols(["http/1.1"])
+    # The first one wins, so only clients that cannot use HTTP/1.1, as gRPC's, get the second.
+    context.set_alpn_protocols(["http/1.1", http2_relay.ALPN] if http2 else ["http/1.1"])
     # Kubernetes' clients resume no sessions, and a ticket takes a third of a handshake's time.
     context.num_tickets = 0
     context.options |= ssl.OP_NO_RENEGOTIATION
@@ -114,6 +116,21 @@ class StatusProtocol(CountingProtocol):
 
     is_relaying = False
     """Whether it carries a tunnel or a log, which needs no store and cannot be resumed."""
+
+    def __init__(
+        self,
+        divert: Callable[[asyncio.Protocol, asyncio.Transport], bool],
+        server: web.Server,
+        heads: BodyBudget,
+        **options: Any,
+    ) -> None:
+        """`divert` returns whether it has taken a new connection away from this protocol."""
+        super().__init__(server, heads, **options)
+        self._divert = divert
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        if not self._divert(self, cast(asyncio.Transport, transport)):
+            super().connection_made(transport)
 
     def handle_error(
         self,
@@ -143,8 +160,11 @@ class HttpServer:
         handle: Handle,
         authenticate: Authenticate,
         on_death: OnDeath | None = None,
+        relay: Http2Relay | None = None,
     ) -> None:
+        """With `relay`, the server also accepts gRPC's connections, and passes them to it."""
         self._config = config
+        self._relay = relay
         self._authenticate = authenticate
         self._handle = handle
         self._on_death = on_death
@@ -164,6 +184,7 @@ class HttpServer:
         server = web.Server(self._serve, handler_cancellation=True)
         protocol = partial(
             StatusProtocol,
+            self._divert,
             server,
             BodyBudget(config.head_bytes_max),
             loop=asyncio.get_running_loop(),
@@ -175,7 +196,7 @@ class HttpServer:
         )
         self._runner = web.ServerRunner(server, shutdown_timeout=config.drain_seconds)
         await self._runner.setup()
-        context = server_context(config.tls) if config.tls else None
+        context = server_context(config.tls, http2=bool(self._relay)) if config.tls else None
         listeners = []
         if config.listener_fd is not None:
             shared = socket.socket(fileno=config.listener_fd)
@@ -219,8 +240,8 @@ class HttpServer:
         if wanted:
             self._acceptors[0].start()
             return
-        for connection in self._connections():
-            transport = None if connection.is_relaying else connection.transport
+        served = [each.transport for each in self._connections() if not each.is_relaying]
+        for transport in *served, *self._diverted():
             if transport and transport.get_extra_info("sockname") == self._shared_address:
                 transport.abort()
 
@@ -228,10 +249,22 @@ class HttpServer:
         server = self._runner.server if self._runner else None
         return cast(list[StatusProtocol], server.connections) if server else []
 
+    def _diverted(self) -> list[asyncio.Transport]:
+        return self._relay.transports() if self._relay else []
+
+    def _divert(self, protocol: asyncio.Protocol, transport: asyncio.Transport) -> bool:
+        tls = transport.get_extra_info("ssl_object")
+        if self._relay is None or tls is None or tls.selected_alpn_protocol() != http2_relay.ALPN:
+            return False
+        if peer := self._anonymous.find(protocol):
+            self._relay.take(transport, peer)
+        else:  # It was given up during its handshake.
+            transport.abort()
+        return True
+
     def disconnect(self, condition: Callable[[User], bool]) -> None:
         """Abort all connections, streams included, whose certificate's user meets `condition`."""
-        for connection in self._connections():
-            transport = connection.transport
+        for transport in *(each.transport for each in self._connections()), *self._diverted():
             if transport and condition(identify(transport.get_extra_info("peercert"))):
                 transport.abort()
 

@@ -3,8 +3,8 @@
 import dataclasses
 from collections.abc import Mapping, Sequence
 
-from podling.cluster.state.cluster_file import ReplicaEntry
-from podling.controlplane.apiserver.frontends.grpc.server import ClusterReport, ReplicaReport
+from podling.cluster.state.cluster_file import Cluster, ReplicaEntry
+from podling.controlplane.apiserver.frontends.grpc.cluster import ClusterReport, ReplicaReport
 from podling.controlplane.replica.status import ReplicaStatus
 from podling.controlplane.store.store import StoreStatus
 
@@ -22,19 +22,32 @@ def state(status: StoreStatus) -> Mapping[str, object]:
     return {"replica": replica, "store": store}
 
 
-def cluster_report(entries: Sequence[ReplicaEntry], status: ReplicaStatus) -> ClusterReport:
-    """Return the report for `podling.cluster.v1`. Of other replicas it only knows which one
-    leads.
+def cluster_report(
+    cluster: Cluster, name: str, entries: Sequence[ReplicaEntry], status: ReplicaStatus | None
+) -> ClusterReport:
+    """Return the report of the replica `name` for `podling.cluster.v1`.
+
+    Of other replicas it only knows which one leads. With an external etcd, there is no `status`.
     """
-    leaders = [r.name for r in entries if r.member_id == status.leader_id]
-    replicas = []
-    for entry in entries:
-        address = f"{entry.address}:{entry.peer_port}"
-        if entry.member_id == status.member_id:
-            role = status.role.replace("pre-", "")
-            numbers = (status.term, status.commit_index, status.applied_index)
-            replicas.append(ReplicaReport(entry.name, address, role, *numbers))
-        else:
-            role = "leader" if entry.name in leaders else ""
-            replicas.append(ReplicaReport(entry.name, address, role))
-    return ClusterReport(status.name, leaders[0] if leaders else "", tuple(replicas))
+    replicas = tuple(_replica(cluster, entry, status) for entry in entries)
+    leaders = (each.name for each in entries if status and each.member_id == status.leader_id)
+    return ClusterReport(name, next(leaders, ""), replicas)
+
+
+def _replica(cluster: Cluster, entry: ReplicaEntry, status: ReplicaStatus | None) -> ReplicaReport:
+    host = cluster.forwarded_address(entry.address)
+    report = ReplicaReport(
+        entry.name, grpc_address=f"{host}:{entry.grpc_port}", api_address=f"{host}:{entry.api_port}"
+    )
+    if status is None:
+        return report
+    report = dataclasses.replace(report, peer_address=f"{entry.address}:{entry.peer_port}")
+    if entry.member_id == status.member_id:
+        return dataclasses.replace(
+            report,
+            role=status.role.replace("pre-", ""),
+            term=status.term,
+            commit_index=status.commit_index,
+            applied_index=status.applied_index,
+        )
+    return dataclasses.replace(report, role="leader" if entry.member_id == status.leader_id else "")

@@ -25,11 +25,9 @@ from podling.controlplane.apiserver.api_server import (
     ApiServer,
     ApiServerDependencies,
 )
-from podling.controlplane.apiserver.frontends.grpc.server import (
-    ClusterReport,
-    GrpcServer,
-    GrpcServerConfig,
-)
+from podling.controlplane.apiserver.frontends.grpc.cluster import ClusterReport
+from podling.controlplane.apiserver.frontends.grpc.server import GrpcServer, GrpcServerConfig
+from podling.controlplane.apiserver.frontends.http2_relay import Http2Relay
 from podling.controlplane.apiserver.frontends.shared_addresses import SharedAddresses, is_ready
 from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClient
 from podling.controlplane.apiserver.rest.paths import StoreReports
@@ -69,6 +67,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
     machines = RosterWatch(layout, stop.fail)
     faults = FaultWatch(layout, name)
     config = api_settings.api_config(layout, cluster, entry, listener, machines)
+    relay = Http2Relay(layout.socket(f"{name}-grpc"))
     dependencies = ApiServerDependencies(
         clock,
         ids.random_uuid,
@@ -78,10 +77,14 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         _store_reports(store),
         kubelets=KubeletClient(config.kubelet_client, links=faults.links),
         origin=faults.origin(cluster, entry.address),
+        grpc_relay=relay,
     )
     server = ApiServer(config, store, dependencies)
     machines.subscribers.append(server.disconnect_revoked)
-    programs = _grpc_server(layout, cluster, entry, server, store, machines)
+    report = partial(_report, layout, cluster, name, store)
+    programs = GrpcServer(
+        _grpc_config(layout, cluster, entry, machines), server.core, report, relay
+    )
     managers = Managers(
         _managers_config(layout, cluster, name, store),
         server.core,
@@ -130,21 +133,18 @@ def _store_reports(store: StorageClient | EtcdStorage) -> StoreReports:
     return StoreReports(state, store.metrics)
 
 
-def _grpc_server(
-    layout: Layout,
-    cluster: Cluster,
-    entry: ReplicaEntry,
-    server: ApiServer,
-    store: StorageClient | EtcdStorage,
-    machines: RosterWatch,
-) -> GrpcServer:
-    async def report() -> ClusterReport:
-        if isinstance(store, EtcdStorage):
-            return ClusterReport(entry.name, "", ())
-        replicas = roster.all_replicas(layout, cluster)
-        return cluster_report.cluster_report(replicas, (await store.status()).replica)
+async def _report(
+    layout: Layout, cluster: Cluster, name: str, store: StorageClient | EtcdStorage
+) -> ClusterReport:
+    replicas = roster.all_replicas(layout, cluster)
+    status = None if isinstance(store, EtcdStorage) else (await store.status()).replica
+    return cluster_report.cluster_report(cluster, name, replicas, status)
 
-    config = GrpcServerConfig(
+
+def _grpc_config(
+    layout: Layout, cluster: Cluster, entry: ReplicaEntry, machines: RosterWatch
+) -> GrpcServerConfig:
+    return GrpcServerConfig(
         address=f"{entry.address}:{entry.grpc_port}",
         tls=api_settings.tls_files(layout, entry),
         podling_version=__version__,
@@ -152,7 +152,6 @@ def _grpc_server(
         shared_address="" if cluster.machine else addresses.grpc_target(cluster),
         allows=api_settings.allowed_clients(cluster, machines),
     )
-    return GrpcServer(config, server.core, report)
 
 
 def _managers_config(

@@ -4,21 +4,22 @@ import asyncio
 import contextlib
 from random import Random
 
-import grpc
 import pytest
 from prometheus_client import CollectorRegistry
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreDependencies
+from podling.controlplane.apiserver.frontends.grpc.callers import Caller, current_caller
 from podling.controlplane.apiserver.frontends.grpc.objects import ObjectsService
-from podling.controlplane.apiserver.storage.interface import Unavailable
+from podling.controlplane.apiserver.storage.api_errors import to_api_error
+from podling.controlplane.apiserver.storage.interface import StorageError, Unavailable
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.storage.trial_write import trial_write
 from podling.controlplane.apiserver.users import ANONYMOUS_USER, AUTHENTICATED, User
 from podling.controlplane.apiserver.watch_cache.stale_check import StaleCheck
 from podling.controlplane.clusterpb import cluster_pb2 as pb
-from podling.kube.objects.errors import ServiceUnavailable
+from podling.kube.objects.errors import ApiError, ServiceUnavailable
 from tests.controlplane.apiserver.api import (
     ADMIN,
     CONFIG,
@@ -66,30 +67,23 @@ class Store(MemoryStorage):
         return self.has_quorum
 
 
-class Aborted(Exception):
-    pass
-
-
 class Call:
     """What gRPC passes to a service."""
-
-    def invocation_metadata(self):
-        return ()
-
-    def peer(self):
-        return "ipv4:127.0.0.1:1"
 
     async def send_initial_metadata(self, _):
         pass
 
-    async def abort(self, code, *_):
-        raise Aborted(code)
+
+def objects_of(api):
+    current_caller.set(Caller(ADMIN))
+    return ObjectsService(api.core)
 
 
 async def assert_unavailable(call):
-    with pytest.raises(Aborted) as caught:
+    with pytest.raises((ApiError, StorageError)) as caught:
         await call
-    assert caught.value.args == (grpc.StatusCode.UNAVAILABLE,)
+    error = caught.value
+    assert (error if isinstance(error, ApiError) else to_api_error(error)).code == 503
 
 
 @contextlib.asynccontextmanager
@@ -152,7 +146,7 @@ async def test_what_the_cache_lacks_is_unavailable_at_every_door(replica, fault)
             with pytest.raises(ServiceUnavailable):
                 await api.core.authentication.callers.request(None, f"Bearer {token}")
 
-        objects = ObjectsService(api.core, lambda _: ADMIN)
+        objects = objects_of(api)
         await assert_unavailable(objects.Get(pb.GetRequest(kind=CRONTAB, name="a"), Call()))
         await assert_unavailable(anext(objects.Watch(pb.WatchRequest(kind=CRONTAB), Call())))
 
@@ -208,7 +202,7 @@ async def test_watches_outlast_an_election_and_a_lost_quorum_but_not_a_cut(fault
     async with healthy() as api:
         watch = await api.watch(PODS)
         request = pb.WatchRequest(kind=pb.Kind(api_version="v1", kind="Pod"), bookmarks=True)
-        events = ObjectsService(api.core, lambda _: ADMIN).Watch(request, Call())
+        events = objects_of(api).Watch(request, Call())
         await anext(events)
         api.storage.fault = fault
         await asyncio.sleep(30)

@@ -6,18 +6,22 @@ registered as client-streaming, which looks the same on the wire.
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import aclosing
 from typing import Any, NamedTuple
 
 import grpc
 import grpc.aio
 
-from podling.controlplane.apiserver.frontends.grpc import status_codes
+from podling.controlplane.apiserver.frontends.grpc.callers import current_caller
+from podling.controlplane.apiserver.frontends.grpc.keyed_slots import KeyedSlots
 from podling.controlplane.apiserver.frontends.request_bodies import BodyBudget, BodyShare
 from podling.kube.objects import errors
 from podling.kube.objects.errors import ApiError
 
 READERS = 32
 """The number of calls whose messages, of up to 3 MiB each, are read concurrently."""
+READERS_OF_USER = 8
+"""The share of one user, so that a client that sends no message does not hold up the others."""
 
 
 class _Message(NamedTuple):
@@ -34,6 +38,7 @@ class MessageBudget(grpc.aio.ServerInterceptor):
         self.budget = BodyBudget(bytes_max)
         self._seconds = seconds
         self._readers = asyncio.Semaphore(READERS)
+        self._readers_of_user = KeyedSlots(READERS_OF_USER)
 
     async def intercept_service(
         self, continuation: Callable[[Any], Awaitable[Any]], handler_call_details: Any
@@ -47,14 +52,15 @@ class MessageBudget(grpc.aio.ServerInterceptor):
 
         async def answer(messages: AsyncIterator[_Message], context: Any) -> Any:
             with BodyShare(self.budget) as share:
-                message = await self._read(messages, context, share)
+                message = await self._read(messages, share)
                 return await handler.unary_unary(message, context)
 
         async def stream(messages: AsyncIterator[_Message], context: Any) -> AsyncIterator[Any]:
             with BodyShare(self.budget) as share:
-                message = await self._read(messages, context, share)
-                async for response in handler.unary_stream(message, context):
-                    yield response
+                message = await self._read(messages, share)
+                async with aclosing(handler.unary_stream(message, context)) as responses:
+                    async for response in responses:
+                        yield response
 
         if handler.response_streaming:
             return grpc.stream_stream_rpc_method_handler(
@@ -62,21 +68,20 @@ class MessageBudget(grpc.aio.ServerInterceptor):
             )
         return grpc.stream_unary_rpc_method_handler(answer, measured, handler.response_serializer)
 
-    async def _read(self, messages: AsyncIterator[_Message], context: Any, share: BodyShare) -> Any:
-        """Read a call's only message. Aborts the call on a timeout or when the budget is used
-        up.
-        """
+    async def _read(self, messages: AsyncIterator[_Message], share: BodyShare) -> Any:
+        """Read a call's only message. Raises ApiError if it is late, or the budget is used up."""
+        user = current_caller.get().user.name
         try:
-            async with self._readers, asyncio.timeout(self._seconds):
+            async with (
+                self._readers_of_user.slot(user),
+                self._readers,
+                asyncio.timeout(self._seconds),
+            ):
                 message = await anext(messages)
-            share.grow(message.size)
         except TimeoutError:
             text = f"the gRPC request message did not arrive within {self._seconds:g} s"
-            await status_codes.abort(context, ApiError(text, code=408, reason="Timeout"))
+            raise ApiError(text, code=408, reason="Timeout") from None
         except StopAsyncIteration:
-            await status_codes.abort(
-                context, errors.BadRequest("the gRPC call has no request message")
-            )
-        except ApiError as error:
-            await status_codes.abort(context, error)
+            raise errors.BadRequest("the gRPC call has no request message") from None
+        share.grow(message.size)
         return message.content

@@ -4,35 +4,28 @@ Writes go through the REST handler, so that the two frontends cannot differ. Lis
 served from the same watch cache.
 """
 
-from collections.abc import AsyncIterator, Callable, Hashable
+from collections.abc import AsyncIterator, Hashable
 from contextlib import asynccontextmanager
 from dataclasses import replace
-from functools import lru_cache
 from typing import Any
-from urllib.parse import unquote, urlencode
 
 import msgspec
 import orjson
-from cryptography import x509
-from cryptography.x509.oid import NameOID
 
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver import users
 from podling.controlplane.apiserver.api_core import ApiCore
-from podling.controlplane.apiserver.authorization import impersonation
-from podling.controlplane.apiserver.frontends.grpc import status_codes
+from podling.controlplane.apiserver.frontends.grpc import apply, rest_calls, served_kinds
+from podling.controlplane.apiserver.frontends.grpc.callers import current_caller
 from podling.controlplane.apiserver.frontends.grpc.open_calls import send_first
 from podling.controlplane.apiserver.frontends.pipe import Pipe
 from podling.controlplane.apiserver.heavy_work import weigh
 from podling.controlplane.apiserver.request import routes, warning_headers
 from podling.controlplane.apiserver.request.messages import ApiRequest
-from podling.controlplane.apiserver.request.negotiation import JSON, PatchType
+from podling.controlplane.apiserver.request.negotiation import PatchType
 from podling.controlplane.apiserver.request.options import NOT_OLDER_THAN, ListOptions
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.rest import serving
 from podling.controlplane.apiserver.rest.converted_watch import Judge, judge_for
-from podling.controlplane.apiserver.storage.interface import StorageError
-from podling.controlplane.apiserver.users import User
 from podling.controlplane.apiserver.watch_cache.object_lists import Page
 from podling.controlplane.apiserver.watch_cache.watchers import Caller, WatchFormat
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
@@ -53,48 +46,46 @@ CONVERTED_TOGETHER = 100
 
 
 class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
-    """Serves one `ApiCore`. `user_of` authenticates a call."""
+    """Serves one `ApiCore` to the current caller. Methods raise ApiError or StorageError."""
 
-    def __init__(self, core: ApiCore, user_of: Callable[[Any], User]) -> None:
+    def __init__(self, core: ApiCore) -> None:
         self._core = core
-        self._user_of = user_of
 
     async def Get(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
-        path = await self._object_path(context, request, request.subresource)
-        return await self._request(context, "GET", path)
+        path = await self._object_path(request, request.subresource)
+        return await self._send(rest_calls.request("GET", path))
 
     async def Create(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
         if request.subresource:
-            path = await self._object_path(context, request, request.subresource)
+            path = await self._object_path(request, request.subresource)
         else:
-            resource = await self._resource(context, request)
-            path = resource.kind.path(await _namespace(context, resource, request))
-        return await self._request(
-            context, "POST", path, request.object, query=_dry_run(request.dry_run)
-        )
+            resource = await rest_calls.find_resource(self._core, request.kind)
+            path = resource.kind.path(_namespace(resource, request))
+        query = _dry_run(request.dry_run)
+        return await self._send(rest_calls.request("POST", path, query, request.object))
 
     async def Update(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
-        path = await self._object_path(context, request, request.subresource)
-        return await self._request(
-            context, "PUT", path, request.object, query=_dry_run(request.dry_run)
-        )
+        path = await self._object_path(request, request.subresource)
+        query = _dry_run(request.dry_run)
+        return await self._send(rest_calls.request("PUT", path, query, request.object))
 
     async def Patch(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
-        path = await self._object_path(context, request, request.subresource)
+        path = await self._object_path(request, request.subresource)
         patch_type = _PATCH_TYPES.get(request.type)
         if patch_type is None:
-            await status_codes.abort(context, errors.BadRequest("unknown patch type"))
-        return await self._request(
-            context,
-            "PATCH",
-            path,
-            request.patch,
-            content_type=patch_type.value,
-            query=_dry_run(request.dry_run),
-        )
+            raise errors.BadRequest("unknown patch type")
+        headers = {"content-type": patch_type.value}
+        query = _dry_run(request.dry_run)
+        return await self._send(rest_calls.request("PATCH", path, query, request.patch, headers))
+
+    async def Apply(self, request: Any, context: Any) -> cluster_pb2.ApplyResponse:
+        return await apply.apply(self._core, request)
+
+    async def Kinds(self, request: Any, context: Any) -> cluster_pb2.KindsResponse:
+        return await served_kinds.served_kinds(self._core)
 
     async def Delete(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
-        path = await self._object_path(context, request)
+        path = await self._object_path(request)
         options: dict[str, Any] = {"dryRun": ["All"]} if request.dry_run else {}
         if request.HasField("grace_period_seconds"):
             options["gracePeriodSeconds"] = request.grace_period_seconds
@@ -102,10 +93,10 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             options["propagationPolicy"] = request.propagation_policy
         if request.uid:
             options["preconditions"] = {"uid": request.uid}
-        return await self._request(context, "DELETE", path, orjson.dumps(options))
+        return await self._send(rest_calls.request("DELETE", path, body=orjson.dumps(options)))
 
     async def List(self, request: Any, context: Any) -> cluster_pb2.ListResponse:
-        resource = await self._resource(context, request)
+        resource = await rest_calls.find_resource(self._core, request.kind)
         options = ListOptions(
             label_selector=request.label_selector,
             field_selector=request.field_selector,
@@ -113,29 +104,24 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             limit=max(request.limit, 0),
             continue_token=request.continue_token,
         )
-        try:
-            async with self._authorized(context, resource, request, "list") as caller:
-                if match := caller.request.query.get("resourceVersionMatch"):  # A stale view
-                    version = caller.request.query["resourceVersion"]
-                    options = replace(
-                        options, resource_version=version, resource_version_match=match
-                    )
-                # A client that sets no limit never reads the continue token, so it gets everything.
-                bytes_max = PAGE_BYTES if options.limit else 0
-                page: Page = await self._core.lists.page(
-                    resource, request.namespace, options, bytes_max=bytes_max
-                )
-        except (ApiError, StorageError) as error:
-            await status_codes.abort(context, error)
+        async with self._authorized(resource, request, "list") as caller:
+            if match := caller.request.query.get("resourceVersionMatch"):  # A stale view
+                version = caller.request.query["resourceVersion"]
+                options = replace(options, resource_version=version, resource_version_match=match)
+            # A client that sets no limit never reads the continue token, so it gets everything.
+            bytes_max = PAGE_BYTES if options.limit else 0
+            page: Page = await self._core.lists.page(
+                resource, request.namespace, options, bytes_max=bytes_max
+            )
         return cluster_pb2.ListResponse(
-            objects=await self._converted(context, resource, [one.value for one in page.entries]),
+            objects=await self._converted(resource, [one.value for one in page.entries]),
             resource_version=str(page.revision),
             continue_token=page.continue_token,
         )
 
     async def Watch(self, request: Any, context: Any) -> AsyncIterator[cluster_pb2.WatchEvent]:
-        resource = await self._resource(context, request)
-        user = self._user_of(context)
+        resource = await rest_calls.find_resource(self._core, request.kind)
+        user = current_caller.get().user
         state = request.resource_version in ("", "0")
         options = ListOptions(
             label_selector=request.label_selector,
@@ -146,14 +132,11 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             allow_watch_bookmarks=request.bookmarks or state,
             timeout_seconds=request.timeout_seconds or None,
         )
-        try:
-            async with self._authorized(context, resource, request, "watch") as caller:
-                judge = await judge_for(self._core.lists, resource, request.namespace, options)
-                stream = await self._core.watches.open(
-                    resource, request.namespace, options, FRAMES, caller
-                )
-        except (ApiError, StorageError) as error:
-            await status_codes.abort(context, error)
+        async with self._authorized(resource, request, "watch") as caller:
+            judge = await judge_for(self._core.lists, resource, request.namespace, options)
+            stream = await self._core.watches.open(
+                resource, request.namespace, options, FRAMES, caller
+            )
         # The first event may be long in coming.
         await send_first(context.send_initial_metadata(()))
         sink = Pipe()
@@ -161,117 +144,61 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             tasks.spawn(sink.fill(stream), name=resource.kind.plural)
             async for frame in sink.pieces():
                 if self._core.authentication.callers.is_revoked(user):
-                    await status_codes.abort(context, errors.Unauthorized())
+                    raise errors.Unauthorized()
                 event = cluster_pb2.WatchEvent.FromString(frame)
                 if event.type == cluster_pb2.WatchEvent.UNKNOWN:
-                    await status_codes.abort(
-                        context, ApiError.from_status(orjson.loads(event.object))
-                    )
+                    raise ApiError.from_status(orjson.loads(event.object))
                 if event.type == cluster_pb2.WatchEvent.STATE_COMPLETE:
                     state = False
                 elif state:  # A watch that resumed here would miss the other initial objects.
                     event.resource_version = ""
                 if judge and event.type not in _BOOKMARKS:
-                    if not (change := await self._selected_change(context, judge, event)):
+                    if not (change := await self._selected_change(judge, event)):
                         continue
                     event.type = getattr(cluster_pb2.WatchEvent, change)
                 if resource.converts and event.type not in _BOOKMARKS:
-                    (event.object,) = await self._converted(context, resource, [event.object])
+                    (event.object,) = await self._converted(resource, [event.object])
                 if request.bookmarks or event.type not in _BOOKMARKS:
                     yield event
         if sink.broken:
             text = "the watch was cut off: its client read too slowly, or the server failed"
-            await status_codes.abort(context, errors.TooManyRequests(text))
+            raise errors.TooManyRequests(text)
 
-    async def _selected_change(
-        self, context: Any, judge: Judge, event: cluster_pb2.WatchEvent
-    ) -> str | None:
+    async def _selected_change(self, judge: Judge, event: cluster_pb2.WatchEvent) -> str | None:
         """Return the type that an event has under a selector of converted fields, if any."""
         change = cluster_pb2.WatchEvent.Type.Name(event.type)
         stored = WatchEvent(change, orjson.loads(event.object), event.object)
-        try:
-            return await self._core.heavy.run(weigh(event.object, waits=True), judge.change, stored)
-        except ApiError as error:
-            await status_codes.abort(context, error)
+        return await self._core.heavy.run(weigh(event.object, waits=True), judge.change, stored)
 
-    async def _converted(
-        self, context: Any, resource: Resource, values: list[bytes]
-    ) -> list[bytes]:
+    async def _converted(self, resource: Resource, values: list[bytes]) -> list[bytes]:
         """Return stored objects in the API version that the call has asked for."""
         if not resource.converts:
             return values
         converted: list[bytes] = []
-        try:
-            for start in range(0, len(values), CONVERTED_TOGETHER):
-                some = values[start : start + CONVERTED_TOGETHER]
-                weight = weigh(b"".join(some), waits=resource.waits)
-                converted += await self._core.heavy.run(weight, _convert, resource, some)
-        except ApiError as error:
-            await status_codes.abort(context, error)
+        for start in range(0, len(values), CONVERTED_TOGETHER):
+            some = values[start : start + CONVERTED_TOGETHER]
+            weight = weigh(b"".join(some), waits=resource.waits)
+            converted += await self._core.heavy.run(weight, _convert, resource, some)
         return converted
 
-    async def _request(
-        self,
-        context: Any,
-        method: str,
-        path: str,
-        body: bytes = b"",
-        *,
-        content_type: str = JSON,
-        query: dict[str, str] | None = None,
-    ) -> cluster_pb2.ObjectResponse:
-        """Pass a call to the REST handler, and return its response."""
-        headers = {"accept": JSON, "content-type": content_type, **_agent(context)}
-        try:
-            user, impersonated = self._user_of(context), _impersonated(context)
-        except ApiError as error:
-            await status_codes.abort(context, error)
-        source = address_of_peer(context)
-        query = query or {}
-        request = ApiRequest(
-            method, path, query, headers, body, user, impersonated, urlencode(query), source=source
-        )
-        response = await self._core.handler.handle(request)
-        if response.status >= 300:
-            await status_codes.abort(context, ApiError.from_status(orjson.loads(response.body)))
+    async def _send(self, request: ApiRequest) -> cluster_pb2.ObjectResponse:
+        response = await rest_calls.send(self._core, request)
         return cluster_pb2.ObjectResponse(
             object=response.body, warnings=warning_headers.decode(response.headers)
         )
 
-    async def _resource(self, context: Any, request: Any) -> Resource:
-        kind = request.kind
-        if found := self._core.catalogue.find_kind(kind.api_version, kind.kind):
-            return found
-        try:  # This server may not have seen its CRD yet.
-            return await self._core.access.settle(
-                self._user_of(context), lambda: self._served(kind)
-            )
-        except errors.NotFound:
-            text = f"no kind {kind.kind!r} in {kind.api_version!r} is served here"
-            await status_codes.abort(context, ApiError(text, code=404, reason="NotFound"))
-        except (ApiError, StorageError) as error:
-            await status_codes.abort(context, error)
-
-    def _served(self, kind: cluster_pb2.Kind) -> Resource:
-        found = self._core.catalogue.find_kind(kind.api_version, kind.kind)
-        if found is None:
-            raise errors.NotFound()
-        return found
-
-    async def _object_path(self, context: Any, request: Any, subresource: str = "") -> str:
-        """Return the REST path of one object. Aborts the call if it has no name, since the path
+    async def _object_path(self, request: Any, subresource: str = "") -> str:
+        """Return the REST path of one object. Raises ApiError if it has no name, since the path
         would then address the whole collection.
         """
-        resource = await self._resource(context, request)
+        resource = await rest_calls.find_resource(self._core, request.kind)
         if not request.name:
-            await status_codes.abort(context, errors.BadRequest("name is required"))
-        return resource.kind.path(
-            await _namespace(context, resource, request), request.name, subresource
-        )
+            raise errors.BadRequest("name is required")
+        return resource.kind.path(_namespace(resource, request), request.name, subresource)
 
     @asynccontextmanager
     async def _authorized(
-        self, context: Any, resource: Resource, requested: Any, verb: str
+        self, resource: Resource, requested: Any, verb: str
     ) -> AsyncIterator[Caller]:
         """Authorize and audit a list or watch. Raises ApiError, also for an unsupported verb."""
         query = {"watch": "true"} if verb == "watch" else {}
@@ -283,16 +210,8 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             query["resourceVersion"] = requested.resource_version
         if verb == "list" and requested.continue_token:
             query["continue"] = requested.continue_token
-        request = ApiRequest(
-            "GET",
-            resource.kind.path(requested.namespace),
-            query,
-            _agent(context),
-            user=self._user_of(context),
-            impersonated=_impersonated(context),
-            raw_query=urlencode(query),
-            source=address_of_peer(context),
-        )
+        path = resource.kind.path(requested.namespace)
+        request = rest_calls.request("GET", path, list(query.items()))
         route = routes.parse(request.method, request.path, request.query)
         with self._core.handler.audited(request, route):
             request = await self._core.handler.authorize(request, route)
@@ -323,13 +242,13 @@ def _metadata(value: bytes) -> _Metadata:
         return _Metadata()
 
 
-async def _namespace(context: Any, resource: Resource, request: Any) -> str:
-    """Return the namespace of a request, or else of its object. Aborts if one is missing."""
+def _namespace(resource: Resource, request: Any) -> str:
+    """Return the namespace of a request, or else of its object. Raises ApiError without one."""
     if request.namespace or not resource.kind.namespaced:
         return str(request.namespace)
     if not (namespace := _metadata(getattr(request, "object", b"")).namespace):
         text = f"namespace is required, because the kind {request.kind.kind} is namespaced"
-        await status_codes.abort(context, errors.BadRequest(text))
+        raise errors.BadRequest(text)
     return namespace
 
 
@@ -362,42 +281,10 @@ def _encode(what: Any, **fields: Any) -> bytes:
     return cluster_pb2.WatchEvent(type=what, **fields).SerializeToString()
 
 
-def user_of_peer(context: Any) -> User:
-    """Return the user named by the connection's client certificate, or the anonymous user."""
-    found = context.auth_context().get("x509_pem_cert")
-    return _identify(found[0]) if found else users.ANONYMOUS_USER
-
-
-def address_of_peer(context: Any) -> str:
-    """Return the IP address in a peer's name, such as `ipv4:10.0.0.1:4321`."""
-    return unquote(context.peer()).partition(":")[2].rpartition(":")[0].strip("[]")
-
-
-@lru_cache(maxsize=256)
-def _identify(pem: bytes) -> User:
-    names = {NameOID.COMMON_NAME: "commonName", NameOID.ORGANIZATION_NAME: "organizationName"}
-    subject = tuple(
-        ((names[attribute.oid], str(attribute.value)),)
-        for attribute in x509.load_pem_x509_certificate(pem).subject
-        if attribute.oid in names
-    )
-    return users.identify({"subject": subject})
-
-
-def _impersonated(context: Any) -> User | None:
-    """The user to impersonate, from a call's metadata, as from the headers of a request."""
-    return impersonation.wanted_user(context.invocation_metadata() or ())
-
-
-def _agent(context: Any) -> dict[str, str]:
-    """The call's user agent, as the header of a request."""
-    return {key: value for key, value in context.invocation_metadata() or () if key == "user-agent"}
-
-
 def _check_version(version: str) -> None:
     if version and not (version.isascii() and version.isdigit()):
         raise errors.BadRequest(f"resource_version must be a number, not {version!r}")
 
 
-def _dry_run(wanted: bool) -> dict[str, str]:
-    return {"dryRun": "All"} if wanted else {}
+def _dry_run(wanted: bool) -> list[tuple[str, str]]:
+    return [("dryRun", "All")] if wanted else []

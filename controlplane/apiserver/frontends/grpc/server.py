@@ -1,10 +1,10 @@
 """The gRPC frontend: `podling.cluster.v1`, with the standard health and reflection services."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
-from typing import Any
 
 import grpc
 import grpc.aio
@@ -14,55 +14,29 @@ from grpc_reflection.v1alpha import reflection
 from podling.aiokit import pem_files
 from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 from podling.controlplane.apiserver.api_core import ApiCore
-from podling.controlplane.apiserver.frontends.grpc import status_codes
+from podling.controlplane.apiserver.frontends.grpc.callers import Callers
+from podling.controlplane.apiserver.frontends.grpc.cluster import ClusterService, ReportCluster
+from podling.controlplane.apiserver.frontends.grpc.gate import HTTP2_STREAMS_MAX, Gate
 from podling.controlplane.apiserver.frontends.grpc.health import HealthService
 from podling.controlplane.apiserver.frontends.grpc.message_budget import MessageBudget
-from podling.controlplane.apiserver.frontends.grpc.objects import (
-    ObjectsService,
-    address_of_peer,
-    user_of_peer,
-)
+from podling.controlplane.apiserver.frontends.grpc.objects import ObjectsService
 from podling.controlplane.apiserver.frontends.grpc.open_calls import OpenCalls
-from podling.controlplane.apiserver.frontends.http_server import TlsFiles
+from podling.controlplane.apiserver.frontends.grpc.pods import PodsService
+from podling.controlplane.apiserver.frontends.http2_relay import Http2Relay
+from podling.controlplane.apiserver.frontends.http_server import HEADER_MAX, TlsFiles
 from podling.controlplane.apiserver.request.bodies import MAX_BODY
-from podling.controlplane.apiserver.users import ANONYMOUS_USER, AUTHENTICATED, User
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
-from podling.kube.objects import errors
 
 STOP_GRACE = 1.0
 """Seconds that calls in progress get to finish when the server stops."""
 STATUS_GRACE = 0.5
 """Further seconds for sending a status to the calls that did not finish."""
-STREAMS_MAX = 1000
-"""The most concurrent calls on one connection."""
+PENDING_CALLS_MAX = 10_000
+"""The most calls that the library holds until we take them. It cancels further ones."""
+RELAYED_CONNECTIONS_MAX = 4096
+IDLE_SECONDS = 120
+"""A relayed connection without a call is closed after this time, as one for REST is."""
 METADATA_MAX = 16 << 10
-
-
-@dataclass(frozen=True, slots=True)
-class ReplicaReport:
-    """The Raft status of one control-plane replica."""
-
-    name: str
-    peer_address: str = ""
-    role: str = ""
-    """`follower`, `candidate`, `leader`, `learner`; empty if not known."""
-    term: int = 0
-    commit_index: int = 0
-    applied_index: int = 0
-
-
-@dataclass(frozen=True, slots=True)
-class ClusterReport:
-    """The status of the cluster, as seen by the responding replica."""
-
-    replica: str
-    leader: str
-    """The name of the Raft leader; empty if it is unknown."""
-    replicas: tuple[ReplicaReport, ...]
-
-
-#: Returns the status of the local store replica.
-ReportCluster = Callable[[], Awaitable[ClusterReport]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,14 +66,26 @@ class GrpcServer:
 
     name = "apiserver-grpc"
 
-    def __init__(self, config: GrpcServerConfig, core: ApiCore, report: ReportCluster) -> None:
+    def __init__(
+        self,
+        config: GrpcServerConfig,
+        core: ApiCore,
+        report: ReportCluster,
+        relay: Http2Relay | None = None,
+    ) -> None:
+        """`relay` brings the connections that come to the REST port."""
         self._config = config
         self._core = core
         self._report = report
+        self._relay = relay
+        self._callers = Callers(core.authentication.callers, config.allows)
         self.messages = MessageBudget(config.message_bytes_max, config.message_seconds)
         self._health = HealthService(core.readiness, _services())
         self._servers: dict[str, tuple[grpc.aio.Server, OpenCalls]] = {}
         """Each address has its own server, because the library cannot close a single port."""
+        self._opening = asyncio.Lock()
+        """Held while the relay's server starts, which happens at its first connection."""
+        self._is_stopping = False
         self.port = 0
         """The port it listens on, once started."""
 
@@ -109,6 +95,8 @@ class GrpcServer:
         """
         self.port = await self._open(self._config.address)
         await self.share(True)
+        if self._relay is not None:
+            self._relay.open(partial(self._listen_for, self._relay))
 
     async def share(self, wanted: bool) -> None:
         """Listen on the shared address, or leave it and end its calls. Raises OSError."""
@@ -118,35 +106,29 @@ class GrpcServer:
         elif wanted and address and address not in self._servers:
             await self._open(address)
 
-    async def _open(self, address: str) -> int:
+    async def _listen_for(self, relay: Http2Relay) -> None:
+        address = f"unix:{relay.path}"
+        async with self._opening:
+            if self._is_stopping:
+                raise OSError("the server is stopping")
+            if address not in self._servers:
+                await self._open(address, relay)
+
+    async def _open(self, address: str, relay: Http2Relay | None = None) -> int:
         calls = OpenCalls()
         server = grpc.aio.server(
-            interceptors=[calls, self.messages],
-            options=[
-                ("grpc.max_receive_message_length", MAX_BODY + (64 << 10)),
-                ("grpc.max_send_message_length", -1),
-                ("grpc.max_concurrent_streams", STREAMS_MAX),
-                ("grpc.max_allowed_incoming_connections", self._config.connections_max),
-                ("grpc.absolute_max_metadata_size", METADATA_MAX),
-                # What is compressed may be a thousand times as large in memory.
-                ("grpc.compression_enabled_algorithms_bitset", 1),
-                ("grpc.so_reuseport", int(bool(self._config.shared_address))),
-                ("grpc.server_handshake_timeout_ms", int(self._config.handshake_seconds * 1000)),
-                # A client may ping every second, and some pings arrive early.
-                ("grpc.http2.min_ping_interval_without_data_ms", 500),
-                ("grpc.keepalive_permit_without_calls", 1),
-            ],
+            interceptors=[Gate(self._core, self._callers, relay), calls, self.messages],
+            options=list(_options(self._config, is_relayed=relay is not None).items()),
         )
-        cluster_pb2_grpc.add_ObjectsServicer_to_server(
-            ObjectsService(self._core, self._user_of), server
-        )
+        cluster_pb2_grpc.add_ObjectsServicer_to_server(ObjectsService(self._core), server)
+        cluster_pb2_grpc.add_PodsServicer_to_server(PodsService(self._core), server)
         cluster_pb2_grpc.add_ClusterServicer_to_server(
-            ClusterService(self._report, self._user_of, self._config.podling_version), server
+            ClusterService(self._report, self._config.podling_version), server
         )
         health_pb2_grpc.add_HealthServicer_to_server(self._health, server)
         names = (*_services(), health_pb2.DESCRIPTOR.services_by_name["Health"].full_name)
         reflection.enable_server_reflection((*names, reflection.SERVICE_NAME), server)
-        port = _bind(server, address, self._config.tls)
+        port = _bind(server, address, None if relay else self._config.tls)
         await server.start()
         self._servers[address] = server, calls
         return port
@@ -156,53 +138,44 @@ class GrpcServer:
         calls.end_after(STOP_GRACE)
         await server.stop(STOP_GRACE + STATUS_GRACE)
 
-    def _user_of(self, context: Any) -> User:
-        user = user_of_peer(context)
-        # The gRPC library accepts connections itself, so other addresses lose their identity here.
-        is_allowed = self._config.allows is None or self._config.allows(address_of_peer(context))
-        is_revoked = self._core.authentication.callers.is_revoked(user)
-        return user if is_allowed and not is_revoked else ANONYMOUS_USER
-
     async def stop(self) -> None:
         """Report NOT_SERVING, then give calls in progress `STOP_GRACE` seconds to finish."""
         self._health.shut_down()
+        async with self._opening:
+            self._is_stopping = True
         await asyncio.gather(*map(self._close, self._servers))
+        if self._relay is not None:
+            await self._relay.close()
 
 
-class ClusterService(cluster_pb2_grpc.ClusterServicer):
-    """The gRPC service that reports the cluster's status, as this replica sees it."""
-
-    def __init__(
-        self, report: ReportCluster, user_of: Callable[[Any], User], podling_version: str
-    ) -> None:
-        self._report = report
-        self._user_of = user_of
-        self._version = podling_version
-
-    async def Status(self, request: Any, context: Any) -> cluster_pb2.StatusResponse:
-        user = self._user_of(context)
-        if AUTHENTICATED not in user.groups:
-            refused = errors.Forbidden(message=f'User "{user.name}" cannot read the status')
-            await status_codes.abort(context, refused)
-        report = await self._report()
-        return cluster_pb2.StatusResponse(
-            replica=report.replica,
-            leader=report.leader,
-            replicas=[_replica(one) for one in report.replicas],
-            version=self._version,
-        )
-
-
-def _replica(report: ReplicaReport) -> cluster_pb2.Replica:
-    roles = dict(cluster_pb2.Replica.Role.items())
-    return cluster_pb2.Replica(
-        name=report.name,
-        peer_address=report.peer_address,
-        role=roles.get(report.role.removeprefix("pre-").upper(), cluster_pb2.Replica.UNKNOWN),
-        term=report.term,
-        commit_index=report.commit_index,
-        applied_index=report.applied_index,
-    )
+def _options(config: GrpcServerConfig, *, is_relayed: bool) -> dict[str, int]:
+    options = {
+        "grpc.max_receive_message_length": MAX_BODY + (64 << 10),
+        "grpc.max_send_message_length": -1,
+        "grpc.max_concurrent_streams": HTTP2_STREAMS_MAX,
+        # By default, the library fails calls at random when many arrive together.
+        "grpc.http.overload_protection": 0,
+        "grpc.server.max_pending_requests": PENDING_CALLS_MAX,
+        "grpc.server.max_pending_requests_hard_limit": PENDING_CALLS_MAX,
+        "grpc.max_allowed_incoming_connections": config.connections_max,
+        "grpc.absolute_max_metadata_size": METADATA_MAX,
+        # What is compressed may be a thousand times as large in memory.
+        "grpc.compression_enabled_algorithms_bitset": 1,
+        "grpc.so_reuseport": int(bool(config.shared_address)),
+        "grpc.server_handshake_timeout_ms": int(config.handshake_seconds * 1000),
+        # A client may ping every second, and some pings arrive early.
+        "grpc.http2.min_ping_interval_without_data_ms": 500,
+        "grpc.keepalive_permit_without_calls": 1,
+    }
+    if is_relayed:
+        options |= {
+            "grpc.max_allowed_incoming_connections": RELAYED_CONNECTIONS_MAX,
+            "grpc.max_connection_idle_ms": IDLE_SECONDS * 1000,
+            # A token can be as large as over REST.
+            "grpc.max_metadata_size": METADATA_MAX + HEADER_MAX,
+            "grpc.absolute_max_metadata_size": METADATA_MAX + HEADER_MAX,
+        }
+    return options
 
 
 def _services() -> list[str]:

@@ -9,8 +9,8 @@ import grpc
 import grpc.aio
 import pytest
 
+from podling.controlplane.apiserver.frontends.grpc.cluster import ClusterReport
 from podling.controlplane.apiserver.frontends.grpc.server import (
-    ClusterReport,
     GrpcServer,
     GrpcServerConfig,
 )

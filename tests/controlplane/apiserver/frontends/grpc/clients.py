@@ -8,11 +8,8 @@ import grpc.aio
 import orjson
 import pytest
 
-from podling.controlplane.apiserver.frontends.grpc.server import (
-    ClusterReport,
-    GrpcServer,
-    ReplicaReport,
-)
+from podling.controlplane.apiserver.frontends.grpc.cluster import ClusterReport, ReplicaReport
+from podling.controlplane.apiserver.frontends.grpc.server import GrpcServer
 from podling.controlplane.apiserver.frontends.grpc.status_codes import STATUS_METADATA
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
 from tests.controlplane.apiserver.server import HOST, Certificates

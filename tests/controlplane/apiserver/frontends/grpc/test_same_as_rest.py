@@ -12,8 +12,10 @@ from urllib.parse import urlencode
 import orjson
 import pytest
 
+from podling.controlplane.apiserver.frontends.grpc.callers import Caller, current_caller
 from podling.controlplane.apiserver.frontends.grpc.objects import ObjectsService
 from podling.controlplane.clusterpb import cluster_pb2
+from podling.kube.objects.errors import ApiError
 from tests.controlplane.apiserver.api import ADMIN, CONFIG, PODS, MemorySink, running_api
 from tests.virtual_time import in_virtual_time
 
@@ -137,39 +139,25 @@ def test_every_field_of_every_request_has_a_case():
     assert types | {"MERGE"} == set(cluster_pb2.PatchRequest.Type.keys())
 
 
-class Aborted(Exception):
-    pass
-
-
 class Context:
     """What the gRPC library gives to a handler. The library cannot run on virtual time."""
 
-    def invocation_metadata(self):
-        return (("user-agent", AGENT),)
-
-    def peer(self):
-        return "ipv4:192.0.2.1:1"
-
     async def send_initial_metadata(self, metadata):
         pass
-
-    async def abort(self, code, details, trailing_metadata):
-        status = orjson.loads(dict(trailing_metadata)["podling-status-bin"])
-        assert details == status["message"]
-        raise Aborted(status)
 
 
 async def over_grpc(api, method, call):
     fields = {k: orjson.dumps(v) if k in ("object", "patch") else v for k, v in call.items()}
     kind = {name: fields.pop(f"kind.{name}") for name in ("api_version", "kind")}
     request = getattr(cluster_pb2, f"{method}Request")(kind=kind, **fields)
-    answer = getattr(ObjectsService(api.core, lambda _: ADMIN), method)(request, Context())
+    current_caller.set(Caller(ADMIN, agent=AGENT))
+    answer = getattr(ObjectsService(api.core), method)(request, Context())
     try:
         if method == "Watch":
             return [grpc_event(each) async for each in answer]
         answer = await answer
-    except Aborted as aborted:
-        return aborted.args[0]
+    except ApiError as error:
+        return error.to_status()
     if method == "List":
         return page(
             map(orjson.loads, answer.objects), answer.resource_version, answer.continue_token

@@ -1,0 +1,32 @@
+"""Limits how many calls with the same key, such as a connection or a user, run at a time."""
+
+import asyncio
+from collections import Counter
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+
+class KeyedSlots:
+    """One semaphore for each key. It exists only while somebody holds it or waits for it."""
+
+    def __init__(self, limit: int) -> None:
+        self._limit = limit
+        self._semaphores: dict[str, asyncio.Semaphore] = {}
+        self._users: Counter[str] = Counter()
+
+    def is_full(self, key: str) -> bool:
+        return self._users[key] >= self._limit
+
+    @asynccontextmanager
+    async def slot(self, key: str) -> AsyncIterator[None]:
+        if not self._users[key]:
+            self._semaphores[key] = asyncio.Semaphore(self._limit)
+        self._users[key] += 1
+        try:
+            async with self._semaphores[key]:
+                yield
+        finally:
+            self._users[key] -= 1
+            if not self._users[key]:
+                del self._users[key]
+                del self._semaphores[key]

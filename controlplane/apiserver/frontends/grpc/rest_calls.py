@@ -1,0 +1,70 @@
+"""Makes REST requests for the current gRPC caller, so that the two frontends cannot differ."""
+
+from collections.abc import Mapping, Sequence
+from urllib.parse import urlencode
+
+import orjson
+
+from podling.controlplane.apiserver.api_core import ApiCore
+from podling.controlplane.apiserver.frontends.grpc.callers import current_caller
+from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse
+from podling.controlplane.apiserver.request.negotiation import JSON
+from podling.controlplane.apiserver.resources.record import Resource
+from podling.controlplane.apiserver.users import AUTHENTICATED
+from podling.controlplane.clusterpb import cluster_pb2
+from podling.kube.objects import errors
+from podling.kube.objects.errors import ApiError
+
+
+def request(
+    method: str,
+    path: str,
+    query: Sequence[tuple[str, str]] = (),
+    body: bytes = b"",
+    headers: Mapping[str, str] | None = None,
+) -> ApiRequest:
+    """Return a request of the current caller. Unless `headers` say otherwise, it uses JSON."""
+    caller = current_caller.get()
+    return ApiRequest(
+        method,
+        path,
+        dict(reversed(query)),
+        {"accept": JSON, "content-type": JSON, "user-agent": caller.agent, **(headers or {})},
+        body,
+        caller.user,
+        caller.impersonated,
+        urlencode(query),
+        caller.refusal,
+        caller.source,
+    )
+
+
+async def send(core: ApiCore, sent: ApiRequest) -> ApiResponse:
+    """Pass a request to the REST handler, and return its response. Raises ApiError."""
+    response = await core.handler.handle(sent)
+    if response.status >= 300:
+        raise ApiError.from_status(orjson.loads(response.body))
+    return response
+
+
+async def find_resource(core: ApiCore, kind: cluster_pb2.Kind) -> Resource:
+    """Return the resource that serves a kind. Raises ApiError or StorageError."""
+
+    def served() -> Resource:
+        if found := core.catalogue.find_kind(kind.api_version, kind.kind):
+            return found
+        raise errors.NotFound()
+
+    try:  # This server may not have seen its CRD yet.
+        return await core.access.settle(current_caller.get().user, served)
+    except errors.NotFound:
+        require_authenticated("look up kinds")
+        text = f"no kind {kind.kind!r} in {kind.api_version!r} is served here"
+        raise ApiError(text, code=404, reason="NotFound") from None
+
+
+def require_authenticated(action: str) -> None:
+    """Raise errors.Forbidden for an anonymous caller."""
+    user = current_caller.get().user
+    if AUTHENTICATED not in user.groups:
+        raise errors.Forbidden(message=f'User "{user.name}" cannot {action}')

@@ -1,0 +1,130 @@
+"""Passes the HTTP/2 connections of the REST port on to the gRPC server.
+
+The gRPC library either demands a client certificate or never asks for one, and it cannot tell us
+about the connections that it accepts. So callers with a token use the REST port, whose TLS and
+whose limits for anonymous peers then apply. Their decrypted bytes go through a Unix socket that
+only the cluster's owner can reach. Our end of it has a name, by which a call finds its connection.
+"""
+
+import asyncio
+import contextlib
+import itertools
+import logging
+import socket
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from pathlib import Path
+from typing import Any
+from urllib.parse import unquote
+
+from podling.aiokit import http_upgrade
+from podling.aiokit.anonymous_peers import AnonymousPeer
+from podling.aiokit.http_upgrade import Connection
+from podling.aiokit.tasks import TaskSet, contain
+
+log = logging.getLogger(__name__)
+
+ALPN = "h2"
+ANONYMOUS_MAX = 128
+"""The most connections without an authenticated call. Each takes three file descriptors."""
+CALL_BYTES = 16 << 10
+"""The memory for which an anonymous connection is charged while one of its calls is open."""
+
+
+class RelayedConnection:
+    """One client's connection. It is anonymous until its first call has been authenticated."""
+
+    def __init__(self, transport: asyncio.Transport, peer: AnonymousPeer) -> None:
+        self.transport = transport
+        self.certificate: Mapping[str, Any] | None = transport.get_extra_info("peercert")
+        self.source: str = (transport.get_extra_info("peername") or [""])[0]
+        self.is_anonymous = True
+        self._peer = peer
+
+    @contextlib.contextmanager
+    def call(self) -> Iterator[None]:
+        """Count a call, which takes far more memory than the bytes that have started it."""
+        self._peer.heard.set()
+        self._peer.charge(CALL_BYTES)
+        try:
+            yield
+        finally:
+            self._peer.charge(-CALL_BYTES)
+
+    def authenticated(self) -> None:
+        if self.is_anonymous:
+            self.is_anonymous = False
+            self._peer.step_aside()
+
+
+class Http2Relay:
+    """Joins an HTTP server and a gRPC server. Connections are closed unless it is open."""
+
+    def __init__(self, path: Path) -> None:
+        """The gRPC server listens on `path`, and our ends are named after it."""
+        self.path = path
+        self._listen: Callable[[], Awaitable[None]] | None = None
+        self._connections: dict[str, RelayedConnection] = {}
+        """The connections by the names of our ends, oldest first."""
+        self._numbers = itertools.count()
+        self._tasks = TaskSet("http2-relay", contain)
+
+    def open(self, listen: Callable[[], Awaitable[None]]) -> None:
+        """`listen` makes sure that the server listens, or raises OSError."""
+        self._listen = listen
+
+    async def close(self) -> None:
+        self._listen = None
+        for transport in self.transports():
+            transport.abort()
+        await self._tasks.close()
+
+    def transports(self) -> list[asyncio.Transport]:
+        return [each.transport for each in self._connections.values()]
+
+    def find(self, peer: str) -> RelayedConnection | None:
+        """Return the connection of a call, given the gRPC library's name for its peer."""
+        return self._connections.get(unquote(peer).removeprefix("unix:"))
+
+    def take(self, transport: asyncio.Transport, peer: AnonymousPeer) -> None:
+        """Take over a connection whose handshake has just ended."""
+        listen = self._listen
+        if listen is None:
+            peer.abort()
+            return
+        anonymous = [each for each in self._connections.values() if each.is_anonymous]
+        for oldest in anonymous[: 1 - ANONYMOUS_MAX]:
+            oldest.transport.abort()
+        name = f"{self.path}.{next(self._numbers)}"
+        self._connections[name] = RelayedConnection(transport, peer)
+
+        def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            self._tasks.spawn(self._relay(Connection(reader, writer), name, listen), name="relay")
+
+        protocol = asyncio.StreamReaderProtocol(asyncio.StreamReader(), connected)
+        peer.hand_over(protocol)
+        protocol.connection_made(transport)
+
+    async def _relay(
+        self, client: Connection, name: str, listen: Callable[[], Awaitable[None]]
+    ) -> None:
+        try:
+            await listen()
+            streams = await asyncio.open_unix_connection(sock=self._connect(name))
+            await http_upgrade.relay(client, Connection(*streams))
+        except OSError as error:
+            log.warning("cannot pass a connection to the gRPC server: %s", error)
+        finally:
+            del self._connections[name]
+            client.writer.close()
+
+    def _connect(self, name: str) -> socket.socket:
+        with contextlib.ExitStack() as on_failure:
+            end = on_failure.enter_context(socket.socket(socket.AF_UNIX))
+            end.setblocking(False)
+            file = Path(name)
+            file.unlink(missing_ok=True)  # A crash may have left it.
+            end.bind(name)
+            file.unlink()  # The socket keeps its name.
+            end.connect(str(self.path))
+            on_failure.pop_all()
+        return end
