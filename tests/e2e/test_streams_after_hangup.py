@@ -9,8 +9,8 @@ from urllib.parse import urlencode, urlsplit
 
 import pytest
 
+from podling.aiokit import spdy_frames as frames
 from podling.kube.client import kubeconfig
-from podling.node.runtime.streaming import spdy_frames as frames
 from tests.e2e.shell import Kubectl
 from tests.waiting import eventually
 

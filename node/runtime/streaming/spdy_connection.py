@@ -11,9 +11,9 @@ from collections import deque
 from collections.abc import Callable, Mapping
 
 from podling.aiokit import http_upgrade
+from podling.aiokit import spdy_frames as frames
 from podling.aiokit.http_upgrade import Connection
-from podling.node.runtime.streaming import spdy_frames as frames
-from podling.node.runtime.streaming.spdy_frames import SpdyError
+from podling.aiokit.spdy_frames import SpdyError
 
 HELD_MAX = 1 << 20
 """The most unread bytes that are buffered for one stream."""

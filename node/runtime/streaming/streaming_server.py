@@ -12,6 +12,7 @@ from aiohttp import web
 
 from podling.aiokit import http_upgrade, web_socket_input
 from podling.aiokit.ids import IdSource
+from podling.aiokit.spdy_frames import SpdyError
 from podling.aiokit.tasks import TaskSet, contain
 from podling.aiokit.web_server import WebServer
 from podling.node.runtime.streaming import command_clients, port_forward, remote_command
@@ -20,7 +21,6 @@ from podling.node.runtime.streaming.pod_ports import PodPorts
 from podling.node.runtime.streaming.port_forward import SpdyForwarding
 from podling.node.runtime.streaming.process_streams import Wanted
 from podling.node.runtime.streaming.remote_command import Execute, Resize
-from podling.node.runtime.streaming.spdy_frames import SpdyError
 
 URL_SECONDS = 60.0
 STOP_SECONDS = 1.0

@@ -4,7 +4,7 @@ import asyncio
 import struct
 
 from podling.aiokit import http_upgrade
-from podling.node.runtime.streaming import spdy_frames as frames
+from podling.aiokit import spdy_frames as frames
 
 SPDY = {
     "Connection": "Upgrade",

@@ -10,8 +10,8 @@ import grpc
 import pytest
 
 from podling.aiokit import http_upgrade
+from podling.aiokit import spdy_frames as frames
 from podling.node.cripb import api_pb2 as cri
-from podling.node.runtime.streaming import spdy_frames as frames
 from tests.node.runtime.served import Node
 from tests.node.runtime.streaming.sessions import connected
 from tests.node.runtime.streaming.spdy_client import SPDY, Client

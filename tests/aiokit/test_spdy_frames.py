@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from podling.node.runtime.streaming import spdy_frames as frames
-from podling.node.runtime.streaming.spdy_frames import HeaderDecoder, HeaderEncoder, SpdyError
+from podling.aiokit import spdy_frames as frames
+from podling.aiokit.spdy_frames import HeaderDecoder, HeaderEncoder, SpdyError
 
 TEXTS = st.dictionaries(st.text("abcdefgh-", min_size=1), st.text())
 
