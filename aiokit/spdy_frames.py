@@ -17,9 +17,16 @@ SYN_STREAM: Final = 1
 SYN_REPLY: Final = 2
 RST_STREAM: Final = 3
 PING: Final = 6
+WINDOW_UPDATE: Final = 9
 
 FIN: Final = 1
 """Flag of the last frame that a side sends on a stream."""
+
+TIED: Final = "podling-tied"
+"""A header of a command's input stream, which other runtimes ignore. With it, the command is killed
+when the connection ends. The client then sends only as much as WINDOW_UPDATE frames allow, because
+that end would go unnoticed behind input that the command does not read.
+"""
 
 HEAD_SIZE: Final = 8
 HEADERS_MAX: Final = 64 << 10
@@ -97,6 +104,11 @@ def control(kind: int, payload: bytes, flags: int = 0) -> bytes:
 
 def data(stream: int, payload: bytes, flags: int = 0) -> bytes:
     return struct.pack(">II", stream, flags << 24 | len(payload)) + payload
+
+
+def window_update(stream: int, size: int) -> bytes:
+    """Return the frame that allows the peer to send `size` more bytes on a stream."""
+    return control(WINDOW_UPDATE, struct.pack(">II", stream, size))
 
 
 class HeaderEncoder:

@@ -49,6 +49,9 @@ OnData = Callable[[int, bytes], Awaitable[None]]
 class CommandClient(Protocol):
     """An exec or attach client. Its methods raise OSError if it is gone, unless noted otherwise."""
 
+    is_tied: bool
+    """Whether the client wants its command to be killed when it leaves."""
+
     async def receive(self, on_data: OnData) -> None:
         """Deliver what the client sends on STDIN and RESIZE, and return when there is no more."""
 
@@ -60,6 +63,8 @@ class CommandClient(Protocol):
 
 class WebSocketClient:
     """A `CommandClient` that speaks Kubernetes' WebSocket channel protocols."""
+
+    is_tied = False
 
     def __init__(self, socket: web.WebSocketResponse) -> None:
         self._socket = socket
@@ -93,6 +98,7 @@ class SpdyClient:
 
     def __init__(self, connection: Connection, wanted: Wanted) -> None:
         self._connection = SpdyConnection(connection, self._opened)
+        self.is_tied = False
         self._awaited = {ERROR}
         for channel, is_wanted in (
             (STDIN, wanted.stdin),
@@ -122,7 +128,7 @@ class SpdyClient:
                 for channel in (STDIN, RESIZE)
                 if channel in self._streams
             ]
-            await asyncio.wait((self._ended, *delivering))
+            await asyncio.wait((self._ended,) if self.is_tied else (self._ended, *delivering))
 
     async def send(self, channel: int, data: bytes) -> None:
         if data:
@@ -140,6 +146,7 @@ class SpdyClient:
         channel = STREAM_TYPES.get(stream.headers.get("streamtype", ""))
         if channel is not None:
             self._streams[channel] = stream
+        self.is_tied = self.is_tied or stream.is_tied
         # A client may ask for a terminal, and then open stderr in place of the resize stream.
         missing = self._awaited - self._streams.keys()
         if not missing or (missing == {RESIZE} and STDERR in self._streams):
@@ -149,4 +156,5 @@ class SpdyClient:
 async def _deliver(stream: SpdyStream, channel: int, on_data: OnData) -> None:
     while data := await stream.read():
         await on_data(channel, data)
-    await on_data(channel, b"")
+    if not (stream.is_tied and stream.closed):  # Input that was cut off must not look complete.
+        await on_data(channel, b"")

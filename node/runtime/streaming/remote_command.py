@@ -56,6 +56,11 @@ async def serve(
                 if output is not None
             ]
             await asyncio.wait((process, typing), return_when=asyncio.FIRST_COMPLETED)
+            if not process.done() and client.is_tied:
+                process.cancel()
+                if printing:  # Its input stays open until it is dead, which ends its output.
+                    await asyncio.wait(printing, timeout=GRACE_SECONDS)
+                return
             if not process.done():
                 is_idle_attachment = resize is not None and not streams.has_input
                 await _outlive_client(

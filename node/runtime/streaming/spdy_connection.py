@@ -1,7 +1,8 @@
 """The server's end of a SPDY/3 connection: streams that clients open.
 
 There is no flow control within the connection, as in the library that every Kubernetes client uses:
-a stream that is not read blocks the others once HELD_MAX bytes wait.
+a stream that is not read blocks the others once HELD_MAX bytes wait. Only a stream with the header
+`spdy_frames.TIED` has a window.
 """
 
 import asyncio
@@ -17,6 +18,8 @@ from podling.aiokit.spdy_frames import SpdyError
 
 HELD_MAX = 1 << 20
 """The most unread bytes that are buffered for one stream."""
+WINDOW = HELD_MAX // 4
+"""The unread bytes that the client of a tied stream may have sent."""
 STREAMS_MAX = 1000
 """Streams open at one time; one more ends the connection."""
 
@@ -28,6 +31,7 @@ class SpdyStream:
         self.headers = headers
         """The stream's headers, with lowercase names."""
         self.number = number
+        self.is_tied = frames.TIED in headers
         self._connection = connection
         self._pieces: deque[bytes] = deque()
         self._held = 0
@@ -46,7 +50,13 @@ class SpdyStream:
             piece = self._pieces.popleft()
             self._held -= len(piece)
             self._changed.notify_all()
-            return piece
+        await self.allow(len(piece))
+        return piece
+
+    async def allow(self, size: int) -> None:
+        """Let the client of a tied stream send `size` more bytes."""
+        if self.is_tied:
+            await self._connection.reply(frames.window_update(self.number, size))
 
     async def write(self, data: bytes) -> None:
         """Send data to the client. Raises OSError if it is gone or has reset the stream."""
@@ -121,7 +131,8 @@ class SpdyConnection:
         if stream.ended and stream.closed:
             self._streams.pop(stream.number, None)
 
-    async def _reply(self, frame: bytes) -> None:
+    async def reply(self, frame: bytes) -> None:
+        """Send a frame, unless the client is gone."""
         with contextlib.suppress(OSError):  # A client that has left may have sent more frames.
             await self.send(frame)
 
@@ -129,7 +140,7 @@ class SpdyConnection:
         if head.kind == frames.SYN_STREAM:
             await self._opened(head, payload)
         elif head.kind == frames.PING:
-            await self._reply(frames.control(frames.PING, payload))
+            await self.reply(frames.control(frames.PING, payload))
         elif head.kind == frames.RST_STREAM:
             stream = self._streams.get(struct.unpack_from(">I", payload)[0])
             if stream is not None:
@@ -142,7 +153,8 @@ class SpdyConnection:
             raise SpdyError(f"more than {STREAMS_MAX} streams")
         stream = self._streams[number] = SpdyStream(self, number, headers)
         reply = struct.pack(">I", number) + self._encoder.encode({})
-        await self._reply(frames.control(frames.SYN_REPLY, reply))
+        await self.reply(frames.control(frames.SYN_REPLY, reply))
+        await stream.allow(WINDOW)
         if head.flags & frames.FIN:
             await stream.received(b"", last=True)
         self._on_stream(stream)

@@ -4,6 +4,7 @@ The kubelet responds to the client's upgrade, and this server relays the bytes w
 So any protocol that both ends support works: WebSocket or SPDY.
 """
 
+import asyncio
 import re
 from collections.abc import Mapping
 from http import HTTPStatus
@@ -69,7 +70,12 @@ def joined(upgrade: Upgrade) -> ApiResponse:
     """Return the 101 response that tunnels a client to the backend that accepted its upgrade."""
 
     async def tunnel(client: Connection) -> None:
-        await http_upgrade.relay(client, upgrade.connection)
+        try:
+            await http_upgrade.relay(client, upgrade.connection)
+        except asyncio.CancelledError:
+            # An orderly close would wait for a backend that may neither read nor stop writing.
+            upgrade.connection.writer.transport.abort()
+            raise
 
     return ApiResponse(HTTPStatus.SWITCHING_PROTOCOLS, headers=upgrade.headers, tunnel=tunnel)
 
