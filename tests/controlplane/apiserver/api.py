@@ -260,12 +260,13 @@ async def running_api(
     ids: Ids | None = None,
     *,
     lean: bool = False,
+    nodes: Any = None,
 ) -> AsyncIterator[Api]:
     """An API server that has made its first objects. For `lean`, see `tests.lean_api`."""
     memory = FailingStorage()
     logs = FakeNodeLogs()
     world = ApiCoreDependencies(
-        lambda: NOW, ids or Ids(), random.Random(1), CollectorRegistry(), logs, never
+        lambda: NOW, ids or Ids(), random.Random(1), CollectorRegistry(), nodes or logs, never
     )
     core = ApiCore(config, storage or memory, world)
     lean_start = LeanStart(core) if lean else None
