@@ -188,7 +188,7 @@ def podling_cluster(
             cluster = stack.enter_context(podling_clusters.fresh(**wanted))
         else:
             cluster = podling_clusters.shared(**wanted)
-        with _recorded(request, cluster):
+        with _recorded(request, cluster), cluster._channels.for_one_test():
             yield cluster
 
 

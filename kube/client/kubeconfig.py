@@ -7,15 +7,17 @@ Source: client-go's `tools/clientcmd/api/v1/types.go`.
 """
 
 import base64
+import contextlib
 import os
 import ssl
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from msgspec import Struct, to_builtins
+from msgspec import Struct, structs, to_builtins
 from yarl import URL
 
 from podling.aiokit import pem_files
@@ -64,6 +66,14 @@ class Kubeconfig:
     token: str = field(default="", repr=False)
     proxy: str = field(default="", repr=False)
     """URL of the HTTP proxy through which the server is reached, if any."""
+    token_expiry: str = field(default="", compare=False)
+    """When the token of an exec plugin expires, in RFC 3339, if the plugin has said so."""
+    run_plugin: Callable[[], Mapping[str, str]] | None = field(
+        default=None, compare=False, repr=False
+    )
+    """Runs the exec plugin again, and returns its `status`. Raises KubeconfigError."""
+    other_servers: tuple[str, ...] = field(default=(), compare=False)
+    """The servers of the other contexts that differ in nothing else, apart from namespaces."""
 
     def ssl_context(self) -> ssl.SSLContext | None:
         """Return the TLS context, or None for plain HTTP. Raises KubeconfigError for bad
@@ -179,7 +189,8 @@ class _Reader:
         user = self._entry(document, "user", context.user, _User) if context.user else _User()
         if problem := _problem(cluster):
             raise self._error(f"cluster {context.cluster!r} {problem}")
-        fetched = self._fetch(context.user, user.exec, cluster) if user.exec else {}
+        run_plugin = partial(self._fetch, context.user, user.exec, cluster) if user.exec else None
+        fetched = run_plugin() if run_plugin else {}
         return Kubeconfig(
             server=cluster.server.rstrip("/"),
             namespace=context.namespace or "default",
@@ -192,7 +203,26 @@ class _Reader:
             key=self._data(user, "client-key") or fetched.get("clientKeyData", "").encode(),
             token=user.token or fetched.get("token", ""),
             proxy=cluster.proxy_url,
+            token_expiry="" if user.token else fetched.get("expirationTimestamp") or "",
+            run_plugin=run_plugin,
+            other_servers=self._other_servers(document, context.user, cluster),
         )
+
+    def _other_servers(
+        self, document: Mapping[str, Any], user: str, cluster: _Cluster
+    ) -> tuple[str, ...]:
+        servers = []
+        for item in document["contexts"]:
+            # A mistake in another context must not keep the current one from working.
+            with contextlib.suppress(config_files.FileError, KubeconfigError):
+                context = config_fields.convert(item.get("context"), _Context, "context")
+                other = self._entry(document, "cluster", context.cluster, _Cluster)
+                if (
+                    context.user == user
+                    and structs.replace(other, server=cluster.server) == cluster
+                ):
+                    servers.append(other.server)
+        return tuple(each for each in dict.fromkeys(servers) if each != cluster.server)
 
     def _fetch(self, user: str, config: Mapping[str, Any], cluster: _Cluster) -> Mapping[str, str]:
         checked = config_fields.convert(config, _Exec, f"user {user!r}: exec")

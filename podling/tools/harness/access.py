@@ -1,9 +1,10 @@
 """How the helpers and operators of a test reach its cluster."""
 
+import functools
 import json
 from abc import ABC, abstractmethod
 from pathlib import Path, PosixPath
-from typing import Protocol
+from typing import TYPE_CHECKING, Literal, Protocol, overload
 from urllib.parse import urlsplit
 
 from podling.aiokit.portable import LOCALHOST
@@ -13,6 +14,13 @@ from podling.cluster.private_files import write_private
 from podling.kube import kinds
 from podling.kube.encoding import config_files
 from podling.kube.objects.meta import Object
+from podling.tools.harness.channels import AnyChannel, Channels
+
+if TYPE_CHECKING:
+    import grpc
+    import grpc.aio
+
+    from podling.connect.channels import Options
 
 TOKEN_SECONDS = 365 * 24 * 3600
 
@@ -70,6 +78,10 @@ class ClusterAccess(ABC):
     def _operators(self) -> dict[Watched, None]:
         """The cluster's operators in their order. A wait fails as soon as one has died."""
 
+    @functools.cached_property
+    def _channels(self) -> Channels:
+        return Channels()
+
     @property
     def _unproxied(self) -> list[str]:
         """The addresses and ranges that clients must not send to a proxy."""
@@ -89,6 +101,21 @@ class ClusterAccess(ABC):
         file = self.directory / f"kubeconfig_{namespace}_{service_account}"
         user = {"name": service_account, "user": {"token": token}}
         return self._write_kubeconfig(file, namespace, user)
+
+    @overload
+    def grpc_channel(
+        self, *, aio: Literal[False] = False, options: "Options" = None
+    ) -> "grpc.Channel": ...
+    @overload
+    def grpc_channel(
+        self, *, aio: Literal[True], options: "Options" = None
+    ) -> "grpc.aio.Channel": ...
+    def grpc_channel(self, *, aio: bool = False, options: "Options" = None) -> AnyChannel:
+        """Return the administrator's `podling.connect.grpc_channel`, which is closed for you.
+
+        Raises ChannelError for an in-memory cluster, which serves no gRPC.
+        """
+        return self._channels.open(self._layout.root, aio=aio, options=options)
 
     def _write_kubeconfig(self, file: Path, namespace: str, user: Object | None = None) -> Path:
         """Write the administrator's kubeconfig with another namespace, and perhaps another user."""

@@ -108,6 +108,7 @@ class TestCluster(ClusterHandle):
 
     def remove(self) -> None:
         """Stop the cluster and remove all its files."""
+        self._channels.close()
         self._substitutes.update(SubstituteLog(self.launcher.layout.substitute_log).read())
         self.launcher.down(purge=True)
         with contextlib.suppress(OSError):

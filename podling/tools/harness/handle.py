@@ -30,6 +30,7 @@ from podling.kube.client.http_transport import HttpTransport
 from podling.kube.objects import errors
 from podling.tools.harness import previews
 from podling.tools.harness.access import KubeconfigPath, Watched
+from podling.tools.harness.channels import Channels
 from podling.tools.harness.objects import POLL_SECONDS, ObjectHelpers
 from podling.tools.harness.pods import Pods
 from podling.tools.judging import commands
@@ -300,6 +301,10 @@ class ClusterNamespace(ObjectHelpers, Generic[Handle]):
     @property
     def _operators(self) -> dict[Watched, None]:
         return self.cluster._operators
+
+    @property
+    def _channels(self) -> Channels:
+        return self.cluster._channels
 
     def _fills_namespaces(self) -> bool:
         return self.cluster._fills_namespaces()

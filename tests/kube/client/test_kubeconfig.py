@@ -128,3 +128,17 @@ def test_a_program_hands_out_credentials() -> None:
 def test_a_program_that_hands_out_none_is_explained(user: dict[str, Any], words: str) -> None:
     with pytest.raises(KubeconfigError, match=words):
         parse({}, user)
+
+
+def test_other_servers_are_those_of_contexts_that_differ_in_nothing_else() -> None:
+    content = document({}, {"token": "t"})
+    for name, user, fields in (
+        ("same", "u", {}),
+        ("other-user", "v", {}),
+        ("other-ca", "u", {"certificate-authority-data": "eA=="}),
+        ("malformed", "u", {"proxy-url": []}),
+    ):
+        content["clusters"].append({"name": name, "cluster": {"server": name, **fields}})
+        content["contexts"].append({"name": name, "context": {"cluster": name, "user": user}})
+    content["contexts"].append({"name": "empty"})
+    assert kubeconfig.parse(yaml.safe_dump(content).encode(), "config").other_servers == ("same",)
