@@ -156,6 +156,7 @@ class ApiCore:
         )
         self._tunnels = PodTunnels(dependencies.nodes, self.cache, self.catalogue)
         self._aggregator = self._new_aggregator()
+        self.aggregated = self._aggregator.versions
         self.metrics = ApiMetrics(dependencies.metrics)
         self.catalogue.subscribe(self.metrics.follow_catalogue)
         self.readiness = Readiness(storage, self.checks)

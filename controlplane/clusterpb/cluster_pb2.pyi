@@ -58,10 +58,10 @@ class GetRequest(google.protobuf.message.Message):
     SUBRESOURCE_FIELD_NUMBER: builtins.int
     AS_TEXT_FIELD_NUMBER: builtins.int
     namespace: builtins.str
-    """Required for namespaced kinds, and empty for others."""
+    """Required for namespaced kinds, and ignored for others."""
     name: builtins.str
     subresource: builtins.str
-    """`status`, `scale`, or empty."""
+    """For example, `status` or `scale`; empty for the object itself."""
     as_text: builtins.bool
     """Return `text` instead of `object`, for tools that show bytes in base64."""
     @property
@@ -128,6 +128,7 @@ class ListRequest(google.protobuf.message.Message):
     limit: builtins.int
     """Most objects in a page. A page also ends before it exceeds a message of 4 MiB. 0 returns all
     objects in one message, which fails with RESOURCE_EXHAUSTED beyond the client's receive limit.
+    As over REST, metrics and ComponentStatus have no pages, and aggregated servers make their own.
     """
     continue_token: builtins.str
     """The token from the previous response, to get the next page."""
@@ -204,7 +205,7 @@ class CreateRequest(google.protobuf.message.Message):
     object: builtins.bytes
     dry_run: builtins.bool
     subresource: builtins.str
-    """The subresource to create for the object `name`: `binding` or `eviction`."""
+    """The subresource to create for the object `name`: `binding`, `eviction` or `token`."""
     name: builtins.str
     @property
     def kind(self) -> Global___Kind: ...
@@ -466,14 +467,19 @@ class ApplyRequest(google.protobuf.message.Message):
     FORCE_CONFLICTS_FIELD_NUMBER: builtins.int
     DRY_RUN_FIELD_NUMBER: builtins.int
     manifests: builtins.str
-    """YAML or JSON, with any number of documents."""
+    """YAML or JSON documents, which may be lists. They have at most 1,000 objects and 3 MiB."""
     namespace: builtins.str
-    """The namespace of the objects that name none. If it is set, no object may name another."""
+    """The namespace of the objects that name none, by default `default`. If it is set, no namespaced
+    object may name another.
+    """
     field_manager: builtins.str
     """The owner of the applied fields. The default is `podling-grpc`."""
     force_conflicts: builtins.bool
     """Take over the fields that another manager owns, instead of failing with ABORTED."""
     dry_run: builtins.bool
+    """Check the objects, but store none. An object whose Namespace or CustomResourceDefinition the
+    same call would create cannot be checked, and gets a warning instead.
+    """
     def __init__(
         self,
         *,

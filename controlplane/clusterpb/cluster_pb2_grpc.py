@@ -26,7 +26,9 @@ if _version_not_supported:
 
 
 class ObjectsStub(object):
-    """Kubernetes objects of every kind that the server serves.
+    """Kubernetes objects of every kind that the server serves. Subresources that are not objects, such
+    as `log`, `exec` and `proxy`, fail with UNIMPLEMENTED, and the message says what to use. So do
+    watches of aggregated kinds, and their subresources other than `status` and `scale`.
     """
 
     def __init__(self, channel):
@@ -83,7 +85,9 @@ class ObjectsStub(object):
 
 
 class ObjectsServicer(object):
-    """Kubernetes objects of every kind that the server serves.
+    """Kubernetes objects of every kind that the server serves. Subresources that are not objects, such
+    as `log`, `exec` and `proxy`, fail with UNIMPLEMENTED, and the message says what to use. So do
+    watches of aggregated kinds, and their subresources other than `status` and `scale`.
     """
 
     def Get(self, request, context):
@@ -133,8 +137,10 @@ class ObjectsServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def Apply(self, request, context):
-        """Applies manifests on the server, in their order, as `kubectl apply --server-side` does. It
-        stops at the first document that fails. The error names it, and all before it were applied.
+        """Applies manifests on the server, in their order, as `kubectl apply --server-side` does. Nothing
+        is applied if a document is malformed, or has an unknown kind or a conflicting namespace.
+        Otherwise it stops at the first object that is refused, and those before it stay applied. The
+        error's causes `FailedDocument` and `AppliedObjects` have the number and the count.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -204,7 +210,9 @@ def add_ObjectsServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class Objects(object):
-    """Kubernetes objects of every kind that the server serves.
+    """Kubernetes objects of every kind that the server serves. Subresources that are not objects, such
+    as `log`, `exec` and `proxy`, fail with UNIMPLEMENTED, and the message says what to use. So do
+    watches of aggregated kinds, and their subresources other than `status` and `scale`.
     """
 
     @staticmethod

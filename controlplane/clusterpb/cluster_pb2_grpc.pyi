@@ -21,7 +21,10 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class ObjectsStub:
-    """Kubernetes objects of every kind that the server serves."""
+    """Kubernetes objects of every kind that the server serves. Subresources that are not objects, such
+    as `log`, `exec` and `proxy`, fail with UNIMPLEMENTED, and the message says what to use. So do
+    watches of aggregated kinds, and their subresources other than `status` and `scale`.
+    """
 
     def __init__(self, channel: grpc.aio.Channel) -> None: ...
     Get: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.GetRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]
@@ -37,14 +40,19 @@ class ObjectsStub:
     history that it needs has been compacted. In that case, list again.
     """
     Apply: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.ApplyRequest, podling.controlplane.clusterpb.cluster_pb2.ApplyResponse]
-    """Applies manifests on the server, in their order, as `kubectl apply --server-side` does. It
-    stops at the first document that fails. The error names it, and all before it were applied.
+    """Applies manifests on the server, in their order, as `kubectl apply --server-side` does. Nothing
+    is applied if a document is malformed, or has an unknown kind or a conflicting namespace.
+    Otherwise it stops at the first object that is refused, and those before it stay applied. The
+    error's causes `FailedDocument` and `AppliedObjects` have the number and the count.
     """
     Kinds: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.KindsRequest, podling.controlplane.clusterpb.cluster_pb2.KindsResponse]
     """Lists the kinds that are served, as `kubectl api-resources` does."""
 
 class ObjectsServicer(metaclass=abc.ABCMeta):
-    """Kubernetes objects of every kind that the server serves."""
+    """Kubernetes objects of every kind that the server serves. Subresources that are not objects, such
+    as `log`, `exec` and `proxy`, fail with UNIMPLEMENTED, and the message says what to use. So do
+    watches of aggregated kinds, and their subresources other than `status` and `scale`.
+    """
 
     @abc.abstractmethod
     def Get(
@@ -106,8 +114,10 @@ class ObjectsServicer(metaclass=abc.ABCMeta):
         request: podling.controlplane.clusterpb.cluster_pb2.ApplyRequest,
         context: grpc.aio.ServicerContext[podling.controlplane.clusterpb.cluster_pb2.ApplyRequest, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ApplyResponse]],
     ) -> collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ApplyResponse]:
-        """Applies manifests on the server, in their order, as `kubectl apply --server-side` does. It
-        stops at the first document that fails. The error names it, and all before it were applied.
+        """Applies manifests on the server, in their order, as `kubectl apply --server-side` does. Nothing
+        is applied if a document is malformed, or has an unknown kind or a conflicting namespace.
+        Otherwise it stops at the first object that is refused, and those before it stay applied. The
+        error's causes `FailedDocument` and `AppliedObjects` have the number and the count.
         """
 
     @abc.abstractmethod

@@ -15,7 +15,9 @@ import binascii
 import math
 import re
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from itertools import takewhile
 from typing import Any
 
 import orjson
@@ -66,9 +68,35 @@ def loads(
     `scalar` replaces `resolve`. With `merges_override`, a key that replaces one from a merge (`<<`)
     is not a duplicate. Raises YamlError.
     """
+    with _events(body) as events:
+        return _Document(scalar or resolve, merges_override).read(events)
+
+
+def documents(body: bytes) -> Iterator[tuple[int, Any, list[str]]]:
+    """Yield each document's first line, its value (None if it is empty) and its duplicate keys.
+
+    The limits hold for all documents together, and keys may override merges. Raises YamlError.
+    """
+    spent = 0, 0
+    with _events(body) as events:
+        for start in events:
+            if isinstance(start, yaml.DocumentStartEvent):
+                document = _Document(resolve, merges_override=True)
+                document.spend(*spent)
+                own = takewhile(lambda event: not isinstance(event, yaml.DocumentEndEvent), events)
+                value, duplicates = document.read(own)
+                if value is None:
+                    document.spend(1, 0)
+                spent = document.spent
+                yield _line(start) + 1, value, duplicates
+
+
+@contextmanager
+def _events(body: bytes) -> Iterator[Iterator[Any]]:
+    """Provide the parser's events, and turn its errors into YamlError."""
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)(_Source(body))
     try:
-        return _Document(scalar or resolve, merges_override).read(loader)
+        yield iter(loader.get_event, None)
     except (yaml.YAMLError, UnicodeError) as error:
         brief = str(error).partition("\n")[0]
         if isinstance(error, yaml.MarkedYAMLError) and error.problem_mark is not None:
@@ -167,11 +195,16 @@ class _Document:
         self._text = 0
         self._shares = False
 
-    def read(self, loader: Any) -> tuple[Any, list[str]]:
+    @property
+    def spent(self) -> tuple[int, int]:
+        """The numbers of values and of characters that count against the limits."""
+        return self._values, self._text
+
+    def read(self, events: Iterable[Any]) -> tuple[Any, list[str]]:
         """Consume the parser's events, and return the value and the duplicate key messages."""
         root: Any = None
         complete = False
-        while (event := loader.get_event()) is not None:
+        for event in events:
             if not self._open and isinstance(event, yaml.NodeEvent):
                 if isinstance(event, yaml.ScalarEvent) and event.implicit[0] and not event.value:
                     continue
@@ -194,7 +227,10 @@ class _Document:
             root = self._place(value, line)
         if self._shares:
             # Nothing may be shared between two places: objects are mutated in place.
-            root = orjson.loads(orjson.dumps(root))
+            try:
+                root = orjson.loads(orjson.dumps(root))
+            except orjson.JSONEncodeError:  # An alias adds the depth of its target.
+                raise YamlError(f"nested more than {MAX_DEPTH} levels deep") from None
         return root, self._duplicates
 
     def _place(self, value: Any, line: int) -> Any:
@@ -220,9 +256,9 @@ class _Document:
             raise YamlError("a list or a map cannot be the key of a map")
         is_map = isinstance(event, yaml.MappingStartEvent)
         opened = _Map(event, self._merges_override) if is_map else _List(event)
-        opened.before = (self._values, self._text)
+        opened.before = self.spent
         self._open.append(opened)
-        self._spend(1, 0)
+        self.spend(1, 0)
 
     def _end(self) -> tuple[Any, int]:
         """Close the innermost list or map, and return it with the line where it began."""
@@ -234,7 +270,7 @@ class _Document:
 
     def _scalar(self, event: Any) -> Any:
         text: str = event.value
-        self._spend(0 if self._wants_key else 1, len(text))
+        self.spend(0 if self._wants_key else 1, len(text))
         if event.tag:
             value = _tagged(event.tag, text)
         elif not event.implicit[0]:
@@ -251,11 +287,11 @@ class _Document:
         if anchor not in self._anchors:
             raise YamlError(f"unknown anchor '{anchor}' referenced")
         value, cost = self._anchors[anchor]
-        self._spend(*cost)
+        self.spend(*cost)
         self._shares = self._shares or isinstance(value, dict | list)
         return value
 
-    def _spend(self, values: int, text: int) -> None:
+    def spend(self, values: int, text: int) -> None:
         self._values += values
         self._text += text
         if self._values > MAX_VALUES:

@@ -6,7 +6,9 @@ from msgspec.structs import replace
 
 from podling.controlplane.apiserver.request import routes
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Body
+from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.rest.request_handler import RequestHandler
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import errors
 from podling.kube.objects.errors import FieldError
 from podling.kube.versions import Version
@@ -27,7 +29,7 @@ class EmulatingHandler(RequestHandler):
         self._streams_lists = all(row.name != "WatchList" for row in version.lacking())
 
     async def handle(self, request: ApiRequest, body: Body | None = None) -> ApiResponse:
-        if not request.source or request.user.node_name or request.user.name == HOLLOW_NODES:
+        if _gets_newest(request.user, request.source):
             return await super().handle(request, body)
         if not self._streams_lists and request.refusal is None and _streams_list(request):
             refusal = errors.Invalid(
@@ -35,6 +37,14 @@ class EmulatingHandler(RequestHandler):
             )
             request = replace(request, refusal=refusal)
         return await self._older.handle(request, body)
+
+    def catalogue_for(self, user: User, source: str) -> Catalogue:
+        handler = super() if _gets_newest(user, source) else self._older
+        return handler.catalogue_for(user, source)
+
+
+def _gets_newest(user: User, source: str) -> bool:
+    return not source or bool(user.node_name) or user.name == HOLLOW_NODES
 
 
 def _streams_list(request: ApiRequest) -> bool:

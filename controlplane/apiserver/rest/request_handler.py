@@ -159,6 +159,10 @@ class RequestHandler:
         self._responses.observe(request, route, known, response.status, loop.time() - began)
         return response
 
+    def catalogue_for(self, user: User, source: str) -> Catalogue:
+        """Return the resources as `handle` serves them to a user at an address."""
+        return self._catalogue
+
     @contextmanager
     def audited(self, request: ApiRequest, route: Route) -> Iterator[None]:
         """Audit a request that a frontend serves without `handle`, up to its response."""

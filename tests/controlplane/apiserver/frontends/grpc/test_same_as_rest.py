@@ -36,6 +36,7 @@ POD = {"kind.api_version": "v1", "kind.kind": "Pod", "namespace": "default"}
 SCALER = {"kind.api_version": "autoscaling/v2", "kind.kind": "HorizontalPodAutoscaler"}
 CHANGED = {"metadata": {"name": "a", "labels": {"new": ""}}, "status": {"currentReplicas": 1}}
 EVICTION = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "a"}}
+LABELED = "{apiVersion: v1, kind: Pod, metadata: {name: a, labels: {new: label}}}"
 PLAIN = {
     "Get": POD | {"name": "a"},
     "List": POD,
@@ -44,12 +45,14 @@ PLAIN = {
     "Update": POD | SCALER | {"name": "a", "object": CHANGED | {"spec": SCALER_SPEC}},
     "Patch": POD | {"name": "a", "patch": {"metadata": {"labels": {"new": ""}}}},
     "Delete": POD | {"name": "a"},
+    "Apply": {"manifests": LABELED},
 }
 
 # A case is a field, its value, and what else both calls have beyond the plain one.
 PLACE = [("kind.kind", "Secret", {}), ("namespace", "kube-public", {})]
 VERSION = ("kind.api_version", "autoscaling/v1", SCALER)
 NAME, DRY_RUN = ("name", "b", {}), ("dry_run", True, {})
+AS_TEXT = ("as_text", True, {})
 SELECTORS = [
     ("namespace", "", {}),
     ("label_selector", "app=web", {}),
@@ -58,7 +61,7 @@ SELECTORS = [
     ("field_selector", "spec.unknown=b", {}),
 ]
 CASES = {
-    "Get": [*PLACE, VERSION, NAME, ("subresource", "scale", {})],
+    "Get": [*PLACE, VERSION, NAME, ("subresource", "scale", {}), AS_TEXT],
     "List": [
         *PLACE,
         VERSION,
@@ -67,6 +70,7 @@ CASES = {
         ("limit", -1, {"limit": 1}),
         ("continue_token", NEXT_PAGE, {"limit": 1}),
         ("resource_version", "999999", {}),
+        AS_TEXT,
     ],
     "Watch": [
         *PLACE,
@@ -117,6 +121,13 @@ CASES = {
         ("propagation_policy", "Foreground", {}),
         ("uid", UID, {"uid": "another"}),
     ],
+    "Apply": [
+        DRY_RUN,
+        ("manifests", LABELED.replace("labels", "annotations"), {}),
+        ("namespace", "kube-public", {}),
+        ("field_manager", "other", {}),
+        ("force_conflicts", True, {"manifests": LABELED.replace("new", "app")}),
+    ],
 }
 
 
@@ -132,6 +143,7 @@ def test_every_field_of_every_request_has_a_case():
     assert {(method, case[0]) for method in CASES for case in CASES[method]} == {
         (method.name, path)
         for service in cluster_pb2.DESCRIPTOR.services_by_name.values()
+        if service.name != "Pods"
         for method in service.methods
         for path in field_paths(method.input_type)
     }
@@ -148,8 +160,9 @@ class Context:
 
 async def over_grpc(api, method, call):
     fields = {k: orjson.dumps(v) if k in ("object", "patch") else v for k, v in call.items()}
-    kind = {name: fields.pop(f"kind.{name}") for name in ("api_version", "kind")}
-    request = getattr(cluster_pb2, f"{method}Request")(kind=kind, **fields)
+    if method != "Apply":
+        fields["kind"] = {name: fields.pop(f"kind.{name}") for name in ("api_version", "kind")}
+    request = getattr(cluster_pb2, f"{method}Request")(**fields)
     current_caller.set(Caller(ADMIN, agent=AGENT))
     answer = getattr(ObjectsService(api.core), method)(request, Context())
     try:
@@ -157,12 +170,14 @@ async def over_grpc(api, method, call):
             return [grpc_event(each) async for each in answer]
         answer = await answer
     except ApiError as error:
-        return error.to_status()
+        return (error.__cause__ if method == "Apply" else error).to_status()
+    if method == "Apply":
+        return answer.objects[0].uid, answer.objects[0].resource_version
     if method == "List":
-        return page(
-            map(orjson.loads, answer.objects), answer.resource_version, answer.continue_token
-        )
-    return orjson.loads(answer.object)
+        items = map(orjson.loads, answer.texts or answer.objects)
+        found = page(items, answer.resource_version, answer.continue_token)
+        return {"text": found} if answer.texts and not answer.objects else found
+    return orjson.loads(answer.object) if answer.object else {"text": orjson.loads(answer.text)}
 
 
 def grpc_event(event):
@@ -207,7 +222,19 @@ def url_of(method, call):
     return f"{'/'.join(filter(None, parts))}?{urlencode(query)}"
 
 
+async def applied_over_rest(api, call):
+    query = {"fieldManager": call.get("field_manager", "podling-grpc")}
+    query |= {"force": "force_conflicts" in call, "dryRun": "All" if "dry_run" in call else ""}
+    url = f"/api/v1/namespaces/{call.get('namespace', 'default')}/pods/a?{urlencode(query)}"
+    body = call["manifests"].encode()
+    reply = await api.ask("PATCH", url, body, content_type="application/apply-patch+yaml")
+    metadata = reply.json["metadata"]
+    return (metadata["uid"], metadata["resourceVersion"]) if reply.status == 200 else reply.json
+
+
 async def over_rest(api, method, call):
+    if method == "Apply":
+        return await applied_over_rest(api, call)
     body, headers = call.get("object") or call.get("patch"), {"user_agent": AGENT}
     if method == "Patch":
         headers["content_type"] = f"application/{PATCH_TYPES[call.get('type', 'MERGE')]}-patch+json"
@@ -228,8 +255,8 @@ async def over_rest(api, method, call):
     found = orjson.loads(sink.data or response.body)
     if method == "List" and response.status == 200:
         metadata = found["metadata"]
-        return page(found["items"], metadata["resourceVersion"], metadata.get("continue", ""))
-    return found
+        found = page(found["items"], metadata["resourceVersion"], metadata.get("continue", ""))
+    return {"text": found} if "as_text" in call else found
 
 
 def rest_event(event):

@@ -15,7 +15,7 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
 from podling.aiokit.clock import system_wall_clock
-from podling.controlplane.apiserver.frontends.grpc import objects
+from podling.controlplane.apiserver.frontends.grpc import cached_reads
 from podling.controlplane.apiserver.frontends.grpc.server import (
     GrpcServer,
     GrpcServerConfig,
@@ -410,7 +410,7 @@ async def test_a_client_may_ping_every_second(
 
 
 async def test_a_webhook_converts_what_is_listed_and_watched(api, admin, tmp_path, monkeypatch):
-    monkeypatch.setattr(objects, "CONVERTED_TOGETHER", 2)
+    monkeypatch.setattr(cached_reads, "CONVERTED_TOGETHER", 2)
     kind = cluster_pb2.Kind(api_version="stable.example.com/v2", kind="Crontab")
     (tmp_path / "webhook").mkdir()
     async with running_webhook(tmp_path / "webhook") as webhook:

@@ -1,0 +1,99 @@
+"""The call `Objects.List`. Stored kinds come from the watch cache, and the others through REST."""
+
+from dataclasses import replace
+from typing import NamedTuple
+
+import msgspec
+import orjson
+
+from podling.controlplane.apiserver.api_core import ApiCore
+from podling.controlplane.apiserver.frontends.grpc import (
+    cached_reads,
+    rest_calls,
+    targets,
+    whole_responses,
+)
+from podling.controlplane.apiserver.heavy_work import CODING
+from podling.controlplane.apiserver.request.options import ListOptions
+from podling.controlplane.apiserver.resources.record import Resource
+from podling.controlplane.apiserver.rest import rendering
+from podling.controlplane.clusterpb import cluster_pb2
+from podling.kube.encoding import strict_json
+from podling.kube.kinds import SERVICE, Kind
+from podling.kube.objects.meta import Object
+
+PAGE_BYTES = 2 << 20
+"""The size at which a list page ends. gRPC clients accept 4 MiB, and an object may have 1.5."""
+
+
+class _Page(NamedTuple):
+    objects: list[bytes]
+    resource_version: str
+    continue_token: str
+
+
+async def list_objects(core: ApiCore, request: cluster_pb2.ListRequest) -> cluster_pb2.ListResponse:
+    """Raises ApiError or StorageError."""
+    target = await targets.find(core, request.kind.api_version, request.kind.kind)
+    if target.resource is not None and target.resource.is_stored:
+        page = await _from_cache(core, target.resource, request)
+    else:
+        page = await _through_rest(core, target.kind, request)
+    response = cluster_pb2.ListResponse(
+        resource_version=page.resource_version, continue_token=page.continue_token
+    )
+    if request.as_text:
+        response.texts.extend(each.decode(errors="replace") for each in page.objects)
+    else:
+        response.objects.extend(page.objects)
+    return response
+
+
+async def _from_cache(core: ApiCore, resource: Resource, request: cluster_pb2.ListRequest) -> _Page:
+    options = ListOptions(
+        label_selector=request.label_selector,
+        field_selector=request.field_selector,
+        resource_version=request.resource_version,
+        limit=max(request.limit, 0),
+        continue_token=request.continue_token,
+    )
+    async with cached_reads.authorized(core, resource, request) as caller:
+        if match := caller.request.query.get("resourceVersionMatch"):  # A stale view
+            version = caller.request.query["resourceVersion"]
+            options = replace(options, resource_version=version, resource_version_match=match)
+        # A client that sets no limit never reads the continue token, so it gets everything.
+        bytes_max = PAGE_BYTES if options.limit else 0
+        page = await core.lists.page(resource, request.namespace, options, bytes_max=bytes_max)
+    values = [one.value for one in page.entries]
+    if resource.kind == SERVICE:
+        values = list(map(rendering.read_service, values))
+    objects = await cached_reads.converted(core, resource, values)
+    return _Page(objects, str(page.revision), page.continue_token)
+
+
+async def _through_rest(core: ApiCore, kind: Kind, request: cluster_pb2.ListRequest) -> _Page:
+    sent = rest_calls.request("GET", kind.path(request.namespace), cached_reads.query_of(request))
+    body = (await whole_responses.fetch(core, sent)).body
+    return await core.heavy.run(strict_json.weigh(body) // CODING, _split, kind, body)
+
+
+class _ListMeta(msgspec.Struct, frozen=True):
+    resource_version: str = msgspec.field(name="resourceVersion", default="")
+    continue_token: str = msgspec.field(name="continue", default="")
+
+
+class _List(msgspec.Struct):
+    items: list[Object] | None
+    metadata: _ListMeta = _ListMeta()
+
+
+def _split(kind: Kind, body: bytes) -> _Page:
+    """Return the objects of a REST list, each with its type, which such a list may leave out."""
+    try:
+        listed = msgspec.json.decode(body, type=_List)
+        typed = {"kind": kind.kind, "apiVersion": kind.api_version}
+        objects = [orjson.dumps(typed | each) for each in listed.items or ()]
+    except (ValueError, RecursionError, orjson.JSONEncodeError) as error:
+        text = f"the server of {kind.resource} did not answer with a list ({error})"
+        raise targets.unimplemented(text, "REST") from None
+    return _Page(objects, listed.metadata.resource_version, listed.metadata.continue_token)
