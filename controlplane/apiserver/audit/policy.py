@@ -192,6 +192,8 @@ DEFAULT = Policy(
         Rule("Metadata", resources=(Resources("", ("secrets", *_STREAMS)),)),
         Rule("Metadata", verbs=_WRITES),
         Rule("Metadata", verbs=("post", "put", "delete"), paths=("/podling/v1/*",)),
+        # A gRPC call has this path if its credentials were refused before its request was read.
+        Rule("Metadata", paths=("/podling.cluster.v1.*",)),
     ),
     omit_stages=("RequestReceived",),
 )

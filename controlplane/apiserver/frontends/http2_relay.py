@@ -12,6 +12,7 @@ import itertools
 import logging
 import socket
 from collections.abc import Awaitable, Callable, Iterator, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
@@ -54,6 +55,22 @@ class RelayedConnection:
         if self.is_anonymous:
             self.is_anonymous = False
             self._peer.step_aside()
+
+
+class _Client(asyncio.StreamReaderProtocol):
+    """A stream that reports when its connection is gone, which with TLS is long after `close`."""
+
+    def __init__(
+        self,
+        connected: Callable[[asyncio.StreamReader, asyncio.StreamWriter], None],
+        lost: Callable[[], object],
+    ) -> None:
+        super().__init__(asyncio.StreamReader(), connected)
+        self._lost = lost
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._lost()
+        super().connection_lost(None)  # To the relay, an error is just the end.
 
 
 class Http2Relay:
@@ -100,7 +117,7 @@ class Http2Relay:
         def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             self._tasks.spawn(self._relay(Connection(reader, writer), name, listen), name="relay")
 
-        protocol = asyncio.StreamReaderProtocol(asyncio.StreamReader(), connected)
+        protocol = _Client(connected, partial(self._connections.pop, name))
         peer.hand_over(protocol)
         protocol.connection_made(transport)
 
@@ -110,12 +127,11 @@ class Http2Relay:
         try:
             await listen()
             streams = await asyncio.open_unix_connection(sock=self._connect(name))
-            await http_upgrade.relay(client, Connection(*streams))
         except OSError as error:
             log.warning("cannot pass a connection to the gRPC server: %s", error)
-        finally:
-            del self._connections[name]
             client.writer.close()
+        else:
+            await http_upgrade.relay(client, Connection(*streams))
 
     def _connect(self, name: str) -> socket.socket:
         with contextlib.ExitStack() as on_failure:

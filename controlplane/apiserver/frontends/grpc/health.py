@@ -33,6 +33,10 @@ class HealthService(health_pb2_grpc.HealthServicer):  # type: ignore[misc] # it 
             await context.abort(grpc.StatusCode.NOT_FOUND, f"unknown service {request.service!r}")
         return _Response(status=await self._status(request.service))
 
+    async def List(self, request: Any, context: Any) -> Any:
+        status = _Response(status=await self._status(""))
+        return health_pb2.HealthListResponse(statuses=dict.fromkeys(self._services, status))
+
     async def Watch(self, request: Any, context: Any) -> AsyncIterator[Any]:
         sent = None
         while True:

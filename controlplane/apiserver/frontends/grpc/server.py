@@ -9,11 +9,11 @@ from pathlib import Path
 import grpc
 import grpc.aio
 from grpc_health.v1 import health_pb2, health_pb2_grpc
-from grpc_reflection.v1alpha import reflection
 
 from podling.aiokit import pem_files
 from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 from podling.controlplane.apiserver.api_core import ApiCore
+from podling.controlplane.apiserver.frontends.grpc import reflection
 from podling.controlplane.apiserver.frontends.grpc.callers import Callers
 from podling.controlplane.apiserver.frontends.grpc.cluster import ClusterService, ReportCluster
 from podling.controlplane.apiserver.frontends.grpc.gate import HTTP2_STREAMS_MAX, Gate
@@ -27,6 +27,8 @@ from podling.controlplane.apiserver.frontends.http_server import HEADER_MAX, Tls
 from podling.controlplane.apiserver.request.bodies import MAX_BODY
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
 
+SERVICES = tuple(each.full_name for each in cluster_pb2.DESCRIPTOR.services_by_name.values())
+HEALTH_SERVICE = health_pb2.DESCRIPTOR.services_by_name["Health"].full_name
 STOP_GRACE = 1.0
 """Seconds that calls in progress get to finish when the server stops."""
 STATUS_GRACE = 0.5
@@ -80,7 +82,7 @@ class GrpcServer:
         self._relay = relay
         self._callers = Callers(core.authentication.callers, config.allows)
         self.messages = MessageBudget(config.message_bytes_max, config.message_seconds)
-        self._health = HealthService(core.readiness, _services())
+        self._health = HealthService(core.readiness, SERVICES)
         self._servers: dict[str, tuple[grpc.aio.Server, OpenCalls]] = {}
         """Each address has its own server, because the library cannot close a single port."""
         self._opening = asyncio.Lock()
@@ -126,8 +128,7 @@ class GrpcServer:
             ClusterService(self._report, self._config.podling_version), server
         )
         health_pb2_grpc.add_HealthServicer_to_server(self._health, server)
-        names = (*_services(), health_pb2.DESCRIPTOR.services_by_name["Health"].full_name)
-        reflection.enable_server_reflection((*names, reflection.SERVICE_NAME), server)
+        reflection.add_to_server((*SERVICES, HEALTH_SERVICE), server)
         port = _bind(server, address, None if relay else self._config.tls)
         await server.start()
         self._servers[address] = server, calls
@@ -176,10 +177,6 @@ def _options(config: GrpcServerConfig, *, is_relayed: bool) -> dict[str, int]:
             "grpc.absolute_max_metadata_size": METADATA_MAX + HEADER_MAX,
         }
     return options
-
-
-def _services() -> list[str]:
-    return [service.full_name for service in cluster_pb2.DESCRIPTOR.services_by_name.values()]
 
 
 def _bind(server: grpc.aio.Server, address: str, tls: TlsFiles | None) -> int:

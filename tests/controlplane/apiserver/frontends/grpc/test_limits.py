@@ -1,0 +1,100 @@
+"""Many calls on one connection wait for their turn, or are refused with a reason."""
+
+import asyncio
+import contextlib
+from collections import Counter
+
+import grpc
+import pytest
+from grpc import StatusCode
+
+from podling.controlplane.apiserver.frontends.grpc import gate, message_budget
+from podling.controlplane.apiserver.frontends.grpc.keyed_slots import KeyedSlots
+from podling.controlplane.clusterpb import cluster_pb2 as pb
+from tests.controlplane.apiserver.api import config_map
+from tests.controlplane.apiserver.frontends.grpc.both_ports import both_ports
+from tests.controlplane.apiserver.frontends.grpc.clients import CONFIG_MAP, refused
+from tests.waiting import until
+
+GET = pb.GetRequest(kind=CONFIG_MAP, namespace="default", name="a")
+WATCH = pb.WatchRequest(kind=CONFIG_MAP, field_selector="metadata.name=a")
+
+
+def client_of(ports, door):
+    if door == "token":
+        return ports.client("admin")
+    return ports.client(certificate="admin", port=ports.grpc.port)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("door", ["certificate", "token"])
+async def test_5000_concurrent_calls_on_one_channel_succeed(door):
+    async with both_ports() as ports, client_of(ports, door) as client:
+        await client.create(config_map("a"))
+        calls = [client.objects.Get(GET) for _ in range(5000)]
+        assert Counter([await each.code() for each in calls]) == {StatusCode.OK: 5000}
+
+
+@pytest.mark.parametrize("limit", [3, pytest.param(gate.OPEN_STREAMS_MAX, marks=pytest.mark.ci)])
+async def test_a_watch_beyond_the_limit_is_refused_and_other_calls_go_on(limit, monkeypatch):
+    monkeypatch.setattr(gate, "OPEN_STREAMS_MAX", limit)
+    async with both_ports() as ports, client_of(ports, "certificate") as client:
+        watches = [client.objects.Watch(WATCH) for _ in range(limit)]
+        await asyncio.gather(*(each.initial_metadata() for each in watches))
+        code, status = await refused(client.objects.Watch(WATCH).read())
+        assert code == StatusCode.RESOURCE_EXHAUSTED
+        assert f"{limit} open streams" in status["message"]
+        await client.create(config_map("a"))
+        assert {(await each.read()).type for each in watches} == {pb.WatchEvent.ADDED}
+
+        async def opens(caller):
+            with contextlib.suppress(grpc.RpcError):
+                return await caller.objects.Watch(WATCH).read()
+
+        async with client_of(ports, "certificate") as another:
+            assert await opens(another)
+        watches[0].cancel()
+        await until(lambda: opens(client))
+
+
+async def test_calls_beyond_those_that_may_run_wait_for_them(monkeypatch):
+    monkeypatch.setattr(gate, "RUNNING_CALLS_MAX", 1)
+    async with both_ports() as ports, client_of(ports, "token") as client:
+        await client.create(config_map("a"))
+        unsent = client.channel.stream_unary("/podling.cluster.v1.Objects/Get")()
+
+        async def waits():
+            return await client.objects.Get(GET, timeout=0.2).code() == StatusCode.DEADLINE_EXCEEDED
+
+        await until(waits)
+        unsent.cancel()
+        assert await client.objects.Get(GET).code() == StatusCode.OK
+
+
+async def test_a_user_who_sends_no_messages_does_not_hold_up_another():
+    async with (
+        both_ports() as ports,
+        ports.client("bob") as bob,
+        ports.client("admin") as admin,
+    ):
+        start = bob.channel.stream_unary("/podling.cluster.v1.Objects/Get")
+        unsent = [start() for _ in range(2 * message_budget.READERS)]
+        await refused(bob.objects.List(pb.ListRequest(), metadata=[("impersonate-uid", "1")]))
+        await admin.create(config_map("a"))
+        assert not any(each.done() for each in unsent)
+
+
+async def test_a_key_is_forgotten_once_nobody_holds_or_wants_its_slot():
+    slots = KeyedSlots(1)
+
+    async def wait():
+        async with slots.slot("a"):
+            pass
+
+    async with slots.slot("a"):
+        assert slots.is_full("a")
+        assert not slots.is_full("b")
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(wait(), 0.01)
+    assert not slots.is_full("a")
+    assert not any(vars(slots)[name] for name in ("_semaphores", "_users"))
