@@ -10,6 +10,7 @@ from contextlib import aclosing, closing
 from typing import Any
 
 import orjson
+from google.protobuf.message import DecodeError
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.api_core import ApiCore
@@ -19,6 +20,8 @@ from podling.controlplane.apiserver.frontends.grpc import (
     rest_calls,
 )
 from podling.controlplane.apiserver.frontends.grpc.callers import current_caller
+from podling.controlplane.apiserver.frontends.grpc.keyed_slots import KeyedSlots
+from podling.controlplane.apiserver.frontends.grpc.message_budget import READERS_OF_USER
 from podling.controlplane.apiserver.frontends.grpc.open_calls import send_first
 from podling.controlplane.apiserver.frontends.grpc.remote_command import STDOUT, RemoteCommand
 from podling.controlplane.apiserver.frontends.pipe import Pipe
@@ -45,6 +48,8 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
 
     def __init__(self, core: ApiCore) -> None:
         self._core = core
+        self._starting = KeyedSlots(READERS_OF_USER)
+        """Bounds the memory for first requests, which are read before a call is authorized."""
 
     async def Logs(self, request: Any, context: Any) -> AsyncIterator[cluster_pb2.LogsResponse]:
         response = await self._open("GET", request, "log", _log_options(request))
@@ -73,7 +78,8 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
         self, requests: AsyncIterator[Any], context: Any
     ) -> AsyncIterator[cluster_pb2.ExecResponse]:
         rest_calls.require_authenticated("run commands in pods")
-        start = await _start(requests)
+        async with self._starting.slot(current_caller.get().user.name):
+            start = await _start(requests)
         query = [(name, "true") for name in ("stdin", "stdout", "stderr")]
         query += [("command", word) for word in start.command]
         response = await self._open("POST", start, "exec", query, remote_command.HEADERS)
@@ -105,7 +111,7 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
     ) -> ApiError | None:
         """Pass on the input. If it is refused, end the command and return the reason."""
         try:
-            async for request in requests:
+            while (request := await _next(requests)) is not None:
                 self._check_certificate()
                 if request.WhichOneof("content") != "stdin":
                     raise errors.BadRequest("each request after the first must have `stdin`")
@@ -113,6 +119,10 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
         except ApiError as error:
             tunnel.cancel()
             return error
+        # The library also ends the requests of a call that has failed, and cancels its handler only
+        # afterwards. These reads let that happen, so that cut-off input never looks complete.
+        for _ in range(2):
+            await context.read()
         await command.end_input()
         return None
 
@@ -166,11 +176,19 @@ def _log_options(request: Any) -> _Query:
     return query
 
 
+async def _next(requests: AsyncIterator[Any]) -> Any:
+    """Return the next request, or None at their end. Raises errors.BadRequest."""
+    try:
+        return await anext(requests, None)
+    except DecodeError:
+        raise errors.BadRequest("a request is not a valid ExecRequest") from None
+
+
 async def _start(requests: AsyncIterator[Any]) -> Any:
     """Read the first request of Exec, and return its ExecStart. Raises ApiError."""
     try:
         async with asyncio.timeout(START_SECONDS):
-            first = await anext(requests, None)
+            first = await _next(requests)
     except TimeoutError:
         text = f"the first request did not arrive within {START_SECONDS:g} s"
         raise ApiError(text, code=408, reason="Timeout") from None
