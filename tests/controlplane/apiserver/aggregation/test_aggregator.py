@@ -15,6 +15,7 @@ from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
 from podling.controlplane.apiserver.discovery.openapi import V2_PROTOBUF
 from podling.controlplane.apiserver.frontends.http_server import HttpServer, HttpServerConfig
 from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
+from podling.controlplane.apiserver.storage.interface import Unavailable
 from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.kube import kinds
 from podling.kube.client import discovery
@@ -251,6 +252,14 @@ async def test_what_is_not_forwarded_is_said(
         await api.create(API_SERVICES, extension.api_service(group, "v1beta1"))
         await until_reason(client_of(api), reason, f"v1beta1.{group}")
         assert (await discovery.discover(client_of(api))).stale == []
+
+
+async def test_a_server_that_lags_does_not_deny_a_new_api_service(extension: Extension) -> None:
+    config = replace(CONFIG, front_proxy=extension.identity, advertised=None)
+    async with running_api(config=config) as api:
+        api.storage.drop_watches(Unavailable("the connection was lost"))
+        await api.create(API_SERVICES, extension.api_service())
+        assert (await api.get(ROOT)).status == 503
 
 
 async def test_the_group_of_a_crd_has_an_api_service_for_as_long_as_it_is_served(api: Api) -> None:
