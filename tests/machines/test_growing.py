@@ -33,6 +33,17 @@ KINDS = (
 )
 GATED = ("terminatingReplicas", 0), ("maxUnavailable", 1)
 """Alpha fields of 1.34 that Podling stores but hides, and kube-apiserver shows."""
+OVER_GRPC = """
+from podling.connect import grpc_channel
+from podling.controlplane.clusterpb import cluster_pb2 as pb, cluster_pb2_grpc
+pods = cluster_pb2_grpc.PodsStub(grpc_channel(".podling"))
+pod, data = {"namespace": "default", "name": "set-0"}, bytes(range(256)) * 8000
+print(b"".join(each.data for each in pods.Logs(pb.LogsRequest(**pod), 60)))
+start = pb.ExecStart(**pod, command=["sh", "-c", "cat; echo no >&2; exit 3"])
+*output, last = pods.Exec(iter([pb.ExecRequest(start=start), pb.ExecRequest(stdin=data)]), 60)
+print(b"".join(each.stdout for each in output) == data)
+print(b"".join(each.stderr for each in output), last.exit_code)
+"""
 
 
 class Reader:
@@ -120,6 +131,11 @@ def check_traffic(lan: Lan, kubectl: str) -> None:
             until(lan[MEMBERS[0]], f"curl -sSm 5 {node.address}:{port}", "hello")
 
 
+def check_grpc(first: Machine) -> None:
+    (first.home / "over_grpc.py").write_text(OVER_GRPC)
+    assert first("python over_grpc.py").splitlines() == [r"b'started\n'", "True", r"b'no\n' 3"]
+
+
 def objects(first: Machine, kubectl: str) -> dict[str, Object]:
     """Return the objects by UID, except the API server's own endpoints, which each one rewrites."""
     text = first(f"{kubectl} get {KINDS} -o json --show-managed-fields 2>/dev/null")
@@ -159,6 +175,7 @@ def test_a_cluster_grows_into_kubernetes(lan: Lan) -> None:
         reader.follow("To real nodes")
         start_workloads(first)
         check_traffic(lan, OURS)
+        check_grpc(first)
         until(first, f"{OURS} top node vm3", "Mi")
         until(first, f"{OURS} top pod -l app=new", "Mi")
         running = containers(first, OURS)
