@@ -39,8 +39,9 @@ class EmulatingHandler(RequestHandler):
         return await self._older.handle(request, body)
 
     def catalogue_for(self, user: User, source: str) -> Catalogue:
-        handler = super() if _gets_newest(user, source) else self._older
-        return handler.catalogue_for(user, source)
+        if _gets_newest(user, source):
+            return super().catalogue_for(user, source)
+        return self._older.catalogue_for(user, source)
 
 
 def _gets_newest(user: User, source: str) -> bool:

@@ -120,3 +120,15 @@ def test_empty_documents_are_skipped_and_a_second_one_is_refused() -> None:
     assert strict_yaml.loads(b"---\n---\na: 1\n---\n# the end\n") == ({"a": 1}, [])
     with pytest.raises(strict_yaml.YamlError, match="more than one YAML document"):
         strict_yaml.loads(b"a: 1\n---\n''\n")
+
+
+def test_an_alias_cannot_nest_values_beyond_what_json_can_hold() -> None:
+    body = b"a: &a %b%b\nb: %b*a%b" % (b"[" * 150, b"]" * 150, b"[" * 150, b"]" * 150)
+    with pytest.raises(YamlError, match="nested more than"):
+        strict_yaml.loads(body)
+
+
+def test_a_stream_yields_each_document_with_its_line() -> None:
+    found = strict_yaml.documents(b"a: 1\n---\n# Empty\n---\nb: 1\nb: 2\n")
+    duplicate = 'line 6: key "b" already set in map'
+    assert list(found) == [(1, {"a": 1}, []), (2, None, []), (4, {"b": 2}, [duplicate])]

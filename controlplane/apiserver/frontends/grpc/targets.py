@@ -85,7 +85,7 @@ def known(core: ApiCore, api_version: str, kind: str) -> Target | None:
         return _aggregated(remote, api_version, kind)
     caller = current_caller.get()
     found = core.handler.catalogue_for(caller.user, caller.source).find_kind(api_version, kind)
-    return found and Target(found.kind, found.verbs, found.subresources, found)
+    return Target(found.kind, found.verbs, found.subresources, found) if found else None
 
 
 def _remote(core: ApiCore, api_version: str) -> RemoteVersion | None:

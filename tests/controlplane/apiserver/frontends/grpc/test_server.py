@@ -94,15 +94,26 @@ async def test_what_is_unwise_is_warned_of(admin: Client) -> None:
     assert list(answer.warnings) == ['unknown field "spec"', 'unknown field "more"']
 
 
+async def test_a_long_error_of_apply_still_says_how_far_it_got(admin: Client) -> None:
+    invalid = config_map("b", {f"conf/{number}": "" for number in range(300)})
+    text = (orjson.dumps(config_map("a")) + orjson.dumps(invalid)).decode()
+    code, status = await refused(admin.objects.Apply(cluster_pb2.ApplyRequest(manifests=text)))
+    assert code == grpc.StatusCode.INVALID_ARGUMENT
+    assert "the object before it, ConfigMap default/a, was applied" in status["message"]
+    assert [each["message"] for each in status["details"]["causes"][:2]] == ["2", "1"]
+
+
 async def test_a_page_ends_where_a_message_would_be_too_large(admin: Client) -> None:
     for name in ("a", "b", "c", "d"):
         await admin.create(config_map(name, {"k": "v" * 1_000_000}))
     request = cluster_pb2.ListRequest(kind=CONFIG_MAP, namespace="default", limit=500)
     first = await admin.objects.List(request)
     assert len(first.objects) == 3
+    request.as_text = True
+    assert [each.encode() for each in (await admin.objects.List(request)).texts] == first.objects
     request.continue_token = first.continue_token
     second = await admin.objects.List(request)
-    assert (len(second.objects), second.continue_token) == (1, "")
+    assert (len(second.texts), second.continue_token) == (1, "")
 
 
 async def test_a_list_without_a_limit_is_complete_or_fails(admin: Client) -> None:
