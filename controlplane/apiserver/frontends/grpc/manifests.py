@@ -85,6 +85,8 @@ def _parse(text: str) -> list[_Document]:
     """Parse JSON or else YAML. If both fail, raise the error of the parser that got further."""
     streams = [strict_yaml.documents(text.encode())]
     if text.lstrip().startswith("{"):
+        if strict_json.has_more_values(text.encode()):
+            raise ManifestError(Place(1), f"the text has more than {strict_json.MAX_VALUES} values")
         streams.insert(0, _json_documents(text))
     failures: list[ManifestError] = []
     for stream in streams:
@@ -102,17 +104,16 @@ def _parse(text: str) -> list[_Document]:
 
 def _json_documents(text: str) -> Iterator[_Document]:
     """Yield JSON documents that follow each other, as from jq, or that `---` separates."""
-    if strict_json.has_more_values(text.encode()):
-        raise ValueError(f"more than {strict_json.MAX_VALUES} values")
     decoder, end, line, counted = json.JSONDecoder(), 0, 1, 0
-    for _ in range(strict_json.MAX_VALUES):
+    while True:
         gap = _BETWEEN_JSON.match(text, end)
         if (start := gap.end() if gap else end) == len(text):
             return
         line, counted = line + text.count("\n", counted, start), start
+        if text[start] != "{":  # This also bounds the documents, since their braces were counted.
+            raise ValueError(f"line {line}: a JSON document must be an object")
         _, end = decoder.raw_decode(text, start)
         yield line, *strict_json.loads(text[start:end].encode())
-    raise ValueError(f"more than {strict_json.MAX_VALUES} values")
 
 
 def _flattened(value: Any) -> Iterator[Any]:

@@ -77,8 +77,9 @@ def test_a_malformed_document_is_named(document, complaint):
     [
         ('{"a" 1}', "Expecting ':' delimiter: line 2"),
         ('{"a": 1, "a": 2}', 'duplicate field "a"'),
-        ("[" * 300 + "]" * 300, "nested"),
-        ("[" * 100_000, "recursion|[Ss]tack"),
+        ("1", "line 2: a JSON document must be an object"),
+        ('{"a":' * 300 + "1" + "}" * 300, "nested"),
+        ('{"a":' + "[" * 100_000, "recursion|[Ss]tack"),
         ('{"a": NaN}', "error decoding JSON"),
     ],
     ids=lambda value: value[:30],
@@ -96,6 +97,8 @@ def test_the_number_of_objects_is_limited():
 
 
 def test_the_limit_on_values_holds_for_all_documents_together():
+    with pytest.raises(ManifestError, match="more than 130000 values"):
+        manifests.read("{}" * 130_001)
     aliases = f"{BLOCK}a: &a [{'0,' * 300}]\nb: [{'*a,' * 300}]\n"
     manifests.read(aliases)
     with pytest.raises(ManifestError, match="more than 130000 values") as caught:
