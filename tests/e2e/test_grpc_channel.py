@@ -2,6 +2,7 @@
 
 import json
 import socket
+from functools import partial
 from itertools import count
 
 import grpc
@@ -11,7 +12,7 @@ import yaml
 from podling.connect import ChannelError, grpc_channel
 from podling.controlplane.clusterpb import cluster_pb2 as pb
 from podling.controlplane.clusterpb.cluster_pb2_grpc import ClusterStub, ObjectsStub
-from tests import manifests
+from tests import abilities, manifests
 from tests.e2e.inner_pytest import inner_pytest
 from tests.e2e.shell import Shell
 from tests.kube.client.kubeconfigs import plugin
@@ -77,6 +78,16 @@ async def test_the_fixtures_give_both_kinds_of_channel_in_spite_of_a_proxy(
         assert (await stub.Status(pb.StatusRequest(), **PATIENTLY)).leader == "replica-1"
 
 
+@pytest.mark.ci
+def test_a_write_that_fails_as_unavailable_is_not_repeated(podling_namespace):
+    name = podling_namespace.name
+    request = pb.CreateRequest(kind=CONFIG_MAP, namespace=name, object=b'{"metadata":{"name":"a"}}')
+    with podling_namespace.cluster.faults.fail(503, namespace=name, name="a") as rule:
+        with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
+            ObjectsStub(podling_namespace.grpc_channel()).Create(request, **PATIENTLY)
+        assert rule.fired == 1
+
+
 @pytest.mark.release
 def test_a_list_may_be_larger_than_grpc_allows_by_default(podling_namespace):
     for name in "abcde":
@@ -120,13 +131,12 @@ def test_a_wrong_token_or_name_is_reported_by_the_calls(podling_cluster, tmp_pat
 
 @pytest.mark.ci
 @pytest.mark.also_as_root
+@abilities.needs(abilities.PRIVATE_MOUNTS)  # The token is at a fixed path.
 def test_a_pod_calls_as_its_service_account(podling_namespace):
     command = ["python", "-c", IN_POD]
     podling_namespace.apply(manifests.pod(image="python", command=command, restartPolicy="Never"))
     ended = ("Succeeded", "Failed")
     podling_namespace.wait_for("pod/p", lambda pod: pod["status"]["phase"] in ended, timeout=120)
-    if "cannot mount files" in podling_namespace.kubectl("get", "events"):
-        pytest.skip("pods get no token on this machine")
     account = f"system:serviceaccount:{podling_namespace.name}:default"
     assert account in podling_namespace.logs("pod/p")
 
@@ -187,14 +197,8 @@ def answering(channel):
 
 def wait_for(expected, *channels):
     for channel in channels:
-        seen = []
-
-        def is_expected(channel=channel, seen=seen):
-            seen.append(answering(channel))
-            return seen[-1] == expected
-
-        eventually(is_expected, 120, lambda seen=seen: f"{expected}, after {seen}")
-        assert grpc.StatusCode.ALREADY_EXISTS not in seen, "a write was repeated"
+        ask = partial(answering, channel)
+        eventually(lambda ask=ask: ask() == expected, 120, lambda ask=ask: f"{expected}: {ask()}")
 
 
 @pytest.mark.ci_root(only=["cut"])
