@@ -34,6 +34,11 @@ KINDS = "configmaps,secrets,services,deployments,replicasets,pods"
 SUBSTITUTE_LOG = "./logs/substitutes.1.jsonl"
 PASSED_SCHEDULE = "1:error:create:secrets:default/shop-*:1"
 FAILED_SCHEDULE = "1:lost-response:create:secrets:default/shop-*:1"
+PRINT_DESCRIPTOR = """
+import sys
+from podling.controlplane.clusterpb import cluster_pb2
+sys.stdout.buffer.write(cluster_pb2.DESCRIPTOR.serialized_pb)
+"""
 
 
 class Release:
@@ -52,6 +57,8 @@ def record(commit: str, venv: Path, scratch: Path) -> None:
     target, root = HERE / commit, scratch / "cluster"
     target.mkdir(exist_ok=True)
     lines = subprocess.check_output([venv / "bin" / "python", "-I", surface.__file__], text=True)
+    descriptor = subprocess.check_output([venv / "bin" / "python", "-Ic", PRINT_DESCRIPTOR])
+    (target / "cluster.descriptor").write_bytes(descriptor)
     (scratch / "home").mkdir()
     podling = Release(venv, root)
     _make(podling, root)
