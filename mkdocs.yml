@@ -38,6 +38,7 @@ nav:
       - docs/guide/concepts.md
       - docs/guide/macos.md
       - docs/guide/develop.md
+      - docs/guide/grpc.md
       - docs/guide/pipelines.md
       - docs/guide/offline.md
       - examples/README.md

@@ -63,6 +63,11 @@ def test_a_helm_release_is_installed_upgraded_rolled_back_and_removed(reader):
     reader.follow(guide("helm-and-operators", "Install a chart"))
 
 
+@pytest.mark.ci_root
+def test_grpc(reader):
+    reader.follow(guide("grpc"))
+
+
 @pytest.mark.release
 def test_an_operator_runs_as_a_deployment(reader):
     reader.follow(guide("helm-and-operators", "Run an operator in the cluster"))
