@@ -118,6 +118,7 @@ async def request(
                 ssl_shutdown_timeout=context and LINGER_SECONDS,
                 local_addr=origin.source(parts.hostname or ""),
             )
+            keep_unread_input(writer.transport)
             connection = Connection(reader, writer)
             try:
                 writer.write("\r\n".join((*lines, "", "")).encode())

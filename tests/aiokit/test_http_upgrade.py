@@ -1,6 +1,9 @@
 """An upgrade that passes through a server which does not know the protocol."""
 
+import asyncio
 from collections.abc import AsyncIterator
+from pathlib import Path
+from socket import create_server
 
 import aiohttp
 import pytest
@@ -9,6 +12,7 @@ from multidict import CIMultiDict
 
 from podling.aiokit import http_upgrade
 from podling.aiokit.http_upgrade import Finished, UpgradeError
+from tests.controlplane.apiserver.server import HOST, Certificates
 from tests.waiting import until
 
 
@@ -75,6 +79,28 @@ async def test_what_both_ends_say_passes_until_one_closes(
 async def test_a_refusal_comes_back_as_it_is(between: tuple[web.AppRunner, str]) -> None:
     async with aiohttp.ClientSession() as client, client.get(between[1]) as answer:
         assert (answer.status, await answer.text()) == (418, "a teapot")
+
+
+async def test_a_slow_reader_gets_all_that_a_server_sent_before_it_closed(tmp_path: Path) -> None:
+    certificates, size, size_read = Certificates(tmp_path), 2_000_000, 0
+
+    def answer() -> None:
+        context = certificates.server_context("server")
+        with context.wrap_socket(listener.accept()[0], server_side=True) as connection:
+            connection.recv()
+            connection.sendall(b"HTTP/1.1 101 OK\r\n\r\n" + bytes(size))
+
+    with create_server((HOST, 0)) as listener:
+        listener.settimeout(60)
+        answering = asyncio.get_running_loop().run_in_executor(None, answer)
+        url = f"https://{HOST}:{listener.getsockname()[1]}/"
+        upgrade = await http_upgrade.request("GET", url, {}, certificates.client_context("admin"))
+        while piece := await upgrade.connection.reader.read(4096):
+            size_read += len(piece)
+            await asyncio.sleep(0)
+        upgrade.connection.writer.close()
+        await answering
+    assert size_read == size
 
 
 async def test_an_unreachable_server_is_an_error() -> None:
