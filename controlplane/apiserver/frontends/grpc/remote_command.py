@@ -82,7 +82,8 @@ class RemoteCommand:
                     self._control(head.kind, payload)
                 elif head.stream == _STATUS:
                     self._status += payload
-                    if head.flags & frames.FIN:
+                    # Go's runtimes never end this stream, and may not close while input is unread.
+                    if head.flags & frames.FIN or _is_json(self._status):
                         return
                 elif payload and head.stream in (STDOUT, STDERR):
                     yield head.stream, payload
@@ -98,7 +99,8 @@ class RemoteCommand:
             causes = {each["reason"]: each["message"] for each in status["details"]["causes"]}
             return int(causes["ExitCode"])
         except (ValueError, KeyError, TypeError):
-            raise cut_off() from None
+            text = "the connection to the pod's node ended before the command's exit code arrived"
+            raise errors.ServiceUnavailable(text) from None
 
     def _control(self, kind: int, payload: bytes) -> None:
         if kind == frames.SYN_REPLY:
@@ -120,7 +122,9 @@ class RemoteCommand:
             await http_upgrade.send(self._connection.writer, frame)
 
 
-def cut_off() -> ApiError:
-    return errors.ServiceUnavailable(
-        "the connection to the pod's node ended before the command's exit code arrived"
-    )
+def _is_json(data: bytes) -> bool:
+    try:
+        orjson.loads(data)
+    except ValueError:
+        return False
+    return True
