@@ -64,18 +64,18 @@ def generate(out: Path) -> None:
         str(path.relative_to(ROOT / "proto")) for path in ROOT.glob("proto/**/*.proto")
     )
     binaries = tools()
+    protoc = [binaries / "python", "-m", "grpc_tools.protoc", f"-I{ROOT / 'proto'}"]
+    # The stub generator's own generated code is a major older still, and says so.
+    env = os.environ | {"PATH": f"{binaries}:{os.environ['PATH']}", "PYTHONWARNINGS": "ignore"}
     subprocess.run(
-        [binaries / "python", "-m", "grpc_tools.protoc", f"-I{ROOT / 'proto'}",
-         f"--python_out={out}", f"--grpc_python_out={out}",
+        [*protoc, f"--python_out={out}", f"--grpc_python_out={out}",
          f"--mypy_out=quiet:{out}", f"--mypy_grpc_out=quiet,only_async:{out}", *sources],
         check=True,
-        # The stub generator's own generated code is a major older still, and says so.
-        env={
-            **os.environ,
-            "PATH": f"{binaries}:{os.environ['PATH']}",
-            "PYTHONWARNINGS": "ignore",
-        },
+        env=env,
     )  # fmt: skip
+    # Users also call the public stubs on blocking channels.
+    public = [each for each in sources if Path(each).parent.name == PUBLIC]
+    subprocess.run([*protoc, f"--mypy_grpc_out=quiet:{out}", *public], check=True, env=env)
     for folder in {path.parent for path in out.rglob("*_pb2.py")}:
         (folder / "__init__.py").write_text(INIT)
     for path in out.rglob("*_pb2_grpc.py*"):

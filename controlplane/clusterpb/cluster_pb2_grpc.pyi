@@ -16,6 +16,12 @@ import grpc.aio
 import podling.controlplane.clusterpb.cluster_pb2
 import typing
 
+_T = typing.TypeVar("_T")
+
+class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+
+class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+    ...
 
 GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
@@ -26,26 +32,58 @@ class ObjectsStub:
     watches of aggregated kinds, and their subresources other than `status` and `scale`.
     """
 
-    def __init__(self, channel: grpc.aio.Channel) -> None: ...
-    Get: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.GetRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]
-    List: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.ListRequest, podling.controlplane.clusterpb.cluster_pb2.ListResponse]
-    Create: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.CreateRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]
-    Update: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.UpdateRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]
+    @typing.overload
+    def __new__(cls, channel: grpc.Channel) -> ObjectsStub: ...
+    @typing.overload
+    def __new__(cls, channel: grpc.aio.Channel) -> ObjectsAsyncStub: ...
+    Get: grpc.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.GetRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]
+    List: grpc.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.ListRequest, podling.controlplane.clusterpb.cluster_pb2.ListResponse]
+    Create: grpc.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.CreateRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]
+    Update: grpc.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.UpdateRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]
     """Replaces the object; with a resourceVersion in it, only if nobody has changed it since."""
-    Patch: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.PatchRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]
-    Delete: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.DeleteRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]
+    Patch: grpc.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.PatchRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]
+    Delete: grpc.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.DeleteRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]
     """Returns the object if it waits for finalizers or a grace period, or a Status if it is gone."""
-    Watch: grpc.aio.UnaryStreamMultiCallable[podling.controlplane.clusterpb.cluster_pb2.WatchRequest, podling.controlplane.clusterpb.cluster_pb2.WatchEvent]
+    Watch: grpc.UnaryStreamMultiCallable[podling.controlplane.clusterpb.cluster_pb2.WatchRequest, podling.controlplane.clusterpb.cluster_pb2.WatchEvent]
     """Ends at its timeout, when the client or the server ends it, or with OUT_OF_RANGE if the
     history that it needs has been compacted. In that case, list again.
     """
-    Apply: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.ApplyRequest, podling.controlplane.clusterpb.cluster_pb2.ApplyResponse]
+    Apply: grpc.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.ApplyRequest, podling.controlplane.clusterpb.cluster_pb2.ApplyResponse]
     """Applies manifests on the server, in their order, as `kubectl apply --server-side` does. Nothing
     is applied if a document is malformed, or has an unknown kind or a conflicting namespace.
     Otherwise it stops at the first object that is refused, and those before it stay applied. The
     error's causes `FailedDocument` and `AppliedObjects` have the number and the count.
     """
-    Kinds: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.KindsRequest, podling.controlplane.clusterpb.cluster_pb2.KindsResponse]
+    Kinds: grpc.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.KindsRequest, podling.controlplane.clusterpb.cluster_pb2.KindsResponse]
+    """Lists the kinds that are served, as `kubectl api-resources` does."""
+
+@typing.type_check_only
+class ObjectsAsyncStub(ObjectsStub):
+    """Kubernetes objects of every kind that the server serves. Subresources that are not objects, such
+    as `log`, `exec` and `proxy`, fail with UNIMPLEMENTED, and the message says what to use. So do
+    watches of aggregated kinds, and their subresources other than `status` and `scale`.
+    """
+
+    def __init__(self, channel: grpc.aio.Channel) -> None: ...
+    Get: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.GetRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]  # type: ignore[assignment]
+    List: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.ListRequest, podling.controlplane.clusterpb.cluster_pb2.ListResponse]  # type: ignore[assignment]
+    Create: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.CreateRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]  # type: ignore[assignment]
+    Update: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.UpdateRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]  # type: ignore[assignment]
+    """Replaces the object; with a resourceVersion in it, only if nobody has changed it since."""
+    Patch: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.PatchRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]  # type: ignore[assignment]
+    Delete: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.DeleteRequest, podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]  # type: ignore[assignment]
+    """Returns the object if it waits for finalizers or a grace period, or a Status if it is gone."""
+    Watch: grpc.aio.UnaryStreamMultiCallable[podling.controlplane.clusterpb.cluster_pb2.WatchRequest, podling.controlplane.clusterpb.cluster_pb2.WatchEvent]  # type: ignore[assignment]
+    """Ends at its timeout, when the client or the server ends it, or with OUT_OF_RANGE if the
+    history that it needs has been compacted. In that case, list again.
+    """
+    Apply: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.ApplyRequest, podling.controlplane.clusterpb.cluster_pb2.ApplyResponse]  # type: ignore[assignment]
+    """Applies manifests on the server, in their order, as `kubectl apply --server-side` does. Nothing
+    is applied if a document is malformed, or has an unknown kind or a conflicting namespace.
+    Otherwise it stops at the first object that is refused, and those before it stay applied. The
+    error's causes `FailedDocument` and `AppliedObjects` have the number and the count.
+    """
+    Kinds: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.KindsRequest, podling.controlplane.clusterpb.cluster_pb2.KindsResponse]  # type: ignore[assignment]
     """Lists the kinds that are served, as `kubectl api-resources` does."""
 
 class ObjectsServicer(metaclass=abc.ABCMeta):
@@ -58,52 +96,52 @@ class ObjectsServicer(metaclass=abc.ABCMeta):
     def Get(
         self,
         request: podling.controlplane.clusterpb.cluster_pb2.GetRequest,
-        context: grpc.aio.ServicerContext[podling.controlplane.clusterpb.cluster_pb2.GetRequest, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]],
-    ) -> collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]: ...
+        context: _ServicerContext,
+    ) -> typing.Union[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]]: ...
 
     @abc.abstractmethod
     def List(
         self,
         request: podling.controlplane.clusterpb.cluster_pb2.ListRequest,
-        context: grpc.aio.ServicerContext[podling.controlplane.clusterpb.cluster_pb2.ListRequest, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ListResponse]],
-    ) -> collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ListResponse]: ...
+        context: _ServicerContext,
+    ) -> typing.Union[podling.controlplane.clusterpb.cluster_pb2.ListResponse, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ListResponse]]: ...
 
     @abc.abstractmethod
     def Create(
         self,
         request: podling.controlplane.clusterpb.cluster_pb2.CreateRequest,
-        context: grpc.aio.ServicerContext[podling.controlplane.clusterpb.cluster_pb2.CreateRequest, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]],
-    ) -> collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]: ...
+        context: _ServicerContext,
+    ) -> typing.Union[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]]: ...
 
     @abc.abstractmethod
     def Update(
         self,
         request: podling.controlplane.clusterpb.cluster_pb2.UpdateRequest,
-        context: grpc.aio.ServicerContext[podling.controlplane.clusterpb.cluster_pb2.UpdateRequest, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]],
-    ) -> collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]:
+        context: _ServicerContext,
+    ) -> typing.Union[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]]:
         """Replaces the object; with a resourceVersion in it, only if nobody has changed it since."""
 
     @abc.abstractmethod
     def Patch(
         self,
         request: podling.controlplane.clusterpb.cluster_pb2.PatchRequest,
-        context: grpc.aio.ServicerContext[podling.controlplane.clusterpb.cluster_pb2.PatchRequest, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]],
-    ) -> collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]: ...
+        context: _ServicerContext,
+    ) -> typing.Union[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]]: ...
 
     @abc.abstractmethod
     def Delete(
         self,
         request: podling.controlplane.clusterpb.cluster_pb2.DeleteRequest,
-        context: grpc.aio.ServicerContext[podling.controlplane.clusterpb.cluster_pb2.DeleteRequest, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]],
-    ) -> collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]:
+        context: _ServicerContext,
+    ) -> typing.Union[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ObjectResponse]]:
         """Returns the object if it waits for finalizers or a grace period, or a Status if it is gone."""
 
     @abc.abstractmethod
     def Watch(
         self,
         request: podling.controlplane.clusterpb.cluster_pb2.WatchRequest,
-        context: grpc.aio.ServicerContext[podling.controlplane.clusterpb.cluster_pb2.WatchRequest, collections.abc.AsyncIterator[podling.controlplane.clusterpb.cluster_pb2.WatchEvent]],
-    ) -> collections.abc.AsyncIterator[podling.controlplane.clusterpb.cluster_pb2.WatchEvent]:
+        context: _ServicerContext,
+    ) -> typing.Union[collections.abc.Iterator[podling.controlplane.clusterpb.cluster_pb2.WatchEvent], collections.abc.AsyncIterator[podling.controlplane.clusterpb.cluster_pb2.WatchEvent]]:
         """Ends at its timeout, when the client or the server ends it, or with OUT_OF_RANGE if the
         history that it needs has been compacted. In that case, list again.
         """
@@ -112,8 +150,8 @@ class ObjectsServicer(metaclass=abc.ABCMeta):
     def Apply(
         self,
         request: podling.controlplane.clusterpb.cluster_pb2.ApplyRequest,
-        context: grpc.aio.ServicerContext[podling.controlplane.clusterpb.cluster_pb2.ApplyRequest, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ApplyResponse]],
-    ) -> collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ApplyResponse]:
+        context: _ServicerContext,
+    ) -> typing.Union[podling.controlplane.clusterpb.cluster_pb2.ApplyResponse, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.ApplyResponse]]:
         """Applies manifests on the server, in their order, as `kubectl apply --server-side` does. Nothing
         is applied if a document is malformed, or has an unknown kind or a conflicting namespace.
         Otherwise it stops at the first object that is refused, and those before it stay applied. The
@@ -124,19 +162,35 @@ class ObjectsServicer(metaclass=abc.ABCMeta):
     def Kinds(
         self,
         request: podling.controlplane.clusterpb.cluster_pb2.KindsRequest,
-        context: grpc.aio.ServicerContext[podling.controlplane.clusterpb.cluster_pb2.KindsRequest, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.KindsResponse]],
-    ) -> collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.KindsResponse]:
+        context: _ServicerContext,
+    ) -> typing.Union[podling.controlplane.clusterpb.cluster_pb2.KindsResponse, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.KindsResponse]]:
         """Lists the kinds that are served, as `kubectl api-resources` does."""
 
-def add_ObjectsServicer_to_server(servicer: ObjectsServicer, server: grpc.aio.Server) -> None: ...
+def add_ObjectsServicer_to_server(servicer: ObjectsServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
 
 class PodsStub:
     """The containers of pods."""
 
-    def __init__(self, channel: grpc.aio.Channel) -> None: ...
-    Logs: grpc.aio.UnaryStreamMultiCallable[podling.controlplane.clusterpb.cluster_pb2.LogsRequest, podling.controlplane.clusterpb.cluster_pb2.LogsResponse]
+    @typing.overload
+    def __new__(cls, channel: grpc.Channel) -> PodsStub: ...
+    @typing.overload
+    def __new__(cls, channel: grpc.aio.Channel) -> PodsAsyncStub: ...
+    Logs: grpc.UnaryStreamMultiCallable[podling.controlplane.clusterpb.cluster_pb2.LogsRequest, podling.controlplane.clusterpb.cluster_pb2.LogsResponse]
     """Streams a container's log, as `kubectl logs` does."""
-    Exec: grpc.aio.StreamStreamMultiCallable[podling.controlplane.clusterpb.cluster_pb2.ExecRequest, podling.controlplane.clusterpb.cluster_pb2.ExecResponse]
+    Exec: grpc.StreamStreamMultiCallable[podling.controlplane.clusterpb.cluster_pb2.ExecRequest, podling.controlplane.clusterpb.cluster_pb2.ExecResponse]
+    """Runs a command in a container, without a terminal. The first request has `start`, and later
+    ones have `stdin`. The command's input ends when the client stops sending. The last response
+    has the exit code, and the call succeeds whatever that code is.
+    """
+
+@typing.type_check_only
+class PodsAsyncStub(PodsStub):
+    """The containers of pods."""
+
+    def __init__(self, channel: grpc.aio.Channel) -> None: ...
+    Logs: grpc.aio.UnaryStreamMultiCallable[podling.controlplane.clusterpb.cluster_pb2.LogsRequest, podling.controlplane.clusterpb.cluster_pb2.LogsResponse]  # type: ignore[assignment]
+    """Streams a container's log, as `kubectl logs` does."""
+    Exec: grpc.aio.StreamStreamMultiCallable[podling.controlplane.clusterpb.cluster_pb2.ExecRequest, podling.controlplane.clusterpb.cluster_pb2.ExecResponse]  # type: ignore[assignment]
     """Runs a command in a container, without a terminal. The first request has `start`, and later
     ones have `stdin`. The command's input ends when the client stops sending. The last response
     has the exit code, and the call succeeds whatever that code is.
@@ -149,28 +203,39 @@ class PodsServicer(metaclass=abc.ABCMeta):
     def Logs(
         self,
         request: podling.controlplane.clusterpb.cluster_pb2.LogsRequest,
-        context: grpc.aio.ServicerContext[podling.controlplane.clusterpb.cluster_pb2.LogsRequest, collections.abc.AsyncIterator[podling.controlplane.clusterpb.cluster_pb2.LogsResponse]],
-    ) -> collections.abc.AsyncIterator[podling.controlplane.clusterpb.cluster_pb2.LogsResponse]:
+        context: _ServicerContext,
+    ) -> typing.Union[collections.abc.Iterator[podling.controlplane.clusterpb.cluster_pb2.LogsResponse], collections.abc.AsyncIterator[podling.controlplane.clusterpb.cluster_pb2.LogsResponse]]:
         """Streams a container's log, as `kubectl logs` does."""
 
     @abc.abstractmethod
     def Exec(
         self,
-        request_iterator: collections.abc.AsyncIterator[podling.controlplane.clusterpb.cluster_pb2.ExecRequest],
-        context: grpc.aio.ServicerContext[collections.abc.AsyncIterator[podling.controlplane.clusterpb.cluster_pb2.ExecRequest], collections.abc.AsyncIterator[podling.controlplane.clusterpb.cluster_pb2.ExecResponse]],
-    ) -> collections.abc.AsyncIterator[podling.controlplane.clusterpb.cluster_pb2.ExecResponse]:
+        request_iterator: _MaybeAsyncIterator[podling.controlplane.clusterpb.cluster_pb2.ExecRequest],
+        context: _ServicerContext,
+    ) -> typing.Union[collections.abc.Iterator[podling.controlplane.clusterpb.cluster_pb2.ExecResponse], collections.abc.AsyncIterator[podling.controlplane.clusterpb.cluster_pb2.ExecResponse]]:
         """Runs a command in a container, without a terminal. The first request has `start`, and later
         ones have `stdin`. The command's input ends when the client stops sending. The last response
         has the exit code, and the call succeeds whatever that code is.
         """
 
-def add_PodsServicer_to_server(servicer: PodsServicer, server: grpc.aio.Server) -> None: ...
+def add_PodsServicer_to_server(servicer: PodsServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
 
 class ClusterStub:
     """Information about the cluster itself."""
 
+    @typing.overload
+    def __new__(cls, channel: grpc.Channel) -> ClusterStub: ...
+    @typing.overload
+    def __new__(cls, channel: grpc.aio.Channel) -> ClusterAsyncStub: ...
+    Status: grpc.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.StatusRequest, podling.controlplane.clusterpb.cluster_pb2.StatusResponse]
+    """The control-plane replicas and their Raft state, as far as the responding one knows."""
+
+@typing.type_check_only
+class ClusterAsyncStub(ClusterStub):
+    """Information about the cluster itself."""
+
     def __init__(self, channel: grpc.aio.Channel) -> None: ...
-    Status: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.StatusRequest, podling.controlplane.clusterpb.cluster_pb2.StatusResponse]
+    Status: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.StatusRequest, podling.controlplane.clusterpb.cluster_pb2.StatusResponse]  # type: ignore[assignment]
     """The control-plane replicas and their Raft state, as far as the responding one knows."""
 
 class ClusterServicer(metaclass=abc.ABCMeta):
@@ -180,8 +245,8 @@ class ClusterServicer(metaclass=abc.ABCMeta):
     def Status(
         self,
         request: podling.controlplane.clusterpb.cluster_pb2.StatusRequest,
-        context: grpc.aio.ServicerContext[podling.controlplane.clusterpb.cluster_pb2.StatusRequest, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.StatusResponse]],
-    ) -> collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.StatusResponse]:
+        context: _ServicerContext,
+    ) -> typing.Union[podling.controlplane.clusterpb.cluster_pb2.StatusResponse, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.StatusResponse]]:
         """The control-plane replicas and their Raft state, as far as the responding one knows."""
 
-def add_ClusterServicer_to_server(servicer: ClusterServicer, server: grpc.aio.Server) -> None: ...
+def add_ClusterServicer_to_server(servicer: ClusterServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -11,12 +11,14 @@ from podling.cluster.errors import LauncherError
 
 TLS_NAME = "kubernetes"
 """A name in the certificate of every replica. A channel checks one name for all its addresses."""
-OPTIONS: Mapping[str, int] = {
-    # Only pings reveal a replica that is paused, or whose machine is lost.
+KEEPALIVE: Mapping[str, int] = {
     "grpc.keepalive_time_ms": 2000,
     "grpc.keepalive_timeout_ms": 5000,
     "grpc.http2.ping_timeout_ms": 5000,
     "grpc.http2.max_pings_without_data": 0,
+}
+"""Only pings reveal a replica that is paused, or whose machine is lost."""
+OPTIONS: Mapping[str, int] = {
     # This is the timeout for connecting. Calls wait for it only if no replica is ready.
     "grpc.min_reconnect_backoff_ms": 10_000,
     "grpc.max_reconnect_backoff_ms": 1000,
@@ -55,6 +57,14 @@ def target_of(addresses: list[Address]) -> str:
     return "ipv6:" + ",".join(f"[{prefix}{ip}]:{port}" for prefix, ip, port in mapped)
 
 
+class _Bearer(grpc.AuthMetadataPlugin):
+    def __init__(self, token: Callable[[], str]) -> None:
+        self._token = token
+
+    def __call__(self, context: Any, callback: Any) -> None:
+        callback([("authorization", f"Bearer {self._token()}")], None)
+
+
 @dataclass(frozen=True, slots=True)
 class Access:
     """The arguments of a channel."""
@@ -69,21 +79,20 @@ class Access:
     tls_name: str = TLS_NAME
     proxy: str = field(default="", repr=False)
     checks_health: bool = True
+    pings: bool = True
 
     def credentials(self) -> grpc.ChannelCredentials:
         files = (each or None for each in (self.ca, self.key, self.certificate))
         tls = grpc.ssl_channel_credentials(*files)
-        if (token := self.token) is None:
+        if self.token is None:
             return tls
-
-        def authorize(_: Any, done: Any) -> None:
-            done([("authorization", f"Bearer {token()}")], None)
-
-        return grpc.composite_channel_credentials(tls, grpc.metadata_call_credentials(authorize))
+        bearer = grpc.metadata_call_credentials(_Bearer(self.token))
+        return grpc.composite_channel_credentials(tls, bearer)
 
     def options(self) -> dict[str, int | str]:
         return {
             **OPTIONS,
+            **(KEEPALIVE if self.pings else {}),
             "grpc.service_config": HEALTH_CHECKED if self.checks_health else BALANCED,
             "grpc.ssl_target_name_override": self.tls_name,
             # A proxy from the environment cannot reach a cluster's addresses.
