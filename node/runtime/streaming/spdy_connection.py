@@ -87,7 +87,7 @@ class SpdyStream:
 
     async def abort(self) -> None:
         """End both directions, because the client reset the stream or is gone."""
-        self.closed = True
+        self.closed = self.ended = True
         await self.received(b"", last=True)
 
 
