@@ -1,12 +1,19 @@
 """exec, attach and portforward up to the node agent; what passes then, others test."""
 
+import asyncio
+import socket
+
 import pytest
 
-from podling.controlplane.apiserver.rest.handlers.streams import node_target
+from podling.aiokit.http_upgrade import Connection, Upgrade
+from podling.aiokit.tasks import TaskSet
+from podling.controlplane.apiserver.frontends.grpc import memory_connection
+from podling.controlplane.apiserver.rest.handlers.streams import joined, node_target
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube.objects.errors import BadRequest
 from tests.controlplane.apiserver.api import PODS, Api
 from tests.manifests import pod
+from tests.waiting import until
 
 GROUP = "rbac.authorization.k8s.io"
 RBAC = f"/apis/{GROUP}/v1"
@@ -76,3 +83,18 @@ async def test_only_an_upgrade_will_do(api: Api, subresource: str) -> None:
     for ask in (api.get(f"{PODS}/a/{subresource}"), api.post(f"{PODS}/a/{subresource}", None)):
         reply = await ask
         assert (reply.status, reply.json["message"]) == (400, "Upgrade request required")
+
+
+async def test_a_canceled_tunnel_closes_its_connection_to_a_backend_that_does_not_read() -> None:
+    ours, backend = socket.socketpair()
+    with backend:
+        reader, writer = await asyncio.open_connection(sock=ours)
+        client, accepted = memory_connection.pair()
+        tunnel = joined(Upgrade(101, Connection(reader, writer))).tunnel
+        assert tunnel is not None
+        async with TaskSet("test") as tasks:
+            tasks.spawn(tunnel(accepted), name="tunnel")
+            client.writer.write(bytes(16 << 20))
+            await until(writer.transport.get_write_buffer_size)
+        client.writer.close()
+        await asyncio.wait_for(writer.wait_closed(), 5)
