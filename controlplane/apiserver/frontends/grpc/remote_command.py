@@ -8,7 +8,7 @@ import asyncio
 import contextlib
 import math
 import struct
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator
 from typing import Final
 
 import orjson
@@ -69,7 +69,7 @@ class RemoteCommand:
         await self._writable()
         await self._send(frames.data(STDIN, b"", frames.FIN))
 
-    async def output(self) -> AsyncIterator[tuple[int, bytes]]:
+    async def output(self) -> AsyncGenerator[tuple[int, bytes], None]:
         """Yield each piece of STDOUT and STDERR, until the command or the connection ends."""
         reader = self._connection.reader
         with contextlib.suppress(EOFError, SpdyError, struct.error):
