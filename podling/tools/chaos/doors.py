@@ -71,7 +71,6 @@ class GrpcDoor:
         files = layout.certificate("ca"), layout.key(ADMIN), layout.certificate(ADMIN)
         tls = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))
         self._channel = grpc.secure_channel(address, tls, CHANNEL_OPTIONS)
-        # The stub works with either kind of channel, but its types describe only asyncio's.
         self._objects: Any = ObjectsStub(self._channel)
         self._kind = pb.Kind(api_version=kind.api_version, kind=kind.kind)
         self._namespace = namespace
