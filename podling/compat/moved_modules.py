@@ -141,6 +141,7 @@ _MOVES = {
     ("node.kubelet.eviction", "node.kubelet.planning"): "thresholds:eviction_thresholds",
     ("node.kubelet.pods", "node.kubelet.shutdown"): "node_shutdown",
     ("node.kubelet.streaming", "node.kubelet.server"): "stream_handlers stream_requests",
+    ("node.runtime.streaming", "aiokit"): "spdy_frames",
     ("node.runtime", "node.runtime.cri"): "nri",
     ("node.runtime.nri", "node.runtime.cri.nri"): "messages plugins ttrpc",
     ("node.runtime.shim.stdio", "node.runtime.shim"): "attachments",

@@ -9,9 +9,7 @@ from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.frontends.grpc.callers import current_caller
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse
 from podling.controlplane.apiserver.request.negotiation import JSON
-from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.users import AUTHENTICATED
-from podling.controlplane.clusterpb import cluster_pb2
 from podling.kube.objects import errors
 from podling.kube.objects.errors import ApiError
 
@@ -45,22 +43,6 @@ async def send(core: ApiCore, sent: ApiRequest) -> ApiResponse:
     if response.status >= 300:
         raise ApiError.from_status(orjson.loads(response.body))
     return response
-
-
-async def find_resource(core: ApiCore, kind: cluster_pb2.Kind) -> Resource:
-    """Return the resource that serves a kind. Raises ApiError or StorageError."""
-
-    def served() -> Resource:
-        if found := core.catalogue.find_kind(kind.api_version, kind.kind):
-            return found
-        raise errors.NotFound()
-
-    try:  # This server may not have seen its CRD yet.
-        return await core.access.settle(current_caller.get().user, served)
-    except errors.NotFound:
-        require_authenticated("look up kinds")
-        text = f"no kind {kind.kind!r} in {kind.api_version!r} is served here"
-        raise ApiError(text, code=404, reason="NotFound") from None
 
 
 def require_authenticated(action: str) -> None:

@@ -158,6 +158,8 @@ def _options(config: GrpcServerConfig, *, is_relayed: bool) -> dict[str, int]:
         "grpc.http.overload_protection": 0,
         "grpc.server.max_pending_requests": PENDING_CALLS_MAX,
         "grpc.server.max_pending_requests_hard_limit": PENDING_CALLS_MAX,
+        # It also cancels those that a busy server has not taken within 30 seconds.
+        "grpc.server_max_unrequested_time_in_server": 3600,
         "grpc.max_allowed_incoming_connections": config.connections_max,
         "grpc.absolute_max_metadata_size": METADATA_MAX,
         # What is compressed may be a thousand times as large in memory.

@@ -80,7 +80,8 @@ def failure_of(error: ApiError) -> Failure:
 
 
 def _ever_shorter(error: ApiError) -> Iterator[Failure]:
-    causes = [each for each in error.causes if isinstance(each, dict)]
+    given: Sequence[object] = error.causes  # Those of a webhook can be anything.
+    causes = [each for each in given if isinstance(each, dict)]
     yield _failure(error, error.message, causes)
     # The Kubernetes Status has everything, so it stays whole for as long as possible.
     for length, count in (1500, 2), (1000, 2), (200, 2):
