@@ -2,69 +2,32 @@
 
 import asyncio
 import contextlib
-from random import Random
 
 import pytest
-from prometheus_client import CollectorRegistry
 
-from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver.api_core import ApiCore
-from podling.controlplane.apiserver.api_core_config import ApiCoreDependencies
 from podling.controlplane.apiserver.frontends.grpc.callers import Caller, current_caller
 from podling.controlplane.apiserver.frontends.grpc.objects import ObjectsService
 from podling.controlplane.apiserver.storage.api_errors import to_api_error
-from podling.controlplane.apiserver.storage.interface import StorageError, Unavailable
-from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
+from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.controlplane.apiserver.storage.trial_write import trial_write
 from podling.controlplane.apiserver.users import ANONYMOUS_USER, AUTHENTICATED, User
-from podling.controlplane.apiserver.watch_cache.stale_check import StaleCheck
 from podling.controlplane.clusterpb import cluster_pb2 as pb
 from podling.kube.objects.errors import ApiError, ServiceUnavailable
 from tests.controlplane.apiserver.api import (
     ADMIN,
-    CONFIG,
     CONFIG_MAPS,
-    NOW,
     PODS,
-    Api,
-    FakeNodeLogs,
-    Ids,
     config_map,
-    never,
     running_api,
 )
 from tests.controlplane.apiserver.custom_resources.definitions import CRONTABS
-from tests.lean_api import LeanStart
+from tests.controlplane.apiserver.faulty_replica import Store, starting
 from tests.twin import objects as a
 from tests.virtual_time import in_virtual_time
 
 NODE = User("system:node:a", ("system:nodes", AUTHENTICATED))
 CRONTAB = pb.Kind(api_version="stable.example.com/v1", kind="Crontab")
 FAULTS = pytest.mark.parametrize("fault", ["paused", "cut"])
-
-
-def _faulty(method):
-    async def call(self, *arguments, **options):
-        while self.fault == "paused":  # noqa: ASYNC110
-            await asyncio.sleep(0.5)
-        if self.fault == "cut":
-            raise Unavailable("no leader")
-        return await method(self, *arguments, **options)
-
-    return call
-
-
-class Store(MemoryStorage):
-    """A store whose watches stay open during a fault."""
-
-    fault = None
-    has_quorum = False
-    get = _faulty(MemoryStorage.get)
-    list = _faulty(MemoryStorage.list)
-    put_all = _faulty(MemoryStorage.put_all)
-
-    async def serves_others(self):
-        return self.has_quorum
 
 
 class Call:
@@ -84,20 +47,6 @@ async def assert_unavailable(call):
         await call
     error = caught.value
     assert (error if isinstance(error, ApiError) else to_api_error(error)).code == 503
-
-
-@contextlib.asynccontextmanager
-async def starting(fault, store=None):
-    store = store or Store()
-    store.fault = fault
-    parts = lambda: NOW, Ids("new"), Random(1), CollectorRegistry(), FakeNodeLogs(), never
-    core = ApiCore(CONFIG, store, ApiCoreDependencies(*parts))
-    LeanStart(core)
-    async with contextlib.AsyncExitStack() as stack, TaskSet("test") as tasks:
-        for component in (core, StaleCheck(core.cache, store.serves_others)):
-            await component.start()
-            stack.push_async_callback(component.stop)
-        yield Api(core, store, tasks)
 
 
 @contextlib.asynccontextmanager

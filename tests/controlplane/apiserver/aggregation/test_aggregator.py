@@ -1,8 +1,6 @@
 """APIServices: availability, forwarding, merged documents, and registration of CRDs."""
 
 import asyncio
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -14,14 +12,13 @@ from aiohttp import web
 from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
 from podling.controlplane.apiserver.discovery.openapi import V2_PROTOBUF
 from podling.controlplane.apiserver.frontends.http_server import HttpServer, HttpServerConfig
-from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.controlplane.apiserver.storage.interface import Unavailable
 from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.kube import kinds
 from podling.kube.client import discovery
-from podling.kube.client.client import Client
 from podling.kube.objects import errors
 from podling.tools.simulate.cluster.scenarios.housekeeping import WIDGETS
+from tests.controlplane.apiserver.aggregation.aggregating import aggregating, client_of
 from tests.controlplane.apiserver.aggregation.extension import (
     FLUNDERS,
     GROUP,
@@ -42,19 +39,6 @@ API_SERVICES = kinds.API_SERVICE.path()
 @pytest.fixture
 def extension(tmp_path: Path) -> Extension:
     return Extension(tmp_path)
-
-
-def client_of(api: Api) -> Client:
-    return Client(InProcessTransport(api.core.handler.handle, ADMIN), user_agent="test")
-
-
-@asynccontextmanager
-async def aggregating(extension: Extension) -> AsyncIterator[Api]:
-    config = replace(CONFIG, front_proxy=extension.identity)
-    async with extension.serving(), running_api(config=config) as api:
-        await extension.expose(client_of(api))
-        await extension.register(client_of(api))
-        yield api
 
 
 @pytest.mark.ci

@@ -1,51 +1,25 @@
 """The API behaves as the chosen version of Kubernetes, for all but Podling's own components."""
 
 import asyncio
-import contextlib
 import json
 import sys
-from dataclasses import replace
 
 import pytest
-from msgspec import structs
 
-from podling.aiokit import ids
-from podling.aiokit.clock import system_wall_clock
 from podling.controlplane.apiserver.emulation import rules
 from podling.controlplane.apiserver.rest.request_handler import RequestHandler
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import MASTERS, NODES, User
 from podling.kube import kinds, versions
 from podling.kube.version_table import FEATURES
-from podling.tools.simulate.api_server import STANDALONE, MemoryApiServer
-from tests.controlplane.apiserver.api import PODS, Api, MemorySink
+from tests.controlplane.apiserver.api import PODS, MemorySink
 from tests.controlplane.apiserver.emulation import cases
+from tests.controlplane.apiserver.emulation.older_server import serving
 from tests.controlplane.apiserver.emulation.record import RECORDED
 from tests.controlplane.apiserver.smallest import smallest
 
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 CLAIMS = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims"
-
-
-class RemoteApi(Api):
-    """Asks as a client in another process does."""
-
-    def request(self, *arguments, **headers):
-        return structs.replace(super().request(*arguments, **headers), source="127.0.0.1")
-
-    async def for_cases(self, method, url, body=None, **headers):
-        if method == "WATCH":
-            return (await self.core.handler.handle(self.request("GET", url))).status, {}, None
-        reply = await self.ask(method, url, body, **headers)
-        return reply.status, {name.title() for name in reply.headers}, reply.json
-
-
-@contextlib.asynccontextmanager
-async def serving(version, gates="", storage=None):
-    """Yield a user's view of a server, and that of its own controllers."""
-    config = replace(STANDALONE, kubernetes=versions.parse(version, gates), storage_classes=False)
-    async with MemoryApiServer(system_wall_clock, ids.random_uuid, config, storage=storage) as one:
-        yield RemoteApi(one.core, None, None), Api(one.core, None, None)
 
 
 async def observed(version, gates=""):

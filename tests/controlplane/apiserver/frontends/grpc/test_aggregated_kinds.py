@@ -11,6 +11,7 @@ from podling.controlplane.clusterpb import cluster_pb2
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors
+from tests.controlplane.apiserver.aggregation.aggregating import aggregating, client_of
 from tests.controlplane.apiserver.aggregation.extension import (
     FLUNDER,
     FLUNDERS,
@@ -18,10 +19,13 @@ from tests.controlplane.apiserver.aggregation.extension import (
     ROOT,
     Extension,
 )
-from tests.controlplane.apiserver.aggregation.test_aggregator import aggregating, client_of
 from tests.controlplane.apiserver.api import ADMIN
-from tests.controlplane.apiserver.frontends.grpc.test_every_kind import Call, over_grpc, over_rest
-from tests.controlplane.apiserver.frontends.grpc.test_served_kinds import kinds_of
+from tests.controlplane.apiserver.frontends.grpc.both_doors import (
+    Call,
+    kinds_of,
+    over_grpc,
+    over_rest,
+)
 from tests.waiting import until
 
 pytestmark = pytest.mark.ci

@@ -16,6 +16,8 @@ from tests.controlplane.apiserver.frontends.grpc.both_ports import both_ports
 from tests.controlplane.apiserver.frontends.grpc.clients import CONFIG_MAP, refused
 from tests.waiting import until
 
+pytestmark = pytest.mark.timeout(600)
+
 GET = pb.GetRequest(kind=CONFIG_MAP, namespace="default", name="a")
 WATCH = pb.WatchRequest(kind=CONFIG_MAP, field_selector="metadata.name=a")
 
@@ -26,7 +28,7 @@ def client_of(ports, door):
     return ports.client(certificate="admin", port=ports.grpc.port)
 
 
-@pytest.mark.ci
+@pytest.mark.ci(only=["certificate"])
 @pytest.mark.parametrize("door", ["certificate", "token"])
 async def test_5000_concurrent_calls_on_one_channel_succeed(door):
     async with both_ports() as ports, client_of(ports, door) as client:

@@ -17,9 +17,10 @@ from podling.controlplane.apiserver.frontends.grpc.objects import ObjectsService
 from podling.controlplane.clusterpb import cluster_pb2
 from podling.kube.objects.errors import ApiError
 from tests.controlplane.apiserver.api import ADMIN, CONFIG, PODS, MemorySink, running_api
+from tests.controlplane.apiserver.frontends.grpc.both_doors import AGENT, Context
 from tests.virtual_time import in_virtual_time
 
-AGENT, UID = "doors/1", "the-uid"
+UID = "the-uid"
 NEXT_PAGE, LISTED = "the token of the second page", "the revision of a list"
 
 POD_SPEC = {"nodeName": "n", "containers": [{"name": "c", "image": "i"}]}
@@ -149,13 +150,6 @@ def test_every_field_of_every_request_has_a_case():
     }
     types = {value for field, value, _ in CASES["Patch"] if field == "type"}
     assert types | {"MERGE"} == set(cluster_pb2.PatchRequest.Type.keys())
-
-
-class Context:
-    """What the gRPC library gives to a handler. The library cannot run on virtual time."""
-
-    async def send_initial_metadata(self, metadata):
-        pass
 
 
 async def over_grpc(api, method, call):

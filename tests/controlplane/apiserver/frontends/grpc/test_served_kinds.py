@@ -2,20 +2,14 @@
 
 import pytest
 
-from podling.controlplane.apiserver.frontends.grpc.callers import Caller, current_caller
-from podling.controlplane.apiserver.frontends.grpc.objects import ObjectsService
+from podling.controlplane.apiserver.frontends.grpc.callers import Caller
 from podling.controlplane.apiserver.users import ANONYMOUS_USER, AUTHENTICATED, User
 from podling.controlplane.clusterpb import cluster_pb2
 from podling.kube.objects import errors
-from tests.controlplane.apiserver.api import ADMIN
 from tests.controlplane.apiserver.custom_resources.definitions import define, definition, version
-from tests.controlplane.apiserver.test_unavailable import starting
+from tests.controlplane.apiserver.faulty_replica import starting
+from tests.controlplane.apiserver.frontends.grpc.both_doors import kinds_of
 from tests.virtual_time import in_virtual_time
-
-
-async def kinds_of(api, caller=None):
-    current_caller.set(caller or Caller(ADMIN))
-    return await ObjectsService(api.core).Kinds(cluster_pb2.KindsRequest(), None)
 
 
 async def test_every_kind_is_listed_as_discovery_describes_it(api):
