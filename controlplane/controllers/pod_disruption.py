@@ -67,7 +67,8 @@ async def disrupt(
     client = context.client
     if not (force and meta.is_deleting(pod)):
         target = disruption.target(pod, reason, message, context.clock())
-        await _patch_status(client, pod, {"conditions": [target]})
+        with suppress(NotFound, Conflict):
+            await _patch_status(client, pod, {"conditions": [target]})
     # A grace period of zero would remove the pod without its kubelet's word.
     is_abrupt = pod["spec"].get("terminationGracePeriodSeconds") == 0
     grace = 1 if is_abrupt and fencing.must_run_once(pod) else None
@@ -80,9 +81,8 @@ async def fail_and_remove(
     context: ControllerContext, pod: Object, reason: str, message: str
 ) -> None:
     """Remove a pod that no kubelet runs any more, so that watchers see it fail first."""
-    if not pod_state.is_finished(pod):
-        target = disruption.target(pod, reason, message, context.clock())
-        await _patch_status(context.client, pod, _failed(pod) | {"conditions": [target]})
+    target = disruption.target(pod, reason, message, context.clock())
+    await _fail(context.client, pod, {"conditions": [target]})
     await _delete(context.client, pod, 0)
 
 
@@ -90,12 +90,25 @@ async def mark_failed(client: Client, pod: Object) -> None:
     """Mark a deleted pod as Failed in place of a kubelet, since a finalizer's owner may wait for
     that.
     """
-    if meta.finalizers(pod) and not pod_state.is_finished(pod):
-        await _patch_status(client, pod, _failed(pod))
+    if meta.finalizers(pod):
+        await _fail(client, pod, {})
 
 
-def _failed(pod: Object) -> Object:
-    return {"phase": "Failed", "observedGeneration": meta.generation(pod)}
+async def _fail(client: Client, pod: Object, more: Object) -> None:
+    """Set the phase Failed, unless the pod has ended. Its kubelet may be reporting that just now,
+    and a Job would repeat work that has succeeded.
+    """
+    with suppress(NotFound, Conflict):
+        while not pod_state.is_finished(pod):
+            failed = {"phase": "Failed", "observedGeneration": meta.generation(pod)}
+            version = meta.resource_version(pod)
+            with suppress(Conflict):
+                await _patch_status(client, pod, failed | more, resourceVersion=version)
+                return
+            newer = await client.get(kinds.POD, meta.name(pod), meta.namespace(pod))
+            if meta.uid(newer) != meta.uid(pod) or meta.resource_version(newer) == version:
+                return
+            pod = newer
 
 
 async def _delete(client: Client, pod: Object, grace: int | None) -> None:
@@ -104,13 +117,12 @@ async def _delete(client: Client, pod: Object, grace: int | None) -> None:
         await client.delete(kinds.POD, name, namespace, grace_period_seconds=grace, uid=uid)
 
 
-async def _patch_status(client: Client, pod: Object, status: Object) -> None:
-    with suppress(NotFound, Conflict):
-        await client.patch(
-            kinds.POD,
-            meta.name(pod),
-            {"metadata": {"uid": meta.uid(pod)}, "status": status},
-            meta.namespace(pod),
-            content_type=STRATEGIC_MERGE_PATCH,
-            subresource="status",
-        )
+async def _patch_status(client: Client, pod: Object, status: Object, **required: str) -> None:
+    await client.patch(
+        kinds.POD,
+        meta.name(pod),
+        {"metadata": {"uid": meta.uid(pod), **required}, "status": status},
+        meta.namespace(pod),
+        content_type=STRATEGIC_MERGE_PATCH,
+        subresource="status",
+    )

@@ -44,16 +44,30 @@ def test_each_request_names_the_very_pod_and_may_find_it_gone(bench, code):
         failed = {"phase": "Failed", "observedGeneration": 3}
         same = {"uid": meta.uid(victim)}
         statuses = {"marked": marked, "failed": failed, "both": marked | failed}
-        for each, (line, request), body in zip(
-            expected, bench.link.requests, bench.sent("*"), strict=True
-        ):
+        writes = [each for each in bench.link.requests if not each[0].startswith("GET")]
+        for each, (line, request), body in zip(expected, writes, bench.sent("[PD]*"), strict=True):
             if each in statuses:
                 assert line == "PATCH pods/p/status"
-                assert body == {"metadata": same, "status": statuses[each]}
+                seen = (
+                    {} if each == "marked" else {"resourceVersion": meta.resource_version(victim)}
+                )
+                assert body == {"metadata": same | seen, "status": statuses[each]}
                 assert STRATEGIC_MERGE_PATCH in request.headers.values()
             else:
                 assert line == "DELETE pods/p"
                 assert (body["preconditions"], body.get("gracePeriodSeconds")) == (same, each)
+
+
+@pytest.mark.parametrize("end", [by_force, pod_disruption.fail_and_remove])
+@pytest.mark.parametrize(("meanwhile", "final"), [("Succeeded",) * 2, ("Running", "Failed")])
+@on_bench("")
+def test_a_pod_that_has_just_succeeded_is_not_marked_as_failed(bench, end, meanwhile, final):
+    bench.create(a.meta(a.pod("p"), **HELD))
+    seen = bench.get("Pod/p")
+    bench.report("Pod/p", phase=meanwhile)
+    bench.step(end(bench.context, seen, "Why", "because"))
+    assert bench.status("Pod/p")["phase"] == final
+    assert meta.is_deleting(bench.get("Pod/p"))
 
 
 @on_bench("disruption")
