@@ -7,6 +7,7 @@ documentation, "Nodes", section "Node heartbeats".
 import asyncio
 import logging
 from collections.abc import Callable
+from http import HTTPStatus
 
 from podling.aiokit.clock import WallClock, next_beat
 from podling.aiokit.tasks import TaskSet
@@ -58,17 +59,22 @@ class NodeLease:
 
     async def _renew_forever(self, node_uid: str, wanted: Callable[[], bool]) -> None:
         loop = asyncio.get_running_loop()
+        is_renewed = False
         while True:
             began = loop.time()
             try:
                 if wanted():
                     async with asyncio.timeout(self._duration):
                         self._lease = await self._renew_insistently(node_uid)
+                    is_renewed = True
             except (ApiError, TransportError, TimeoutError) as error:
                 why = str(error) or "no API server answered in time"
                 log.warning("cannot renew the lease of node %s: %s", self._node_name, why)
-                self._lease = None
-            self._on_result(self._lease is not None)
+                is_renewed = False
+                # After a mere outage, the known Lease makes a renewal one request instead of three.
+                if isinstance(error, ApiError) and error.code < HTTPStatus.INTERNAL_SERVER_ERROR:
+                    self._lease = None
+            self._on_result(is_renewed)
             # An attempt that has outlasted a beat is followed by the next one at once.
             if loop.time() - began <= self._interval:
                 now = loop.time() - self._offset

@@ -82,8 +82,14 @@ async def test_each_beat_renews_the_lease_from_whatever_state_and_tells_the_outc
         assert tap.bodies("PUT")[0]["spec"] == found.get("spec", {}) | spec
     tap.delay = 1
     assert await beat() == (["PUT"], False)
+    tap.delay = 0
+    # After an outage, when servers are busiest, one request is enough.
+    assert await beat(PUT=503) == (["PUT"], False)
+    assert await beat() == (["PUT"], True)
+    tap.delay = 1
+    assert await beat() == (["PUT"], False)
     reasons = [text.rpartition(": ")[2] for text in caplog.messages]
-    assert reasons == ["refused", "refused", "no API server answered in time"]
+    assert reasons == ["refused"] + ["refused", "no API server answered in time"] * 2
     wanted.clear()
     assert await beat() == ([], False)
     await lease.stop()
