@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
+from http import HTTPStatus
 from typing import NamedTuple
 
 import msgspec
@@ -60,6 +61,8 @@ class _Application:
         self._revision = 0
         """The revision of the last object that this server has stored."""
         self._warning_bytes = 0
+        self._is_writing = False
+        """Whether the current object has been sent, and not as a dry run."""
 
     async def run(self) -> cluster_pb2.ApplyResponse:
         for step in await self._plan(await self._read()):
@@ -116,12 +119,14 @@ class _Application:
         path = target.path(step.namespace, manifest.name)
         headers = {"content-type": PatchType.APPLY.value}
         sent = rest_calls.request("PATCH", path, self._query, manifest.body, headers)
+        self._is_writing = not dry_run
         try:
             response = await whole_responses.fetch(self._core, sent)
         except errors.NotFound as error:
             if dry_run and self._is_about_new_namespace(error):
                 return _unchecked(step, "its namespace is")
             raise
+        self._is_writing = False
         applied = _applied(step, created=response.status == 201)
         _add_identity(applied, response.body)
         self._warning_bytes += sum(len(each.encode()) for each in response.warnings)
@@ -168,16 +173,20 @@ class _Application:
             *error.causes,
         ]
         subject = f"{place} ({title})" if title else str(place)
+        outcome = f"failed, and {self._progress('nothing was applied')}"
+        if self._is_writing and error.code >= HTTPStatus.INTERNAL_SERVER_ERROR:
+            before = self._progress("nothing before it was applied")
+            outcome = f"may or may not have been applied, and {before}"
         return ApiError(
-            f"{subject} failed, and {self._progress()}: {error.message}",
+            f"{subject} {outcome}: {error.message}",
             code=error.code,
             reason=error.reason,
             details=error.details | {"causes": causes},
         )
 
-    def _progress(self) -> str:
+    def _progress(self, nothing: str) -> str:
         if not self._applied:
-            return "nothing was applied"
+            return nothing
         last, count = self._applied[-1], len(self._applied)
         title = _title(last.kind.kind, last.namespace, last.name)
         done = "passed the dry run" if self._request.dry_run else "was applied"

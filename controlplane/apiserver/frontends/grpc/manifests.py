@@ -44,6 +44,10 @@ class ManifestError(ValueError):
         self.place = place
 
 
+class _YamlFollows(Exception):
+    """A text that begins with JSON goes on with YAML, so only the YAML parser can judge it."""
+
+
 class Manifest(NamedTuple):
     """One object to apply."""
 
@@ -94,6 +98,8 @@ def _parse(text: str) -> list[_Document]:
         try:
             for document in stream:
                 parsed.append(document)
+        except _YamlFollows:
+            continue
         except (ValueError, RecursionError) as error:
             why = error.brief if isinstance(error, strict_yaml.YamlError) else str(error)
             failures.append(ManifestError(Place(len(parsed) + 1), why))
@@ -110,6 +116,8 @@ def _json_documents(text: str) -> Iterator[_Document]:
         if (start := gap.end() if gap else end) == len(text):
             return
         line, counted = line + text.count("\n", counted, start), start
+        if text[start] != "{" and gap and "---" in gap[0]:
+            raise _YamlFollows
         if text[start] != "{":  # This also bounds the documents, since their braces were counted.
             raise ValueError(f"line {line}: a JSON document must be an object")
         _, end = decoder.raw_decode(text, start)

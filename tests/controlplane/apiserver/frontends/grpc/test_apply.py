@@ -8,7 +8,7 @@ import yaml
 from podling.controlplane.apiserver.frontends.grpc import apply, manifests
 from podling.controlplane.apiserver.frontends.grpc.callers import Caller, current_caller
 from podling.controlplane.apiserver.frontends.grpc.objects import ObjectsService
-from podling.controlplane.apiserver.storage.interface import Unavailable
+from podling.controlplane.apiserver.storage.interface import OutcomeUnknown, Unavailable
 from podling.controlplane.apiserver.users import ANONYMOUS_USER, AUTHENTICATED, User
 from podling.controlplane.clusterpb import cluster_pb2
 from podling.kube.objects.errors import ApiError
@@ -118,6 +118,21 @@ async def test_a_failure_of_the_store_names_its_document_too(api):
     api.storage.fail_next(Unavailable("no leader"))
     error = await failure(api, crontab())
     assert (error.code, progress(error)) == (503, (1, 0))
+    assert "failed, and nothing was applied" in error.message
+
+
+async def test_a_write_whose_outcome_is_unknown_is_not_said_to_have_failed(api, monkeypatch):
+    put_all = api.storage.put_all
+
+    async def unconfirmed(*arguments, **options):
+        await put_all(*arguments, **options)
+        raise OutcomeUnknown("no answer")
+
+    monkeypatch.setattr(api.storage, "put_all", unconfirmed)
+    error = await failure(api, config_map("a"))
+    assert (error.code, progress(error)) == (504, (1, 0))
+    assert "may or may not have been applied, and nothing before it was applied" in error.message
+    assert await config_map_names(api) == ["a"]
 
 
 @pytest.mark.parametrize(

@@ -90,6 +90,11 @@ def test_malformed_json_gets_the_complaint_of_the_json_parser(second, complaint)
     assert caught.value.place.document == 2
 
 
+def test_malformed_yaml_after_json_gets_the_complaint_of_the_yaml_parser():
+    with pytest.raises(ManifestError, match="while parsing a flow sequence"):
+        manifests.read(f"{json.dumps(config_map('a'))}\n---\n{BLOCK}data: [b")
+
+
 def test_the_number_of_objects_is_limited():
     assert len(manifests.read(A * manifests.OBJECTS_MAX)) == manifests.OBJECTS_MAX
     with pytest.raises(ManifestError, match="at most 1000 objects"):
