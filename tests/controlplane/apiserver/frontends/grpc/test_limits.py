@@ -79,9 +79,11 @@ async def test_a_user_who_sends_no_messages_does_not_hold_up_another():
         ports.client("bob") as bob,
         ports.client("admin") as admin,
     ):
+        await bob.channel.channel_ready()  # Calls that wait for a connection lose their order.
         start = bob.channel.stream_unary("/podling.cluster.v1.Objects/Get")
         unsent = [start() for _ in range(2 * message_budget.READERS)]
-        await refused(bob.objects.List(pb.ListRequest(), metadata=[("impersonate-uid", "1")]))
+        # This is refused before its message is read, so it shows that the others have arrived.
+        await refused(bob.objects.Get(GET, metadata=[("impersonate-uid", "1")]))
         await admin.create(config_map("a"))
         assert not any(each.done() for each in unsent)
 

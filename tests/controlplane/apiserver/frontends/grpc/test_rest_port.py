@@ -128,6 +128,19 @@ async def test_a_connection_without_a_call_is_closed():
         assert [each.name for each in ports.relay.path.parent.glob("grpc.*")] == ["grpc.sock"]
 
 
+@pytest.mark.release  # A starved client may need longer than that for its call.
+async def test_an_anonymous_connection_with_a_call_stays_open():
+    async with (
+        both_ports(http={"timeouts": PeerTimeouts(first_request=1)}) as ports,
+        ports.client() as client,
+    ):
+        check = watch_health(client)
+        await check.read()
+        async with tls_connection(ports, "h2") as (later, _):
+            await ends(later)
+        assert not check.done()
+
+
 @pytest.mark.parametrize("limit", ["of the port", "of the relay"])
 async def test_the_oldest_anonymous_connection_gives_way(limit, monkeypatch):
     monkeypatch.setattr(http2_relay, "ANONYMOUS_MAX", 2 if limit == "of the relay" else 100)
