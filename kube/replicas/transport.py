@@ -3,6 +3,10 @@
 It reports what it sees, and never chooses. When the choice changes, everything that is open on the
 former replica is aborted: watches end, a GET is sent again, and a write fails, because it may have
 happened.
+
+Probes and the renewals of nodes' Leases have connections of their own. After a move, every watch
+connects anew. A probe that waited behind them would make the new replica look slower than the one
+that was left, and on a busy machine the process would move back and forth without end.
 """
 
 import asyncio
@@ -10,6 +14,7 @@ import contextlib
 import ssl
 from collections.abc import AsyncIterator, Sequence
 from http import HTTPStatus
+from typing import NamedTuple
 
 import aiohttp
 from yarl import URL
@@ -26,6 +31,22 @@ PROBE_PATIENCES = 10
 """A probe's timeout, as a multiple of the pace's patience. It decides no move."""
 STORED = frozenset({"PUT", "PATCH", "DELETE"})
 """The methods whose success shows a quorum. A GET or a review may be answered from a cache."""
+NODE_LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+
+
+class _Pools(NamedTuple):
+    """The connections to one server, which are reset together."""
+
+    heartbeats: Pool
+    others: Pool
+
+    def of(self, request: HttpRequest) -> Pool:
+        is_heartbeat = request is READYZ or request.path.startswith(NODE_LEASES)
+        return self.heartbeats if is_heartbeat else self.others
+
+    @property
+    def heard(self) -> float:
+        return max(pool.heard for pool in self)
 
 
 class ReplicaTransport:
@@ -43,13 +64,13 @@ class ReplicaTransport:
         self._config = config
         self._now = asyncio.get_running_loop().time
         self._requests = asyncio.Semaphore(config.max_requests)
-        self._pools: dict[Server, Pool] = {}
+        self._pools: dict[Server, _Pools] = {}
         self._waiting: dict[asyncio.Timeout, Pool] = {}
         self._closing: set[Pool] = set()
         self._tasks = TaskSet("replica-transport", contain)
         self._is_closed = False
         self._current = replicas[0]
-        self.finder = ReplicaFinder(replicas, pace, self._is_ready)
+        self.finder = ReplicaFinder(replicas, pace, self.is_ready)
         self.finder.followers.append(self._follow)
         self.finder.check(self._current)
 
@@ -92,7 +113,7 @@ class ReplicaTransport:
         self, server: Server, request: HttpRequest, finish: Finish[Answer]
     ) -> Answer:
         sent_at = self._now()
-        async with self._using(server) as pool:
+        async with self._using(server, request) as pool:
             response = await pool.send(request, self._config.connect_timeout_cap)
             if response.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
                 self.finder.check(server)
@@ -112,11 +133,12 @@ class ReplicaTransport:
                 response.close()
                 raise
 
-    async def _is_ready(self, server: Server) -> bool:
+    async def is_ready(self, server: Server) -> bool:
+        """Probe whether a server can reach a quorum."""
         sent_at = self._now()
         seconds = PROBE_PATIENCES * self.finder.pace.patience
         try:
-            async with asyncio.timeout(seconds), self._using(server) as pool:
+            async with asyncio.timeout(seconds), self._using(server, READYZ) as pool:
                 answer = await connections.read(pool, await pool.send(READYZ, seconds))
         except TimeoutError:
             # After a reboot or a long cut, a server has forgotten connections that look open here.
@@ -128,14 +150,14 @@ class ReplicaTransport:
         return answer.status == HTTPStatus.OK
 
     @contextlib.asynccontextmanager
-    async def _using(self, server: Server) -> AsyncIterator[Pool]:
+    async def _using(self, server: Server, request: HttpRequest) -> AsyncIterator[Pool]:
         """Lend a server's connections. Raises ConnectionAbortedError if they are reset."""
         if self._is_closed:
             raise TransportError("the transport is closed")
         if server not in self._pools:
-            handshakes = asyncio.Semaphore(self._config.handshakes)
-            self._pools[server] = Pool(self._url(server), self._tls, self._config, handshakes)
-        pool = self._pools[server]
+            self._pools[server] = _Pools(self._new_pool(server), self._new_pool(server))
+        pools = self._pools[server]
+        pool = pools.of(request)
         # Closing a pool does not interrupt a handshake.
         interruption = asyncio.timeout(None)
         try:
@@ -146,7 +168,7 @@ class ReplicaTransport:
                 finally:
                     del self._waiting[interruption]
         except aiohttp.ClientConnectorError as error:
-            if self._pools.get(server) is pool:
+            if self._pools.get(server) is pools:
                 self._reset(server, connections.describe(error))
                 self.finder.refused(server)
             raise
@@ -156,14 +178,20 @@ class ReplicaTransport:
             raise
         pool.alive()
 
+    def _new_pool(self, server: Server) -> Pool:
+        handshakes = asyncio.Semaphore(self._config.handshakes)
+        return Pool(self._url(server), self._tls, self._config, handshakes)
+
     def _follow(self) -> None:
         if self._current != self.finder.choice.current:
             self._reset(self._current, "another server works better")
             self._current = self.finder.choice.current
 
     def _reset(self, server: Server, why: str) -> None:
-        if (pool := self._pools.pop(server, None)) is None:
-            return
+        for pool in self._pools.pop(server, ()):
+            self._abort(pool, why)
+
+    def _abort(self, pool: Pool, why: str) -> None:
         pool.abort_streams(why)
         for interruption, used in self._waiting.items():
             if used is pool:

@@ -2,17 +2,20 @@
 
 import asyncio
 import ssl
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, closing, suppress
 
 from aiohttp import web
+from yarl import URL
 
+from podling.aiokit.tasks import TaskSet, contain
 from podling.kube.client.http_transport import HttpTransport
 from podling.kube.client.transport import HttpRequest
 
 GET = HttpRequest("GET", "/echo")
 POST = HttpRequest("POST", "/echo", body=b"{}")
 WATCH = HttpRequest("GET", "/watch")
+RENEWAL = HttpRequest("PUT", "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/n")
 GONE = "http://127.0.0.1:1"
 """Where nobody listens, ever: no port 1 is given to who asks for any."""
 
@@ -34,6 +37,7 @@ class Server:
     def application(self) -> web.Application:
         application = web.Application()
         application.router.add_route("*", "/echo", self._echo)
+        application.router.add_put(RENEWAL.path, self._echo)
         application.router.add_get("/watch", self._watch)
         application.router.add_get("/livez", self._echo)
         application.router.add_get("/readyz", self._echo)
@@ -87,6 +91,47 @@ async def serving(name: str, tls: ssl.SSLContext | None = None) -> AsyncIterator
         yield server
     finally:
         await runner.cleanup()
+
+
+class Door:
+    """A relay to a server. Each new connection waits for `admit`, as on a busy machine."""
+
+    def __init__(self, server: Server) -> None:
+        self.url = ""
+        self.arrivals = 0
+        self.admit: Callable[[], Awaitable[object]] = lambda: asyncio.sleep(0)
+        self._server = URL(server.url)
+        self.relays = TaskSet("door", contain)
+
+    def accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self.arrivals += 1
+        self.relays.spawn(self._relay(reader, writer), name="relay")
+
+    async def _relay(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer):
+            await self.admit()
+            back, forth = await asyncio.open_connection(self._server.host, self._server.port)
+            with closing(forth):
+                await asyncio.gather(_copy(reader, forth), _copy(back, writer))
+
+
+async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    with closing(writer), suppress(OSError):
+        while piece := await reader.read(65_536):
+            writer.write(piece)
+
+
+@asynccontextmanager
+async def behind_door(server: Server) -> AsyncIterator[Door]:
+    door = Door(server)
+    listener = await asyncio.start_server(door.accept, "127.0.0.1", 0)
+    scheme = URL(server.url).scheme
+    door.url = f"{scheme}://127.0.0.1:{listener.sockets[0].getsockname()[1]}"
+    try:
+        yield door
+    finally:
+        listener.close()
+        await door.relays.close()
 
 
 async def ask(transport: HttpTransport, request: HttpRequest = GET, timeout: float = 15) -> str:

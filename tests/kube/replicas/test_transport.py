@@ -8,12 +8,13 @@ from dataclasses import replace
 import pytest
 from yarl import URL
 
+from podling.aiokit.tasks import TaskSet
 from podling.kube.client.http_transport import HttpTransportConfig
 from podling.kube.client.transport import HttpRequest, TransportError
 from podling.kube.replicas.choice import Pace
 from podling.kube.replicas.transport import ReplicaTransport
 from tests.kube.authority import Authority
-from tests.kube.echo_server import GET, GONE, POST, WATCH, ask, serving
+from tests.kube.echo_server import GET, GONE, POST, RENEWAL, WATCH, ask, behind_door, serving
 from tests.waiting import until
 
 PACE = Pace(quiet=0.1, patience=0.1)
@@ -90,6 +91,26 @@ async def test_neither_a_slow_request_nor_a_lost_quorum_ends_a_stream():
             await transport.request(POST, timeout=0.01)
         a.tell(b"still here")
         assert await anext(stream) == b"still here"
+
+
+async def test_probes_and_lease_renewals_do_not_wait_while_watches_connect(tmp_path):
+    """Otherwise a node that has just moved would take its new replica for the slower one."""
+    authority = Authority(tmp_path)
+    async with (
+        serving("a", authority.server()) as a,
+        behind_door(a) as door,
+        talking(door.url, pace=PATIENT, tls=authority.client("me")) as transport,
+        TaskSet("test") as watches,
+    ):
+        answered = asyncio.Event()
+        transport.finder.followers.append(answered.set)
+        await answered.wait()
+        door.admit = asyncio.Event().wait
+        for _ in range(10):
+            watches.spawn(transport.stream(WATCH, timeout=60), name="watch")
+        await until(lambda: door.arrivals > HttpTransportConfig().handshakes, "the handshakes")
+        assert '"a"' in await ask(transport, RENEWAL)
+        assert await transport.is_ready(transport.finder.choice.current)
 
 
 async def test_the_only_replica_gets_new_connections_after_total_silence():
