@@ -182,10 +182,10 @@ _MOVES = {
     ("simulate", "tools.simulate.checkers"): "histories linearizability revision_order store_model",
     ("simulate", "tools.simulate.store"): "disk disk_content network snapshot_stream",
     ("testing", "tools.harness"): (
-        "access clock cluster clusters default_cluster handle manifests objects operators pods "
-        "port_forward previews reports served_kinds webhooks"
+        "access default_cluster handle manifests objects port_forward previews reports "
+        "served_kinds webhooks"
     ),
-    ("testing", "tools.judging"): "commands keeper other_clusters",
+    ("testing", "tools.judging"): "keeper other_clusters",
 }
 """(old package, new package) -> the modules that moved, as `name` or `old_name:new_name`."""
 

@@ -11,6 +11,8 @@ from collections.abc import Callable, Mapping
 from types import ModuleType
 from typing import Any
 
+from podling.compat.moved_modules import MOVED
+
 _CLIENT = (
     "ANY_VERSION", "JSON", "JSON_PATCH", "MERGE_PATCH", "PAGE", "STRATEGIC_MERGE_PATCH", "Client",
     "ObjectList", "error_from",
@@ -91,6 +93,20 @@ def restore(module_name: str) -> None:
         _restore_kind(module.Kind)
     elif module_name == "podling.launcher.local_cluster":
         module.LocalCluster.__init__ = _ignoring_clock(module.LocalCluster.__init__)
+
+
+def offer_moved_modules(package: str) -> None:
+    """Make the modules that have left a package its attributes, on first use.
+
+    Before they moved, importing one module of the package also imported these siblings.
+    """
+
+    def moved(name: str) -> ModuleType:
+        if f"{package}.{name}" not in MOVED:
+            raise AttributeError(f"module {package!r} has no attribute {name!r}")
+        return importlib.import_module(f"{package}.{name}")
+
+    vars(sys.modules[package])["__getattr__"] = moved
 
 
 def accepting(function: Callable[..., Any], renamed: Mapping[str, str]) -> Callable[..., Any]:

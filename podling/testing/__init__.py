@@ -1,10 +1,12 @@
 """The public names of the clusters, namespaces and operators that tests use.
 
 The classes below can be imported from here, to annotate fixtures or to catch errors. The code is in
-`podling.tools.harness`. `podling.compat` makes its modules importable from this package, and the
-stub files here tell type checkers and editors about that.
+`podling.tools`. Each module here names its contents for type checkers, and then puts that code's
+module in its own place, so that patching it by one path affects the other.
 """
 
+import importlib
+import importlib.util
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -40,8 +42,11 @@ if not TYPE_CHECKING:  # Type checkers would otherwise accept any name.
 
     def __getattr__(name: str) -> object:
         """Import them on first use, since commands need only single modules of this package."""
-        if name not in __all__:
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        from podling.tools.harness import cluster, clusters, operators
+        if name in __all__:
+            from podling.tools.harness import cluster, clusters, operators
 
-        return (vars(cluster) | vars(clusters) | vars(operators))[name]
+            return (vars(cluster) | vars(clusters) | vars(operators))[name]
+        is_module_name = name.isidentifier() and not name.startswith("_")
+        if is_module_name and importlib.util.find_spec(f"{__name__}.{name}"):
+            return importlib.import_module(f"{__name__}.{name}")
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -2,17 +2,23 @@
 
 import importlib
 import inspect
+import pkgutil
 import random
+import subprocess
+import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
 from podling.cli.main import main
+from podling.cluster import reconfiguration
+from podling.cluster.cluster_spec import ClusterSpec
 from podling.compat.import_hook import CHANGED
 from podling.compat.moved_modules import MOVED
 from podling.launcher.errors import LauncherError
-from tests.releases import RELEASES, surface
+from tests.releases import RELEASES, defaults, surface
 
 ADAPTED = {
     "podling.kube.generated_names:generate",
@@ -30,6 +36,8 @@ ADAPTED = {
 """Their signatures do not show the old arguments; the tests below call them the old way."""
 WITH_OLD_NAMES = {"3fcbfcc7", "57fb068f"}
 """Releases with names that `podling.compat` keeps working, but that the manual does not list."""
+DISPUTED_DEFAULTS = {"podling.cluster.cluster_spec:ClusterSpec(tls_san) = None"}
+"""Defaults in which one release differed from those before it, whose default counts."""
 Parameter = inspect.Parameter
 
 
@@ -50,6 +58,29 @@ def test_python_names_remain_and_take_their_old_arguments(release):
     wanted = [line.removeprefix("python ") for line in offered(release, "python")]
     assert len(wanted) > 500
     assert not [f"{line}: {why}" for line in wanted if (why := broken(line))]
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_fields_and_arguments_keep_their_defaults(release):
+    wanted = set((RELEASES[release] / "defaults.txt").read_text().splitlines())
+    assert len(wanted) > 100
+    changed = wanted - set(defaults.lines(offered(release, "python"))) - DISPUTED_DEFAULTS
+    assert not [line for line in changed if not is_hidden(line)]
+
+
+def is_hidden(default):
+    """Whether an adapter takes the argument, so that today's signature does not show it."""
+    name, _, rest = default.partition("(")
+    shown = inspect.signature(pkgutil.resolve_name(name)).parameters if name in ADAPTED else None
+    is_method_of_kind = name.startswith("podling.kube.kinds:Kind.storage_")
+    return is_method_of_kind or (shown is not None and rest.partition(")")[0] not in shown)
+
+
+def test_the_default_of_tls_san_is_empty_and_keeps_a_cluster_s_names():
+    assert ClusterSpec().tls_san == ""
+    for spec in ClusterSpec(), replace(ClusterSpec(), nodes=1), ClusterSpec(tls_san=None):
+        assert "tls_san" not in reconfiguration.requested(spec, print)
+    assert reconfiguration.requested(ClusterSpec(tls_san=""), print)["tls_san"] == ""
 
 
 def python_names(lines):
@@ -195,9 +226,22 @@ def test_the_modules_of_a_tool_have_moved_with_it():
         importlib.import_module("podling.drill.missing")
 
 
-def test_type_checkers_find_the_public_modules_that_are_aliases():
-    modules = {name.partition(":")[0] for name in surface.public_names()} & MOVED.keys()
-    assert "podling.testing.cluster" in modules
-    for module in modules:
-        stub = Path(__file__).parents[2] / f"{module.replace('.', '/')}.pyi"
-        assert stub.read_text().startswith(f"from {MOVED[module]} import *")
+def test_each_listed_module_is_a_file():
+    """Type checkers, editors and `pkgutil` do not see what only the import hook offers."""
+    assert not {name.partition(":")[0] for name in surface.public_names()} & MOVED.keys()
+    testing = importlib.import_module("podling.testing")
+    for module in pkgutil.iter_modules(testing.__path__):
+        public = importlib.import_module(f"podling.testing.{module.name}")
+        assert public is sys.modules[public.__name__]
+        assert public.__name__.startswith("podling.tools.")
+
+
+@pytest.mark.ci
+def test_importing_one_module_still_makes_its_siblings_attributes_of_the_package():
+    program = """if True:
+        import podling.kube.client, podling.launcher.status, podling.testing.clusters
+        podling.testing.cluster.KubectlError, podling.testing.manifests
+        podling.kube.errors.NotFound, podling.launcher.errors.LauncherError
+        assert not any(hasattr(each, "missing") for each in (podling.kube, podling.testing))
+    """
+    subprocess.run([sys.executable, "-c", program], check=True)

@@ -1,1 +1,0 @@
-from podling.tools.harness.clock import *  # noqa: F403

@@ -1,1 +1,0 @@
-from podling.tools.harness.cluster import *  # noqa: F403

@@ -1,1 +1,0 @@
-from podling.tools.harness.clusters import *  # noqa: F403

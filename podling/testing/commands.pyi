@@ -1,1 +1,0 @@
-from podling.tools.judging.commands import *  # noqa: F403

@@ -1,1 +1,0 @@
-from podling.tools.harness.operators import *  # noqa: F403

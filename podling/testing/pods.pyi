@@ -1,1 +1,0 @@
-from podling.tools.harness.pods import *  # noqa: F403
