@@ -8,6 +8,7 @@ import contextlib
 import errno
 import os
 import stat
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -67,12 +68,18 @@ def walk(top: Path, *, unlock: bool = False) -> Iterator[Entry]:
         os.close(current)
 
 
-def remove_tree(path: Path, *, keep: Path | None = None, own_disk: bool = False) -> bool:
+def remove_tree(
+    path: Path,
+    *,
+    keep: Path | None = None,
+    own_disk: bool = False,
+    canceled: threading.Event | None = None,
+) -> bool:
     """Remove a directory, including read-only parts, and return whether it is gone.
 
     Nothing is removed through a mount below `path`, nor through one at `path` unless `own_disk` is
     set. Also left in place are entries that cannot be removed, a `path` that is a symlink, and the
-    directory `keep` below it. This call blocks.
+    directory `keep` below it. This call blocks, until it is done or `canceled` is set.
     """
     with contextlib.suppress(OSError):
         if not own_disk and is_mount_point(path):
@@ -81,6 +88,8 @@ def remove_tree(path: Path, *, keep: Path | None = None, own_disk: bool = False)
             _remove_around(path, keep)
             return False
         for parent, name, is_directory in () if path.is_symlink() else walk(path, unlock=True):
+            if canceled is not None and canceled.is_set():
+                return False
             with contextlib.suppress(OSError):
                 (os.rmdir if is_directory else os.unlink)(name, dir_fd=parent)
         path.rmdir()

@@ -55,6 +55,9 @@ class HollowTerminationMessages(TerminationMessages):
     def add_to(self, pod: Object, runtime: PodRuntime) -> PodRuntime:
         return runtime
 
+    def discard_empty(self, uid: str) -> None:
+        pass
+
 
 class HollowNodeFacts(NodeFacts):
     """Reports that no files can be mounted into pods."""

@@ -2,6 +2,7 @@ import os
 import subprocess
 import sys
 import tempfile
+import threading
 from pathlib import Path
 
 import pytest
@@ -72,6 +73,15 @@ def test_a_directory_that_becomes_a_link_during_the_walk_is_not_entered(tmp_path
     (tmp_path / "tree" / other).rmdir()
     (tmp_path / "tree" / other).symlink_to(tmp_path / "mine")
     assert list(entries) == []
+
+
+def test_a_canceled_removal_leaves_the_rest_for_the_next(tmp_path: Path) -> None:
+    (tmp_path / "tree/a/b").mkdir(parents=True)
+    canceled = threading.Event()
+    canceled.set()
+    assert not file_trees.remove_tree(tmp_path / "tree", canceled=canceled)
+    assert (tmp_path / "tree/a/b").exists()
+    assert file_trees.remove_tree(tmp_path / "tree", canceled=threading.Event())
 
 
 def test_only_the_directory_to_keep_stays(tmp_path: Path) -> None:

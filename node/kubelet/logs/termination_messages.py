@@ -6,6 +6,7 @@ If a failed container leaves no message, the end of its log is used, if its poli
 also of the limits: Kubernetes documentation, "Determine the Reason for Pod Failure".
 """
 
+import contextlib
 import os
 from dataclasses import replace
 from pathlib import Path
@@ -53,6 +54,16 @@ class TerminationMessages:
             for each in runtime.containers
         )
         return replace(runtime, containers=containers)
+
+    def discard_empty(self, uid: str) -> None:
+        """Remove the files in which a finished pod has left no message."""
+        top = self._root / uid / "containers"
+        for path in (*top.glob("*/*"), *top.glob("*"), top):
+            with contextlib.suppress(OSError):
+                if path.is_dir():
+                    path.rmdir()
+                elif not path.stat().st_size:
+                    path.unlink()
 
     def _read(self, pod: Object, container: Container) -> str:
         path = self._path(meta.uid(pod), container.name, container.attempt)

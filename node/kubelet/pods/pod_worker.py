@@ -420,6 +420,7 @@ class PodWorker:
     async def _finish(self) -> None:
         try:
             await self._volumes.remove(self._pod)
+            self._tools.messages.discard_empty(self.uid)
         finally:
             self._ending = None
             self.finished.set()

@@ -205,7 +205,7 @@ class Volumes:
         return [cri.Mount(container_path=pod_dns.HOSTS, host_path=str(path))]
 
     def tear_down(self, uid: str, *, only_volumes: bool = False) -> None:
-        """Remove everything of a pod, or only its volumes; they may be gone already.
+        """Remove everything of a pod, or only what it mounted; it may be gone already.
 
         The directory in which CSI drivers mount is left alone, so call this again once it is gone.
         Several threads may call this at once, and it never waits for a mounted file system.
@@ -217,6 +217,11 @@ class Volumes:
         doomed = directory / "volumes" if only_volumes else directory
         if doomed.exists() and node_mounts.release(directory):
             remove_tree(doomed, keep=directory / "volumes" / kubelet_directory.CSI_VOLUMES)
+            if only_volumes:
+                remove_tree(directory / "volume-subpaths")
+                remove_tree(directory / "claim-mounts")
+                with contextlib.suppress(OSError):
+                    (directory / "etc-hosts").unlink()
 
     def exist(self, uid: str) -> bool:
         return (self._root / uid / "volumes").exists()

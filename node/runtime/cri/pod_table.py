@@ -40,6 +40,8 @@ class PodTable:
         self.on_exited: Callable[[ContainerRecord], None] = lambda _: None
         self.on_limits_set: Callable[[ContainerRecord], None] = lambda _: None
         """Called when a container has started or has been resized."""
+        self.on_stopped: Callable[[str], None] = lambda _: None
+        """Called with the ID of a sandbox once its record says that it is stopped."""
 
     def load(self) -> None:
         """Load all records from disk. Raises StateError if one is damaged."""
@@ -108,6 +110,7 @@ class PodTable:
         record.ready, record.addresses = False, ()
         with contextlib.suppress(OSError):  # A full disk. After a restart it is stopped again.
             self.files.save_sandbox(record)
+            self.on_stopped(record.id)
         self._emit(record.id, record.id, cri.CONTAINER_STOPPED_EVENT)
 
     def set_sandboxes(self, held: Collection[str]) -> list[str]:

@@ -7,17 +7,21 @@
                           /open                see `open_folders`
                           /changes-CID         what it wrote over its image
 
-Configurations may hold secrets (environment variables), hence files are 0600.
+A stopped sandbox keeps only the records. Configurations may hold secrets (environment variables),
+hence files are 0600.
 """
 
 import base64
+import contextlib
 import os
+import threading
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
+from podling.aiokit.file_trees import remove_tree
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.descriptors import User
 from podling.node.isolation_levels import SANDBOXED
@@ -27,6 +31,8 @@ from podling.node.runtime.cri.records import ContainerImage, ContainerRecord, Sa
 from podling.node.runtime.shim.process_files import damaged, is_written, read_json, write_json
 
 M = TypeVar("M", bound=Message)
+
+_WORKING = ("tmp", "work")
 
 
 class RecordFiles:
@@ -45,7 +51,8 @@ class RecordFiles:
         sandboxes, containers = [], []
         for path in sorted(filter(is_written, self._root.glob("*/sandbox.json"))):
             sandboxes.append(_sandbox(path))
-            open_folders.link_to_work(path.parent)  # In earlier releases, all users had that.
+            if sandboxes[-1].ready:
+                open_folders.link_to_work(path.parent)  # In earlier releases, all users had that.
             for other in sorted(filter(is_written, path.parent.glob("container-*.json"))):
                 containers.append(_container(other, path.parent.name))
         if self._pod_logs is not None:
@@ -63,7 +70,7 @@ class RecordFiles:
         """Create a sandbox's directories and files. Raises OSError."""
         folder = self.folder(record.id)
         folder.mkdir(mode=0o711)
-        for name in () if record.isolated else ("tmp", "work"):
+        for name in () if record.isolated else _WORKING:
             (folder / name).mkdir(mode=0o700)
         dns = record.config.dns_config
         resolver = pod_files.resolv_conf(dns.servers, dns.searches, dns.options)
@@ -122,6 +129,17 @@ class RecordFiles:
         name = f"changes-{record.id}"
         outside = open_folders.find(folder)
         return outside / name if outside and (outside / name).exists() else folder / name
+
+    def strip(self, sandbox_id: str, canceled: threading.Event) -> None:
+        """Remove what only running containers need from a sandbox's directory. Blocks."""
+        folder = self.folder(sandbox_id)
+        with contextlib.suppress(OSError):  # The sandbox may have been removed meanwhile.
+            open_folders.remove(folder)
+            for name in os.listdir(folder):
+                if name in _WORKING or name.startswith("changes-"):
+                    remove_tree(folder / name, canceled=canceled)
+                elif name in (*pod_files.NAMES, open_folders.LINK):
+                    (folder / name).unlink()
 
     def delete_sandbox(self, sandbox_id: str) -> Path:
         """Remove a sandbox's record, and return its directory for the caller to remove."""

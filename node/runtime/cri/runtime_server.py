@@ -19,7 +19,7 @@ from podling.node.images.image_store import ImageStore
 from podling.node.images.pulling import Puller
 from podling.node.images.registry_settings import RegistrySettings
 from podling.node.network.pod_network import PodNetwork
-from podling.node.runtime.cri import image_sweeper, rpc
+from podling.node.runtime.cri import image_sweeper, rpc, stopped_sandboxes
 from podling.node.runtime.cri.container_calls import ContainerCalls
 from podling.node.runtime.cri.container_images import ContainerImages, StandInRules
 from podling.node.runtime.cri.container_process import DEFAULT_ENVIRONMENT
@@ -188,6 +188,7 @@ class RuntimeServer:
         )  # fmt: skip
         self._plugins = containers.plugins
         sandboxes.clean_up()
+        self._tasks.keep(lambda: stopped_sandboxes.strip_all(table, remover), name="strip")
         self._start_sweeper(images, store)
         calls = [
             *NodeCalls(self._shim, self._network).unary(),

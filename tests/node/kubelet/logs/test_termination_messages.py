@@ -31,6 +31,20 @@ def test_each_attempt_gets_an_empty_file_that_any_user_may_write(tmp_path):
     assert path.parent.stat().st_mode & 0o777 == 0o755
 
 
+def test_a_finished_pod_keeps_only_the_files_with_a_message(tmp_path):
+    messages = TerminationMessages(tmp_path)
+    top = tmp_path / f"pods/{UID}/containers"
+    for name, attempt in ("app", 0), ("app", 1), ("other", 0):
+        messages.mount(pod(), {**SPEC, "name": name}, attempt)
+    (top / "app/1").write_text("why")
+    messages.discard_empty(UID)
+    assert sorted(top.rglob("*")) == [top / "app", top / "app/1"]
+    (top / "app/1").write_text("")
+    for _ in range(2):
+        messages.discard_empty(UID)
+        assert not top.exists()
+
+
 @pytest.mark.parametrize(
     ("written", "code", "policy", "expected"),
     [

@@ -129,9 +129,11 @@ def test_a_pod_s_volumes_can_go_before_its_hosts_file(tmp_path):
     assert mount == cri.Mount(container_path="/etc/hosts", host_path=str(hosts))
     assert (mode(hosts), mode(hosts.parent), node.exist(UID)) == (0o644, 0o755, False)
     node.set_up(with_volume(emptyDir={}), SOURCES, FACTS)
-    assert node.exist(UID)
+    assert (node.exist(UID), hosts.read_text()) == (True, "text")
+    for name in ("containers/app", "volume-subpaths/app/0", "claim-mounts/data"):
+        (hosts.parent / name).mkdir(parents=True)
     node.tear_down(UID, only_volumes=True)
-    assert (node.exist(UID), hosts.read_text()) == (False, "text")
+    assert (node.exist(UID), os.listdir(hosts.parent)) == (False, ["containers"])
 
 
 def test_only_lasting_volumes_are_named_and_only_projected_ones_get_mount_points(tmp_path):
