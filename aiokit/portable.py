@@ -77,6 +77,15 @@ def process_states(pids: Collection[int]) -> dict[int, str]:
     return states
 
 
+def command_line(pid: int) -> str:
+    """Return what `ps` shows as the command of a process, or "" if there is none."""
+    if not HAS_PROC:
+        return "".join(_output("/bin/ps", "-ww", "-o", "command=", "-p", str(pid)))
+    with contextlib.suppress(OSError), open(f"/proc/{pid}/cmdline", "rb") as file:
+        return os.fsdecode(file.read().replace(b"\0", b" "))
+    return ""
+
+
 def has_connection(
     users: Collection[int], client: tuple[str, int], server: tuple[str, int]
 ) -> bool:

@@ -22,7 +22,7 @@ from podling.cluster.network import pod_paths
 from podling.cluster.network.cluster_network import AUTO, ClusterNetwork
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import Cluster
-from podling.launcher import machine_limits
+from podling.launcher import machine_limits, other_hosts
 from podling.launcher.machine_limits import Abilities
 from podling.launcher.setup_commands import RESTART, System
 from podling.node.images import references
@@ -70,6 +70,10 @@ def examine(layout: Layout, image: str, rng: random.Random) -> Iterator[Finding]
     Call this before starting any thread, because some checks run in forked processes.
     """
     cluster = cluster_file.load(layout.cluster_file) if layout.cluster_file.exists() else None
+    if elsewhere := other_hosts.find(layout):  # The other checks are then about this machine alone.
+        remedy = "run podling there, or use another --dir for a cluster here"
+        yield Finding("cluster", False, f"it runs {elsewhere.place}", remedy)
+        cluster = None
     if not real_nodes.are_possible():
         remedy = f"for real pods, {real_nodes.REMEDY}"
         yield from (

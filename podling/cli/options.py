@@ -1,11 +1,13 @@
 """Options that several commands share."""
 
+import functools
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import click
 
+from podling.cli import other_hosts
 from podling.cli.value_types import Duration, UserPath
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -23,7 +25,13 @@ def _use(context: click.Context, _: click.Parameter, value: Path | None) -> None
 
 
 def directory(function: Function) -> Function:
-    """Accept `--dir` after the command as well as before it."""
+    """Accept `--dir` after the command as well as before it, unless its cluster runs elsewhere."""
+
+    @functools.wraps(function)
+    def admitted(*arguments: Any, **options: Any) -> Any:
+        other_hosts.admit(click.get_current_context())
+        return function(*arguments, **options)
+
     return click.option(
         "--dir",
         type=UserPath(path_type=Path),
@@ -32,7 +40,7 @@ def directory(function: Function) -> Function:
         is_eager=True,
         metavar="DIRECTORY",
         help="Directory of the cluster (default: $PODLING_DIR, or ~/.podling).",
-    )(function)
+    )(cast(Function, admitted))
 
 
 duration = Duration()

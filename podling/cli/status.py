@@ -3,6 +3,7 @@
 import dataclasses
 import json
 from collections.abc import Iterator, Sequence
+from typing import Any
 
 import click
 
@@ -14,6 +15,7 @@ from podling.aiokit import durations
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.launching import local_cluster
 from podling.cli.options import directory, output_format
+from podling.cli.other_hosts import shares_network
 from podling.cluster.clients.admin_client import AdminClient, Unreachable
 from podling.cluster.config import optional_parts
 from podling.cluster.identity import secret_keys
@@ -27,13 +29,20 @@ from podling.launcher import (
     expiring_certificates,
     health,
     machine_limits,
+    other_hosts,
     port_status,
     stored_images,
     strays,
     stuck_objects,
 )
 from podling.launcher.chaos import api_rules
-from podling.launcher.status import ClusterStatus, observe, through_serving_replica
+from podling.launcher.status import (
+    ClusterStatus,
+    observe,
+    through_serving_replica,
+    unobserved,
+    without_pids,
+)
 
 OVERDUE = "scheduled backups are overdue; see the log of the first replica's store"
 
@@ -46,14 +55,44 @@ OVERDUE = "scheduled backups are overdue; see the log of the first replica's sto
 def status(layout: Layout, output: str, check: bool) -> None:
     """Show the replicas, nodes and machines, and any problems with their remedies."""
     strays.check_none(layout)
+    found = other_hosts.find(layout)
+    text, content = _of_other_host(layout, found) if found else _of_this_host(layout, output)
+    click.echo(json.dumps(content, indent=2) if output == "json" else text)
+    if check and content["problems"]:
+        raise click.exceptions.Exit(1)
+
+
+def _of_other_host(layout: Layout, found: other_hosts.Elsewhere) -> tuple[str, dict[str, Any]]:
+    """Report without PIDs, which mean nothing here, and ask the API only if it is within reach."""
+    cluster, where = cluster_file.load(layout.cluster_file), str(found)
+    is_reachable = shares_network(layout, found)
+    seen = without_pids(observe(layout)) if is_reachable else unobserved(layout, cluster)
+    problems = [where]
+    if is_reachable:
+        problems = [f"{each.name} does not serve" for each in seen.replicas if not each.serves]
+        problems += [f"{each.name} is not Ready" for each in seen.nodes if each.ready != "True"]
+    content = seen.to_json() | _entrances(cluster)[0] | _strictness(cluster)
+    content |= {"clock_offset_seconds": 0.0, "moved_ports": [], "expiring_certificates": []}
+    content |= {"machines": [], "cluster_version": ""} if cluster.machine else {}
+    content |= {"version": podling.__version__, "problems": problems, "not_checked": [where]}
+    content |= {"limits": machine_limits.limits(None), "runs_elsewhere": found.place}
+    return "\n".join([_text(seen), "", *problems, where] if is_reachable else [where]), content
+
+
+def _strictness(cluster: Cluster) -> dict[str, Any]:
+    exceptions = cluster.exceptions_to_strict() if cluster.strict else []
+    return {"strict": cluster.strict, "strict_exceptions": exceptions}
+
+
+def _of_this_host(layout: Layout, output: str) -> tuple[str, dict[str, Any]]:
     seen, cluster = observe(layout), cluster_file.load(layout.cluster_file)
     host = health.observe(layout, cluster)
     paths = pod_paths.observe(layout, cluster)
     problems = list(_of_this_machine(layout, seen, host, paths))
     fields, entrances = _entrances(cluster)
     content, lines = seen.to_json() | fields, [_text(seen), "", *entrances]
-    exceptions = cluster.exceptions_to_strict() if cluster.strict else []
-    content |= {"strict": cluster.strict, "strict_exceptions": exceptions}
+    content |= _strictness(cluster) | {"runs_elsewhere": ""}
+    exceptions = content["strict_exceptions"]
     but = f", except for {' '.join(exceptions)}" if exceptions else ""
     lines += [f"the cluster is strict{but}", ""] if cluster.strict else []
     content["clock_offset_seconds"] = offset = _clock_offset(layout, cluster)
@@ -89,10 +128,7 @@ def status(layout: Layout, output: str, check: bool) -> None:
     }
     lines += machine_limits.describe(abilities)
     content["not_checked"] = not_checked = [paths.not_checked] if paths.not_checked else []
-    text = "\n".join([*lines, *health.notes(host), *not_checked, *(problems or [well])])
-    click.echo(json.dumps(content, indent=2) if output == "json" else text)
-    if check and problems:
-        raise click.exceptions.Exit(1)
+    return "\n".join([*lines, *health.notes(host), *not_checked, *(problems or [well])]), content
 
 
 def _of_this_machine(

@@ -17,6 +17,7 @@ logs/NAME.log                each process's log; older parts are NAME.log.1 and 
 logs/NAME-audit.jsonl        each replica's audit log
 logs/substitutes.1.jsonl     the images for which another program ran, in format 1
 run/NAME.lock                held by the running process, holds its pid
+run/host.1.json              the host or container in which the cluster runs, in format 1
 run/NAME.version             the version of Podling that the process runs
 run/NAME.ready               holds the pid of a process without a port, once it is ready
 run/NAME.busy                held briefly by a process that writes a shared file

@@ -1,7 +1,6 @@
 """Finds the running processes of a cluster by their lock files, and stops them."""
 
 import contextlib
-import os
 import signal
 from collections.abc import Callable, Sequence
 
@@ -70,10 +69,8 @@ class ClusterProcesses:
     def _end(self, names: Sequence[str], number: int, patience: float) -> bool:
         """Signal the named processes, and return whether all have ended in `patience` seconds."""
         for name in names:
-            if (pid := self.pid(name)) is not None:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, number)
-                    os.kill(pid, signal.SIGCONT)  # a paused process hears nothing else
+            # A paused process hears nothing until it continues.
+            process_lock.send(self._layout.lock(name), number, signal.SIGCONT)
         with contextlib.suppress(WaitTimeout):
             Deadline(patience, self._say).wait_for(
                 lambda: all(self.pid(name) is None for name in names),

@@ -1,8 +1,6 @@
 """Changes the faults in force on this machine, and tells the processes that carry them out."""
 
-import contextlib
 import dataclasses
-import os
 from collections.abc import Callable, Collection, Sequence
 
 from podling.aiokit import portable
@@ -15,7 +13,7 @@ from podling.cluster.state.cluster_file import HOLLOW_NODES, SHIM_SUFFIX
 from podling.cluster.state.faults import Fault, FaultFile
 from podling.cluster.waiting import wait_for
 from podling.launcher.cluster_processes import ClusterProcesses
-from podling.launcher.forking import process_logs
+from podling.launcher.forking import process_lock, process_logs
 from podling.launcher.forking.fork_client import ForkClient, ForkServerError
 from podling.node.runtime.shim import process_table
 
@@ -146,9 +144,8 @@ class FaultBoard:
             )
             and not self._is_deaf_shim(name)
         ]
-        for pid in filter(None, map(self._processes.pid, names)):
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, faults.SIGNAL)
+        for name in names:
+            process_lock.send(self._layout.lock(name), faults.SIGNAL)
         return names
 
     def _is_deaf_shim(self, name: str) -> bool:

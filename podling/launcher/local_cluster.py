@@ -31,6 +31,7 @@ from podling.compat import old_names
 from podling.launcher import (
     hollow_nodes,
     node_handover,
+    other_hosts,
     outdated,
     purging,
     strays,
@@ -93,6 +94,7 @@ class LocalCluster:
         `tether` is the read end of a pipe. When its last write end closes, however its holder
         ended, the whole cluster is killed and its directory is removed.
         """
+        other_hosts.check(self.layout)
         deadline = Deadline(timeout, self._say)
         changes = reconfiguration.requested(spec, self._say)
         if not self.layout.lock(fork_client.NAME).exists():
@@ -221,6 +223,7 @@ class LocalCluster:
         `grace_period` seconds if given. Without it, a purge that keeps no data skips hooks and
         grace periods.
         """
+        other_hosts.check(self.layout)
         if not self._end_strays() and not self.layout.has_traces():
             if (self.layout.root / "run").exists():  # It looks like a cluster, so say why not.
                 self.layout.check_no_foreign_files()
@@ -248,6 +251,8 @@ class LocalCluster:
             if purge:
                 self._say(f"removing {self.layout.root}")
                 purging.purge(self.layout, self._say, keep_volumes=keep_volumes)
+        if purge:
+            purging.finish(self.layout)
         return True
 
     def _end_strays(self) -> bool:
@@ -335,6 +340,7 @@ class LocalCluster:
             return None
 
         with deadline.wait_for(take, lambda: f"another `up` or `down` of {self.layout.root}"):
+            other_hosts.check(self.layout)  # That command may have been another host's.
             yield
 
     def _load_or_design(
@@ -451,7 +457,7 @@ class LocalCluster:
         killed.
         """
         for name in cluster.api_processes:
-            holder = process_lock.holder(self.layout.lock(name))
+            holder = process_lock.own_holder(self.layout.lock(name))
             if holder is not None and holder.listener is not None:
                 with contextlib.suppress(OSError):
                     return socket.socket(fileno=pidfds.copy_descriptor(holder.pid, holder.listener))
@@ -467,6 +473,7 @@ class LocalCluster:
             node_mounts.abort_hung(kubelet)  # Processes that wait there could not be killed.
         for view in self.layout.root.glob("run/*.view"):  # It would be old at the next start.
             view.unlink()
+        (self.layout.root / self.layout.socket(fork_client.NAME)).unlink(missing_ok=True)
         for state in (self.layout.root / "data").glob("*/shim"):
             try:
                 leftovers.kill_leftovers(state)

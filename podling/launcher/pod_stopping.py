@@ -85,11 +85,8 @@ class PodStopping:
 
     def _resume(self, name: str) -> bool:
         """Resume the process if it is paused, and return whether it is running."""
-        holder = process_lock.holder(self._layout.lock(name))
-        if holder is not None:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(holder.pid, signal.SIGCONT)
-        return holder is not None
+        process_lock.send(self._layout.lock(name), signal.SIGCONT)
+        return process_lock.holder(self._layout.lock(name)) is not None
 
     def _resume_pods(self, nodes: list[str]) -> None:
         """Resume containers that `podling chaos` paused, so that they can handle their stop

@@ -12,6 +12,8 @@ from podling.cluster import ownership
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.user_ids import user_namespace
+from podling.cluster.waiting import reported
+from podling.launcher import hidden_files
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime import open_folders
 
@@ -39,7 +41,9 @@ def purge(layout: Layout, say: Callable[[str], None], *, keep_volumes: bool) -> 
     is_complete = True
     # The keys come last: a store that outlived them could never be opened again.
     for folder in (*data, root / "images", root / "logs", root / "pki"):
-        if reason := _remove(layout, folder):
+        with reported(partial(describe_removal, folder), say):
+            reason = _remove(layout, folder)
+        if reason:
             say(f"kept in {folder}: {reason}")
             is_complete = False
     _remove_files(layout, keep_ids=keep_volumes or not is_complete)
@@ -52,6 +56,23 @@ def purge(layout: Layout, say: Callable[[str], None], *, keep_volumes: bool) -> 
     remove_tree(removed)
     with contextlib.suppress(OSError):  # It may hold the user's own files.
         root.rmdir()
+
+
+def finish(layout: Layout) -> None:
+    """Remove what a purge had to leave on a network file system, once its lock is closed."""
+    for removed in layout.root.glob(".podling-removed-*"):
+        hidden_files.remove_emptied(removed)
+        with contextlib.suppress(OSError):
+            layout.root.rmdir()
+
+
+def describe_removal(folder: Path) -> str:
+    """Say what is being removed. Most files in `data` are usually those of pods."""
+    pods = 0
+    with contextlib.suppress(OSError):  # A directory has just gone.
+        for pattern in ("runtime/sandboxes/*", "*/runtime/sandboxes/*"):
+            pods += len(list(folder.glob(pattern)))
+    return f"the removal of {folder}" + (f" (pods left: {pods})" if pods else "")
 
 
 def _remove_files(layout: Layout, *, keep_ids: bool) -> None:
@@ -75,4 +96,6 @@ def _remove(layout: Layout, folder: Path) -> str:
             return ""
     except LauncherError as error:
         return str(error)
-    return "mounts, and what this user may not remove"
+    if hidden := hidden_files.remaining(folder):
+        return f"{hidden}, a deleted file that a program has open; end that, and purge again"
+    return "" if remove() else "mounts, and what this user may not remove"

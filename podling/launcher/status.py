@@ -112,6 +112,25 @@ def observe(layout: Layout) -> ClusterStatus:
     return ClusterStatus(str(layout.root), cluster.api_url, replicas, nodes, hollow, grpc_target)
 
 
+def unobserved(layout: Layout, cluster: Cluster) -> ClusterStatus:
+    """Return the status of a cluster that cannot be reached from here."""
+    replicas = (
+        ReplicaState(each.name, "silent", None, None, None, None) for each in cluster.replicas
+    )
+    nodes = (NodeState(each.name, "Unknown", each.address, None, None) for each in cluster.nodes)
+    return ClusterStatus(str(layout.root), cluster.api_url, tuple(replicas), tuple(nodes))
+
+
+def without_pids(seen: ClusterStatus) -> ClusterStatus:
+    """Return the status for a reader in another PID namespace."""
+    return dataclasses.replace(
+        seen,
+        replicas=tuple(dataclasses.replace(r, pid=None, store_pid=None) for r in seen.replicas),
+        nodes=tuple(dataclasses.replace(n, pid=None, shim_pid=None) for n in seen.nodes),
+        hollow_nodes=seen.hollow_nodes and dataclasses.replace(seen.hollow_nodes, pid=None),
+    )
+
+
 def through_serving_replica(cluster: Cluster, replicas: tuple[ReplicaState, ...]) -> Cluster:
     """The cluster's own address may lead to a replica that is cut off, and cannot list nodes."""
     for replica in replicas:

@@ -7,14 +7,16 @@ reuse:
 * the environment marker that every process below a shim is started with;
 * the session of a first process that is still alive and has the recorded start time;
 * the session of a first process that is gone, if it began after that process did and the
-  machine has not forked often enough since to reuse a PID.
+  machine has not forked often enough since to reuse a PID, in the same PID namespace.
 """
 
 import os
+import re
 import select
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
+from podling.aiokit import portable
 from podling.node.runtime.cgroups.cgroup import Cgroup
 from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, ShimIdentity
@@ -27,15 +29,30 @@ ROUNDS = 20
 CGROUP_ROUNDS, CGROUP_PAUSE = 500, 0.02
 """The number of checks on a cgroup being emptied, and the seconds between; v1 cannot notify."""
 
+SHIM_TITLE = re.compile(r"podling: \S+-shim \(")
+
 END_TIMEOUT = 2.0
 """Seconds to wait for a killed process to be gone."""
+
+
+def own_identity(marker: str) -> ShimIdentity:
+    """Return the identity of the shim that this process is."""
+    own = process_table.stat(os.getpid())
+    return ShimIdentity(
+        marker,
+        process_table.boot_id(),
+        process_table.forks_since_boot(),
+        process_table.pid_namespace(),
+        os.getpid(),
+        own.start_ticks if own else 0,
+    )
 
 
 def kill_leftovers(state_dir: Path) -> int:
     """SIGKILL every process that the shim of `state_dir` left; return how many.
 
-    Blocks until they have ended, so that their ports are free. Call it when the shim is dead:
-    below a living one it ends all containers. A directory without state has no leftovers. Raises
+    Blocks until they have ended, so that their ports are free. A directory without state has no
+    leftovers, and neither has one whose shim lives, such as the copy of a running cluster's. Raises
     StateError if the state is damaged, and then kills nothing.
     """
     files = ProcessFiles(state_dir)
@@ -43,6 +60,8 @@ def kill_leftovers(state_dir: Path) -> int:
     if identity is None:
         return 0
     records = [record for record in files.load() if not record.finished_at]
+    if _shim_lives(identity, records):
+        return 0
     killed = remove_cgroup(files)
     for _ in range(ROUNDS):
         hit = process_table.kill_all(find(identity, records))
@@ -76,12 +95,14 @@ def find(identity: ShimIdentity, records: Iterable[ProcessRecord]) -> Iterator[S
         if entry.state != "Z" and entry.pid != os.getpid()
     }
     unused = _pids_not_reused(identity)
+    # A container that was created again may have the name of its predecessor's namespace.
+    began = init.start_ticks if (init := process_table.stat(1)) else 0
     for entry in living.values():
         record = sessions.get(entry.session)
         if record is not None and entry.start_ticks >= record.start_ticks:
             first = living.get(record.pid)
             alive = first is not None and first.start_ticks == record.start_ticks
-            if alive or (first is None and unused):
+            if alive or (first is None and unused and began <= record.start_ticks):
                 yield entry
                 continue
         if _is_marked(entry.pid, identity):
@@ -111,6 +132,21 @@ def container_pids(state_dir: Path, ids: Collection[str] = ()) -> list[int]:
     return list(dict.fromkeys(found))
 
 
+def _shim_lives(identity: ShimIdentity, records: Iterable[ProcessRecord]) -> bool:
+    """A shim that is ending has no command line. One of an earlier release is known as a parent."""
+    if identity.boot_id != process_table.boot_id() or identity.pid == os.getpid():
+        return False
+    if identity.pid:
+        return bool(_living(identity) and portable.command_line(identity.pid))
+    parents = {first.parent for first in map(_living, records) if first} - {os.getpid()}
+    return any(SHIM_TITLE.match(portable.command_line(pid)) for pid in parents)
+
+
+def _living(recorded: ShimIdentity | ProcessRecord) -> Stat | None:
+    found = process_table.stat(recorded.pid)
+    return found if found and found.start_ticks == recorded.start_ticks else None
+
+
 def _is_marked(pid: int, identity: ShimIdentity) -> bool:
     marker = process_table.environment_value(pid, MARKER)
     return marker.startswith(identity.marker + "/")
@@ -119,5 +155,7 @@ def _is_marked(pid: int, identity: ShimIdentity) -> bool:
 def _pids_not_reused(identity: ShimIdentity) -> bool:
     forks = process_table.forks_since_boot()
     if identity.forks < 0 or forks < 0:
+        return False
+    if identity.pid_namespace not in ("", process_table.pid_namespace()):
         return False
     return forks - identity.forks < process_table.ids_before_reuse()

@@ -17,10 +17,10 @@ from pathlib import Path
 
 from podling.aiokit.clock import WallClock, system_wall_clock
 from podling.aiokit.ids import IdSource, random_uuid
-from podling.node.runtime.shim import leftovers, linux, process_table, resources
+from podling.node.runtime.shim import leftovers, linux, resources
 from podling.node.runtime.shim.isolation import capabilities
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
-from podling.node.runtime.shim.process_files import ProcessFiles, ShimIdentity, StateError
+from podling.node.runtime.shim.process_files import ProcessFiles, StateError
 from podling.node.runtime.shim.protocol import ProcessRecord
 from podling.node.runtime.shim.server import ShimServer
 from podling.node.runtime.shim.shim import Shim, ShimLimits
@@ -97,7 +97,7 @@ async def _serve(
     stop: asyncio.Event,
     on_ready: Callable[[], None],
 ) -> None:
-    identity = ShimIdentity(config.ids(), process_table.boot_id(), process_table.forks_since_boot())
+    identity = leftovers.own_identity(config.ids())
     found = capabilities.probe(namespaces=config.mount_namespaces)
     files.save_identity(identity)
     cgroup = resources.no_cgroup("cgroups are switched off")

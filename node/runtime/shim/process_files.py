@@ -1,7 +1,7 @@
 """The shim's state on disk: one small JSON file per process, and one for the shim itself.
 
     STATE_DIR/lock                held (flock) by the running shim
-    STATE_DIR/shim.json           {"version": 1, "marker": "…", "boot_id": "…", "forks": 123}
+    STATE_DIR/shim.json           {"version": 1, "marker": "…", "boot_id": "…", "forks": 123, …}
     STATE_DIR/cgroup.json         {"version": 1, "directories": {…}}, the node's cgroup
     STATE_DIR/processes/ID.json   {"version": 1, "process": {…}}
 
@@ -13,7 +13,7 @@ file may then be empty or lack blocks, which counts as absent.
 import json
 import logging
 import os
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
@@ -48,6 +48,10 @@ class ShimIdentity:
     """The machine's fork count when the shim started, or -1 if unknown. No PID has been reused
     while it has grown by less than `process_table.ids_before_reuse()`.
     """
+    pid_namespace: str = ""
+    """The namespace of the recorded PIDs. Earlier releases record neither it nor what follows."""
+    pid: int = 0
+    start_ticks: int = 0
 
 
 class ProcessFiles:
@@ -89,15 +93,19 @@ class ProcessFiles:
             return None
         values = read_json(path)
         try:
-            return ShimIdentity(str(values["marker"]), str(values["boot_id"]), int(values["forks"]))
+            return ShimIdentity(
+                str(values["marker"]),
+                str(values["boot_id"]),
+                int(values["forks"]),
+                str(values.get("pid_namespace", "")),
+                int(values.get("pid", 0)),
+                int(values.get("start_ticks", 0)),
+            )
         except (KeyError, TypeError, ValueError) as error:
             raise damaged(path, f"field {error} is missing or wrong") from None
 
     def save_identity(self, identity: ShimIdentity) -> None:
-        write_json(
-            self._state_dir / "shim.json",
-            {"marker": identity.marker, "boot_id": identity.boot_id, "forks": identity.forks},
-        )
+        write_json(self._state_dir / "shim.json", asdict(identity))
 
     def load_cgroup(self) -> dict[str, str]:
         """The directories of the node's cgroup; empty if it had none. Raises StateError."""

@@ -203,6 +203,14 @@ def boot_id() -> str:
     return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 
 
+def pid_namespace() -> str:
+    """Return the name of the PID namespace, or "" if unknown. That of an ended one is reused."""
+    try:
+        return os.readlink("/proc/self/ns/pid")
+    except OSError:
+        return ""
+
+
 def forks_since_boot() -> int:
     """Return the number of processes and threads created since boot, or -1 if it is unknown."""
     try:

@@ -8,7 +8,6 @@ import contextlib
 import dataclasses
 import math
 import random
-import signal
 import subprocess
 import sys
 from collections.abc import Callable, Sequence
@@ -210,7 +209,7 @@ class Injector:
         ended = dict.fromkeys([*in_force, *self._board.remove(chosen)])
         for fault in ended:
             if fault.kind == faults.PAUSE:
-                signals.send(filter(is_stopped, fault.pids), signal.SIGCONT)
+                self._signals.resume_recorded(fault.pids)
             elif fault.kind in faults.LINK_KINDS:
                 self._cluster.stop(fault.processes)
         if any(fault.is_announced for fault in ended):

@@ -6,11 +6,13 @@ import signal
 from collections.abc import Collection, Iterable
 
 from podling.aiokit import portable
-from podling.cluster.state.cluster_file import member_of
+from podling.cluster.state.cluster_file import SHIM_SUFFIX, member_of
 from podling.cluster.state.faults import ChaosError
 from podling.cluster.waiting import wait_for
+from podling.launcher import other_hosts
 from podling.launcher.chaos.targets import Target
 from podling.launcher.fault_board import is_stopped
+from podling.launcher.forking import process_lock
 from podling.launcher.forking.fork_client import ForkClient, ForkServerError
 from podling.launcher.local_cluster import LocalCluster
 from podling.node.runtime.shim import leftovers
@@ -57,6 +59,18 @@ class Signals:
         self._signal(hit, signal.SIGCONT)
         return was_paused
 
+    def resume_recorded(self, pids: Collection[int]) -> None:
+        """Send SIGCONT to those of the pids that are still the cluster's.
+
+        The record of a pause outlives its processes, a reboot, and a copy of the directory.
+        """
+        running = self._launcher.running()
+        own = set(self._process_pids(running))
+        for shim in (name for name in running if name.endswith(SHIM_SUFFIX)):
+            with contextlib.suppress(StateError):
+                own.update(leftovers.container_pids(self._layout.shim_state(member_of(shim))))
+        send((pid for pid in pids if pid in own and is_stopped(pid)), signal.SIGCONT)
+
     def start(self, processes: Collection[str], member: str) -> None:
         """Start these processes, and those of `member` that wait for a restart after a crash.
 
@@ -79,6 +93,7 @@ class Signals:
 
     def _signal(self, hit: Target, number: signal.Signals) -> list[int]:
         """Signal the target, and return the pids that were reached."""
+        other_hosts.check(self._layout)
         if hit.processes and not self.runs(hit):
             raise ChaosError(f"{hit.description} does not run; start it with: podling up")
         reached = send(self._pids(hit), number)
@@ -91,8 +106,11 @@ class Signals:
 
     def _pids(self, hit: Target) -> list[int]:
         """Return the target's pids in the order in which they are signaled."""
-        own = [pid for name in hit.processes if (pid := self._launcher.pid(name))]
-        return own + (self._pod_pids(hit) if hit.node else [])
+        return self._process_pids(hit.processes) + (self._pod_pids(hit) if hit.node else [])
+
+    def _process_pids(self, names: Iterable[str]) -> list[int]:
+        holders = (process_lock.own_holder(self._layout.lock(name)) for name in names)
+        return [each.pid for each in holders if each]
 
     def _pod_pids(self, hit: Target) -> list[int]:
         try:

@@ -43,7 +43,7 @@ from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import LAUNCHER, Layout
 from podling.cluster.private_files import try_lock
-from podling.launcher.forking import process_lock, running_code
+from podling.launcher.forking import host_record, process_lock, running_code
 from podling.launcher.forking.api_listener import ApiListener
 from podling.launcher.forking.lent_listeners import LentListeners
 from podling.launcher.forking.restarts import Restarts
@@ -132,6 +132,7 @@ class ForkServer:
         """
         path = self._layout.socket(NAME)
         path.unlink(missing_ok=True)
+        beats = not host_record.write(self._layout.root / "run").has_local_disk
         # A signal wakes the selector through this pipe, but only if it has a Python handler. That
         # of SIGCHLD is empty, so that children are reaped between requests, never within one.
         wake_read, wake_write = os.pipe()
@@ -152,7 +153,7 @@ class ForkServer:
             if self._tether is not None:
                 selector.register(self._tether, selectors.EVENT_READ)
             while not self._exit:
-                for key, _ in selector.select(self._restarts.timeout(self._clock())):
+                for key, _ in selector.select(self._timeout(beats)):
                     if key.fileobj is server:
                         self._accept(server)
                     elif key.fileobj == wake_read:
@@ -164,18 +165,24 @@ class ForkServer:
                     else:  # The other end of the tether has closed.
                         self._kill_all()
                         return True
+                if beats:
+                    host_record.touch(self._layout.root / "run")
                 self._reap()
                 for name in self._restarts.due(self._clock()):
                     self._restart(name)
         path.unlink(missing_ok=True)
         return False
 
+    def _timeout(self, beats: bool) -> float | None:
+        waits = self._restarts.timeout(self._clock()), host_record.BEAT_SECONDS if beats else None
+        return min((each for each in waits if each is not None), default=None)
+
     def _adopt(self) -> None:
         """Adopt the processes that are already running, as after an earlier fork server was
         killed.
         """
         for path in (self._layout.root / "run").glob("*.lock"):
-            holder = process_lock.holder(path)
+            holder = process_lock.own_holder(path)
             if holder is not None and holder.pid != os.getpid():
                 with contextlib.suppress(OSError):  # It has just ended, or there are no pidfds.
                     self._adopted[pidfd_open(holder.pid)] = (path.stem, holder)
@@ -302,7 +309,7 @@ class ForkServer:
         if os.fork() == 0:
             try:
                 _forget_parent()
-                _close_all_but()
+                leave_directory()
                 self._processes.keep_warm(address)
             finally:
                 os._exit(0)
@@ -435,6 +442,17 @@ def redirect_output(layout: Layout, name: str) -> None:
     for descriptor in (output, nothing):
         if descriptor > 2:
             os.close(descriptor)
+
+
+def leave_directory(*kept: int) -> None:
+    """Close all files but `kept`, also the log: a network file system cannot remove an open one."""
+    _close_all_but(*kept)
+    os.chdir("/")
+    logging.getLogger().handlers[:] = [logging.StreamHandler()]
+    nothing = os.open(os.devnull, os.O_WRONLY)
+    for target in (1, 2):
+        os.dup2(nothing, target)
+    os.close(nothing)
 
 
 def _close_all_but(*kept: int) -> None:

@@ -5,9 +5,7 @@ Implements `cloud_provider.CloudProvider`. The nodes are recorded in `cluster.ya
 """
 
 import asyncio
-import contextlib
 import dataclasses
-import os
 import signal
 
 from podling.aiokit.clock import WallClock
@@ -71,10 +69,7 @@ class ThisMachine:
 
     def _stop(self, process: str) -> None:
         lock = self._layout.lock(process)
-        holder = process_lock.holder(lock)
-        if holder is not None:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(holder.pid, signal.SIGTERM)
+        process_lock.send(lock, signal.SIGTERM)
         ended = f"{process} to end"
         wait_for(lambda: process_lock.holder(lock) is None, STOP_SECONDS, lambda: ended)
 

@@ -24,6 +24,7 @@ from podling.cluster.state.cluster_file import (
     Cluster,
 )
 from podling.cluster.user_ids import user_namespace
+from podling.launcher import hidden_files
 from podling.launcher.forking import (
     fork_server,
     preloading,
@@ -148,13 +149,17 @@ def serve(load_command: LoadCommand, root: Path, descriptors: Descriptors) -> in
         api_servers=cluster_file.load(layout.cluster_file).api_processes,
         tether=descriptors.tether,
     )
+    is_removed = False
     if server.serve():
         with contextlib.suppress(LauncherError):
             user_namespace.enter(layout)
-        if all(map(node_mounts.release_node, layout.kubelet_directories())):
+        if is_removed := all(map(node_mounts.release_node, layout.kubelet_directories())):
+            fork_server.leave_directory(descriptors.listener, descriptors.lock)
             remove_tree(layout.root)
     listener.close()  # first: without the lock held the address counts as free
     os.close(descriptors.lock)
+    if is_removed:
+        hidden_files.remove_emptied(layout.root)
     return 0
 
 
