@@ -3,10 +3,12 @@
 import codecs
 from pathlib import Path
 
+from podling.aiokit import input_files
+
 
 def read(path: Path | str) -> bytes:
     """Return a PEM file without the byte order mark of some editors, which gRPC cannot skip.
 
     Raises OSError.
     """
-    return Path(path).read_bytes().removeprefix(codecs.BOM_UTF8)
+    return input_files.read(path).removeprefix(codecs.BOM_UTF8)

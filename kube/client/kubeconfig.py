@@ -20,7 +20,7 @@ from typing import Any, Final, TypeVar
 from msgspec import Struct, structs, to_builtins
 from yarl import URL
 
-from podling.aiokit import pem_files
+from podling.aiokit import input_files, pem_files
 from podling.aiokit.tls import verifying_context
 from podling.kube.client import exec_credentials
 from podling.kube.client.http_transport import HttpTransport, HttpTransportConfig
@@ -98,7 +98,7 @@ class Kubeconfig:
 def load(path: str | Path) -> Kubeconfig:
     """The current context of the kubeconfig at `path`. Raises KubeconfigError."""
     try:
-        text = Path(path).read_bytes()
+        text = input_files.read(path)
     except OSError as error:
         raise KubeconfigError(f"cannot read kubeconfig {path}: {error.strerror}") from error
     return parse(text, path)

@@ -18,7 +18,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import IO, Any, BinaryIO, Final
 
-from podling.aiokit import os_errors
+from podling.aiokit import input_files, os_errors
 from podling.node.images import descriptors, layers, overlay, references
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import NAME, Image, ImageStore
@@ -88,7 +88,7 @@ def save(store: ImageStore, images: Sequence[Image], file: IO[bytes]) -> None:
     index, listed = [], []
     blobs = dict[str, None]()
     for image in images:
-        manifest = descriptors.manifest(store.blob(image.manifest.digest).read_bytes())
+        manifest = descriptors.manifest(input_files.read(store.blob(image.manifest.digest)))
         digests = [layer.digest for layer in manifest.layers]
         blobs |= dict.fromkeys([image.manifest.digest, image.id, *digests])
         short = [references.familiar(references.parse(name)) for name in image.tags]
@@ -146,7 +146,8 @@ def _load(store: ImageStore, folder: Path, name: str, repository: str) -> Iterat
 def _load_layout(store: ImageStore, folder: Path, given: str, repository: str) -> Iterator[_Named]:
     """Import the images of an OCI layout. Entries that share a name are platforms of one image."""
     named: dict[str, list[dict[str, Any]]] = {}
-    for entry in descriptors.entries(descriptors.read_json((folder / "index.json").read_bytes())):
+    index = descriptors.read_json(input_files.read(folder / "index.json"))
+    for entry in descriptors.entries(index):
         annotations = entry.get("annotations") or {}
         name = next((str(annotations[key]) for key in FULL_NAMES if key in annotations), "")
         if _TAG.fullmatch(name):
@@ -170,9 +171,9 @@ def _read_manifest(folder: Path, found: Descriptor) -> bytes:
     """Follow nested indexes to the manifest for this machine's platform, and return its content."""
     for _ in range(descriptors.NESTING_LIMIT):
         if found.media_type in descriptors.INDEXES:
-            index = descriptors.read_json((folder / _path(found.digest)).read_bytes())
+            index = descriptors.read_json(input_files.read(folder / _path(found.digest)))
             found = _choose(folder, descriptors.entries(index))
-    return (folder / _path(found.digest)).read_bytes()
+    return input_files.read(folder / _path(found.digest))
 
 
 def _choose(folder: Path, entries: list[dict[str, Any]]) -> Descriptor:
@@ -188,14 +189,14 @@ def _is_saved(folder: Path, entry: Descriptor) -> bool:
     file = folder / _path(entry.digest)
     if not file.exists() or entry.media_type not in descriptors.MANIFESTS:
         return file.exists()
-    listed = descriptors.manifest(file.read_bytes()).layers
+    listed = descriptors.manifest(input_files.read(file)).layers
     return all((folder / _path(layer.digest)).exists() for layer in listed)
 
 
 def _load_docker(store: ImageStore, folder: Path, given: str) -> Iterator[_Named]:
     """Import an archive in Docker's older format, building a manifest with the layers' digests."""
-    for entry in json.loads((folder / "manifest.json").read_bytes()):
-        config = _inside(folder, entry["Config"]).read_bytes()
+    for entry in json.loads(input_files.read(folder / "manifest.json")):
+        config = input_files.read(_inside(folder, entry["Config"]))
         copied = []
         for path in entry["Layers"]:
             source = _inside(folder, path)

@@ -30,6 +30,7 @@ from podling.node.images.overlay import (
     Overlay,
     Parts,
     is_directory,
+    is_opaque,
     is_whiteout,
     listed_deletions,
     resolve,
@@ -127,7 +128,7 @@ def _stacked(directories: Sequence[Path], deleted: Set[str]) -> dict[str, list[P
             is_deleted = any(f"{above}/{path.name}" in deleted for above in directories[:number])
             if not is_deleted and path.name != layer_deletions.NAME:
                 found.setdefault(path.name, []).append(path)
-        if any(name in OPAQUE_ATTRIBUTES for name in os.listxattr(directory)):
+        if is_opaque(directory):
             break
     return found
 
@@ -180,7 +181,9 @@ class _Layer:
         """The mode and time of each directory, which are set last because it may be read-only."""
         self._hidden: set[str] = set()
         """The opaque directories, and the deleted files that have no whiteout."""
-        self._needs_list = not layer_deletions.can_hold_whiteouts(self._folder)
+        self._needs_list = not (
+            layer_deletions.can_hold_whiteouts(self._folder) and _can_be_opaque(self._folder)
+        )
         self._root = os.geteuid() == 0
 
     def add(self, entry: tarfile.TarInfo, archive: tarfile.TarFile) -> None:
@@ -365,6 +368,19 @@ def _set_owner(path: str, entry: tarfile.TarInfo) -> None:
             "ranges with `sudo usermod --add-subuids FIRST-LAST --add-subgids FIRST-LAST $USER`, "
             "then run `podling down` and `podling up`"
         ) from None
+
+
+def _can_be_opaque(empty_layer: str) -> bool:
+    """Try whether the disk has the extended attributes that mark an opaque directory."""
+    trial = os.path.join(empty_layer, layer_deletions.NAME)
+    os.mkdir(trial)
+    try:
+        _set_opaque(trial)
+    except OSError:
+        return False
+    finally:
+        os.rmdir(trial)
+    return True
 
 
 def _set_opaque(path: str) -> None:

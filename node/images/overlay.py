@@ -69,6 +69,15 @@ def listed_deletions(layers: Sequence[str | Path]) -> set[str]:
     return {f"{layer}/{path}" for layer in layers for path in layer_deletions.read(layer)}
 
 
+def is_opaque(directory: str | Path) -> bool:
+    try:
+        return any(name in OPAQUE_ATTRIBUTES for name in os.listxattr(directory))
+    except OSError as error:
+        if error.errno != errno.ENOTSUP:  # A network file system may have no attributes.
+            raise
+        return False
+
+
 def is_whiteout(path: str) -> bool:
     try:
         status = os.lstat(path)
@@ -94,6 +103,6 @@ def _stack(parents: Sequence[str], name: str, deleted: Set[str]) -> list[str]:
         if not is_directory(path):
             return found if found or is_whiteout(path) else [path]
         found.append(path)
-        if path in deleted or any(each in OPAQUE_ATTRIBUTES for each in os.listxattr(path)):
+        if path in deleted or is_opaque(path):
             break
     return found

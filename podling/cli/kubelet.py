@@ -38,7 +38,9 @@ def _read_config(context: click.Context, _: click.Parameter, path: Path | None) 
         return
     try:
         context.default_map, others = configuration_file.read(path)
-    except (FileError, OSError) as error:
+    except OSError as error:
+        raise click.BadParameter(f"{path}: {error.strerror}") from None
+    except FileError as error:
         raise click.BadParameter(f"{path}: {error}") from None
     if others:
         click.echo(f"Warning: {path}: fields that are not applied: {', '.join(others)}", err=True)

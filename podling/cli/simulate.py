@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from podling.aiokit import ids
+from podling.aiokit import ids, input_files
 from podling.cli.value_types import UserPath
 from podling.kube.encoding import config_files
 from podling.tools.simulate.cluster import injected_bugs as cluster_bugs
@@ -166,7 +166,7 @@ def _schedules(
 ) -> Iterable[Schedule]:
     if replayed is not None:
         try:
-            return [Schedule.from_json(config_files.decode(replayed.read_bytes()))]
+            return [Schedule.from_json(config_files.decode(input_files.read(replayed)))]
         except UnknownSchedule as error:
             raise click.ClickException(f"{replayed}: {error}") from None
     return (generate(number, steps) for number in _seeds(seed, seeds))

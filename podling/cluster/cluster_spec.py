@@ -9,7 +9,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
-from podling.aiokit import ids
+from podling.aiokit import ids, input_files
 from podling.cluster import real_nodes
 from podling.cluster.config import (
     etcd_urls,
@@ -172,7 +172,7 @@ def create(layout: Layout, cluster: Cluster, spec: ClusterSpec) -> None:
     """Write the files of a planned cluster. `cluster.yaml` comes last, and marks it as existing."""
     for name, copy in etcd_files(layout).items():
         if (source := getattr(spec, name)) is not None:
-            write_private(copy, source.read_bytes(), durable=True)
+            write_private(copy, input_files.read(source), durable=True)
     if spec.encryption_provider_config:
         keys = security_files.encryption(spec.encryption_provider_config)
         secret_keys.save(layout, keys)

@@ -21,11 +21,12 @@ Version 4 adds `writable`.
 
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Literal
+from typing import Any
 
 import yaml
 from msgspec import Struct
 
+from podling.aiokit import input_files
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import locked, write_private
@@ -97,7 +98,8 @@ class ImageTable(Mapping[str, MappedImage]):
 
     def _read(self) -> dict[str, MappedImage]:
         try:
-            return _parse(config_files.parse(self._path.read_bytes(), config_files.as_typed) or {})
+            content = config_files.parse(input_files.read(self._path), config_files.as_typed)
+            return _parse(content or {})
         except (OSError, ValueError) as error:
             raise ImageError(f"{self._path} is damaged: {error}") from error
 
@@ -136,7 +138,7 @@ class _Entry(Struct, forbid_unknown_fields=True):
     project: str = ""
     venv: str = ""
     env: dict[str, str] = {}
-    writable: Literal["true", "false"] = "false"  # Every value is read as it was typed.
+    writable: str = "false"  # Every value is read as it was typed.
 
 
 def _parse(content: Any) -> dict[str, MappedImage]:
@@ -156,6 +158,9 @@ def _image(name: str, fields: Any) -> MappedImage:
     entry = config_fields.convert(fields, _Entry, name)
     if not (entry.command or entry.project or entry.venv):
         raise ValueError(f"{name}: the command is empty")
+    writable = config_files.without_numbers(entry.writable)
+    if not isinstance(writable, bool):
+        raise ValueError(f"{name}: writable must be true or false")
     try:
         return MappedImage(
             entry.command,
@@ -164,7 +169,7 @@ def _image(name: str, fields: Any) -> MappedImage:
             project=entry.project,
             venv=entry.venv,
             env=entry.env,
-            writable=entry.writable == "true",
+            writable=writable,
         )
     except ValueError as error:
         raise ValueError(f"{name}: {error}") from None

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from podling.aiokit import input_files
 from podling.cluster.cluster_spec import ClusterSpec, NotGiven, etcd_files
 from podling.cluster.config import admission_flags, published_ports, settings
 from podling.cluster.config.setting_rows import Restart
@@ -95,7 +96,8 @@ def ignored(layout: Layout, cluster: Cluster, given: Mapping[str, Any]) -> Itera
         row = settings.ALL[name]
         fixed = f"--{row.flags[0].key} is for a new cluster; this one"
         if name in files:
-            if not (files[name].exists() and files[name].read_bytes() == value.read_bytes()):
+            kept = input_files.read(files[name]) if files[name].exists() else None
+            if kept is None or kept != input_files.read(value):
                 yield f"{fixed} reads {files[name]} when it starts"
         elif name in ("encrypt_secrets", "encryption_provider_config"):
             if not _is_in_effect(layout.encryption, value):
@@ -116,4 +118,4 @@ def ignored(layout: Layout, cluster: Cluster, given: Mapping[str, Any]) -> Itera
 def _is_in_effect(keys: Path, wanted: bool | Path) -> bool:
     if isinstance(wanted, bool):
         return keys.exists() == wanted
-    return keys.exists() and keys.read_bytes() == wanted.read_bytes()
+    return keys.exists() and input_files.read(keys) == input_files.read(wanted)

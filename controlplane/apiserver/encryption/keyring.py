@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from podling.aiokit import input_files
 from podling.controlplane.apiserver.encryption import ciphers, configuration
 from podling.controlplane.apiserver.encryption.ciphers import CipherError, Entropy, Transformer
 from podling.controlplane.apiserver.encryption.configuration import PLAIN, Configuration, Provider
@@ -158,7 +159,7 @@ class Keyring:
             if seen == self._seen:
                 return False
             self._seen = seen
-            config = configuration.parse(self._file.path.read_bytes())
+            config = configuration.parse(input_files.read(self._file.path))
         except FileNotFoundError:
             return False
         except (OSError, ValueError) as error:

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 from random import Random
 
+from podling.aiokit import input_files
 from podling.aiokit.backoff import Backoff
 from podling.kube import kinds, schema
 from podling.kube.client.client import Client
@@ -46,7 +47,7 @@ class ManifestDirectory:
         before, self._pods = self._pods, {}
         for path in sorted(filter(Path.is_file, self._path.glob("[!.]*")), reverse=True):
             try:
-                self._pods[path] = parse(path.read_bytes(), self._node_name)
+                self._pods[path] = parse(input_files.read(path), self._node_name)
             except (OSError, TypeError, ValueError, RecursionError) as error:
                 self._warn("InvalidStaticPod", f"Could not process manifest file {path}: {error}")
                 if path in before:

@@ -18,6 +18,7 @@ from podling.admin.agent.replica_monitor import ReplicaMonitor
 from podling.admin.agent.store_members import StoreMembers
 from podling.admin.machines import tokens, upgrades
 from podling.admin.machines.tokens import Grant, Token
+from podling.aiokit import input_files
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.cluster.identity import certificates, credentials
@@ -271,7 +272,7 @@ class Registrar:
             await asyncio.sleep(INTERVAL)
 
     def _settings(self) -> str:
-        return config_files.decode(self._layout.cluster_file.read_bytes())
+        return config_files.decode(input_files.read(self._layout.cluster_file))
 
     async def _repair(self) -> None:
         if self._monitor.needs_repair:

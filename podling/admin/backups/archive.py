@@ -33,13 +33,15 @@ from podling.admin.backups import (
     etcd_transfer,
     inheritance,
     passphrases,
+    relocation,
+    restored_stores,
     schedule,
     snapshot_download,
     used_images,
 )
 from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import check_administers
-from podling.aiokit import ids, output_files
+from podling.aiokit import ids, input_files, output_files
 from podling.aiokit.durable_files import sync_folder
 from podling.aiokit.file_trees import remove_tree
 from podling.cluster import cluster_spec, etcd_access
@@ -48,6 +50,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.identity import secret_keys
 from podling.cluster.layout import RESTORING, Layout
 from podling.cluster.machines import membership
+from podling.cluster.network import addresses
 from podling.cluster.network.cluster_network import ClusterNetwork
 from podling.cluster.private_files import write_private
 from podling.cluster.state import clock_file, cluster_file
@@ -57,7 +60,6 @@ from podling.cluster.waiting import reported
 from podling.controlplane.etcdpb.rpc_pb2 import RangeRequest
 from podling.controlplane.etcdpb.rpc_pb2_grpc import KVStub
 from podling.controlplane.store.offline import current_keys, replay
-from podling.controlplane.store.offline import restore as store_restore
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
@@ -78,10 +80,7 @@ SOURCE = "run/restored-from"
 """The file in a cluster's directory that identifies the restore which created it."""
 VOLUMES = b"/registry/persistentvolumes/"
 SNAPSHOT_SECONDS = 20.0
-REVISION_BUMP = 1_000_000_000
-"""Added to the revision on restore, so it exceeds any that clients saw (etcd, "Disaster
-recovery").
-"""
+REVISION_BUMP = restored_stores.REVISION_BUMP
 
 Progress = Callable[[Callable[[], str]], contextlib.AbstractContextManager[object]]
 """Shows the text that the given function returns, for as long as the context lasts."""
@@ -160,7 +159,7 @@ def _snapshot_with_keys(layout: Layout, cluster: Cluster, path: Path) -> bytes:
     """Save a snapshot, and return the keys of its Secrets. A rotation meanwhile repeats that."""
 
     def keys() -> bytes:
-        return layout.encryption.read_bytes() if layout.encryption.exists() else b""
+        return input_files.read(layout.encryption) if layout.encryption.exists() else b""
 
     while True:
         before = keys()
@@ -217,6 +216,7 @@ def restore(
     new_keys: bool,
     passphrase: bytes = b"",
     say: Callable[[str], None] = lambda _: None,
+    relocate: bool = False,
 ) -> Schedule | None:
     """Create a new cluster from a backup's objects, keys and settings, with the `given` options of
     `spec`.
@@ -240,6 +240,8 @@ def restore(
         former = cluster_file.load(scratch / SETTINGS)
         id_mode.settle(layout, spec.user_ids)
         spec, rng = inheritance.shape(spec, former, given), ids.system_rng()
+        if relocate and addresses.is_taken(former):
+            former = relocation.relocate_backup(scratch / SNAPSHOT, former, rng, say)
         if spec.advertise and spec.nodes and not spec.name:
             name = _machine_name(layout, former, scratch / SNAPSHOT, say)
             spec = dataclasses.replace(spec, name=name)
@@ -255,10 +257,10 @@ def restore(
         else:
             cluster = _restore_stores(layout, cluster, scratch / SNAPSHOT)
         if (scratch / ENCRYPTION).exists():
-            secret_keys.save(layout, (scratch / ENCRYPTION).read_bytes())
+            secret_keys.save(layout, input_files.read(scratch / ENCRYPTION))
         for name in OPTIONAL if new_keys else (*KEYS, *OPTIONAL):
             if (scratch / name).exists():
-                write_private(layout.root / name, (scratch / name).read_bytes(), durable=True)
+                write_private(layout.root / name, input_files.read(scratch / name), durable=True)
         planned = None
         with contextlib.suppress(TypeError, ValueError):
             planned = schedule.load(Layout(scratch))
@@ -327,7 +329,7 @@ def _extract(path: Path, folder: Path, passphrase: bytes) -> None:
             stream.seek(0, os.SEEK_END)  # the checksum is there
     except (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError) as error:
         raise BackupError(f"{path} is damaged, or not from `podling backup`: {error}") from None
-    version = (folder / VERSION).read_bytes().strip() if (folder / VERSION).exists() else b"1"
+    version = input_files.read(folder / VERSION).strip() if (folder / VERSION).exists() else b"1"
     if not version.isdigit() or int(version) > FORMAT:
         raise BackupError(
             f"{path} has format {version[:20].decode(errors='replace')}, and this version of "
@@ -368,25 +370,10 @@ def _restore_stores(layout: Layout, cluster: Cluster, snapshot: Path) -> Cluster
     IDs.
     """
     write_private(layout.root / RESTORING, "", durable=True)
-    urls = {replica.name: [replica.peer_url] for replica in cluster.replicas}
-    replicas = []
-    for replica in cluster.replicas:
-        request = store_restore.RestoreRequest(
-            snapshot,
-            layout.data(replica.name),
-            replica.name,
-            cluster=urls,
-            token=str(cluster.cluster_id),
-            peer_urls=urls[replica.name],
-            bump_revision=REVISION_BUMP,
-            mark_compacted=True,
-        )
-        try:
-            identity = store_restore.restore(OsDisk(), request).identity
-        except OfflineError as error:
-            raise BackupError(f"the backup cannot be restored: {error}") from None
-        replicas.append(dataclasses.replace(replica, member_id=identity.member_id))
-    return dataclasses.replace(cluster, cluster_id=identity.cluster_id, replicas=tuple(replicas))
+    try:
+        return restored_stores.create(layout.root / "data", cluster, snapshot)
+    except OfflineError as error:
+        raise BackupError(f"the backup cannot be restored: {error}") from None
 
 
 @contextlib.contextmanager

@@ -20,7 +20,7 @@ from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
-from podling.aiokit import ids
+from podling.aiokit import ids, input_files
 from podling.cluster.errors import LauncherError
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ class Passphrase(bytes):
 def read_file(path: Path, *, for_restore: bool = False) -> Passphrase:
     """Return the first line of a passphrase file. Raises LauncherError."""
     try:
-        content = path.read_bytes()
+        content = input_files.read(path)
     except OSError as error:
         raise LauncherError(f"cannot read {path}: {error.strerror}") from None
     text = content.removeprefix(codecs.BOM_UTF8)

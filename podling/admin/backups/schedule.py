@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
+from podling.aiokit import input_files
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import TaskSet
 from podling.cluster.layout import Layout
@@ -82,7 +83,7 @@ def load(layout: Layout) -> Schedule | None:
     ValueError.
     """
     path = layout.backup_schedule
-    return Schedule(**json.loads(path.read_bytes())) if path.exists() else None
+    return Schedule(**json.loads(input_files.read(path))) if path.exists() else None
 
 
 def is_overdue(layout: Layout, now: float) -> bool:

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from podling.aiokit import user_paths
+from podling.aiokit import input_files, user_paths
 from podling.cluster.config.flag_values import SettingsError
 from podling.controlplane.apiserver.admission import configuration
 from podling.controlplane.controllers import selection
@@ -24,9 +24,9 @@ def read_config(path: Path | str) -> str:
         return ""
     file = user_paths.expand(path)
     try:
-        text = config_files.decode(file.read_bytes())
+        text = config_files.decode(input_files.read(file))
         return configuration.self_contained(
-            text, lambda name: user_paths.beside(file.parent, name).read_bytes()
+            text, lambda name: input_files.read(user_paths.beside(file.parent, name))
         )
     except OSError as error:
         raise SettingsError(f"cannot read {error.filename}: {error.strerror}") from None

@@ -3,7 +3,7 @@
 import json
 from pathlib import Path
 
-from podling.aiokit import user_paths
+from podling.aiokit import input_files, user_paths
 from podling.cluster.config.flag_values import SettingsError
 from podling.kube.encoding import config_files
 from podling.node.images import image_policy
@@ -19,7 +19,7 @@ def read(path: Path | str) -> str:
         return ""
     try:
         file = user_paths.expand(path)
-        content = config_files.parse(file.read_bytes(), unique=True)
+        content = config_files.parse(input_files.read(file), unique=True)
         ImagePolicy.parse(content)
         for rule in content["rules"]:
             if "keys" in rule:
@@ -42,7 +42,7 @@ def _key(given: str, directory: Path) -> str:
     pem = (
         given
         if is_inline
-        else config_files.decode(user_paths.beside(directory, given).read_bytes())
+        else config_files.decode(input_files.read(user_paths.beside(directory, given)))
     )
     try:
         if pem.count("-----BEGIN") > 1:

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from pathlib import Path
 
+from podling.aiokit import input_files
 from podling.cluster.errors import LauncherError
 from podling.kube.encoding import config_files
 
@@ -13,7 +14,7 @@ def read(path: Path, say: Callable[[str], None]) -> str:
     Raises LauncherError.
     """
     try:
-        text = config_files.decode(path.read_bytes())
+        text = config_files.decode(input_files.read(path))
         # It is slower to import than all the rest of `podling up`.
         from podling.controlplane.scheduler.configuration import loading
 

@@ -6,7 +6,7 @@ The parsers are imported only when there is a file, so that `podling up` starts 
 from collections.abc import Callable
 from pathlib import Path
 
-from podling.aiokit import user_paths
+from podling.aiokit import input_files, user_paths
 from podling.cluster.config.flag_values import SettingsError
 from podling.kube.encoding import config_files
 
@@ -14,7 +14,7 @@ from podling.kube.encoding import config_files
 def read(path: Path | str, parse: Callable[[str], object]) -> str:
     """Return the text of a file that `parse` accepts. Raises SettingsError."""
     try:
-        text = config_files.decode(user_paths.expand(path).read_bytes())
+        text = config_files.decode(input_files.read(user_paths.expand(path)))
         parse(text)
     except OSError as error:
         raise SettingsError(f"cannot read {path}: {error.strerror}") from None

@@ -7,7 +7,7 @@ import difflib
 from pathlib import Path
 from typing import Any
 
-from podling.aiokit import user_paths
+from podling.aiokit import input_files, user_paths
 from podling.cluster.config import settings
 from podling.cluster.config.flag_values import SettingsError
 from podling.cluster.config.setting_rows import Flag
@@ -20,7 +20,7 @@ _FLAGS = {flag.key: flag for row in settings.ALL.values() for flag in row.flags}
 def read(path: Path) -> dict[str, str | list[str]]:
     """Return the values by flag name, as text that could have been typed. Raises SettingsError."""
     try:
-        content = config_files.parse(path.read_bytes(), config_files.as_text, unique=True)
+        content = config_files.parse(input_files.read(path), config_files.as_text, unique=True)
         return _values({} if content is None else content, path.parent)
     except OSError as error:
         raise SettingsError(f"cannot read {path}: {error.strerror}") from None

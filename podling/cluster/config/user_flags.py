@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit
 
-from podling.aiokit import user_paths
+from podling.aiokit import input_files, user_paths
 from podling.aiokit.tls import verifying_context
 from podling.cluster.config.flag_values import SettingsError
 from podling.cluster.config.setting_rows import Flag
@@ -104,7 +104,7 @@ def read_token_file(path: str) -> str:
     if not path:
         return ""
     try:
-        text = config_files.decode(user_paths.expand(path).read_bytes())
+        text = config_files.decode(input_files.read(user_paths.expand(path)))
         token_file.check(text)
     except OSError as error:
         raise SettingsError(f"--token-auth-file: {error}") from None
@@ -144,7 +144,8 @@ def _authority(path: str) -> str:
         return ""
     try:
         # Comments between the certificates may have any characters; `ssl` takes only ASCII.
-        text = user_paths.expand(path).read_text(encoding="ascii", errors="ignore")
+        content = input_files.read(user_paths.expand(path))
+        text = config_files.decode(content.decode("ascii", errors="ignore").encode())
         # An empty text would mean all of the machine's authorities.
         verifying_context(cadata=text or "\n")
     except OSError as error:

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from msgspec import Struct
 
+from podling.aiokit import input_files
 from podling.cluster.errors import LauncherError
 from podling.kube.encoding import config_fields, config_files
 from podling.node import user_home
@@ -46,7 +47,7 @@ def find(image: Reference) -> list[Credentials]:
 
 def _read(path: Path) -> _Config:
     try:
-        return config_fields.convert(config_files.parse(path.read_bytes()) or {}, _Config)
+        return config_fields.convert(config_files.parse(input_files.read(path)) or {}, _Config)
     except FileNotFoundError:
         return _Config()
     except (OSError, config_files.FileError) as error:

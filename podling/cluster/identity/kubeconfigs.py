@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
-from podling.aiokit import output_files
+from podling.aiokit import input_files, output_files
 from podling.cluster.identity import certificates
 from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.private_files import write_private
@@ -48,8 +48,8 @@ def ensure_key(layout: Layout) -> Path:
     The key itself stays in PKCS #8, which is the format that gRPC for Java expects.
     """
     path = layout.key(KEY)
-    pem = certificates.as_sec1(layout.key(ADMIN).read_bytes())
-    if not path.exists() or path.read_bytes() != pem:
+    pem = certificates.as_sec1(input_files.read(layout.key(ADMIN)))
+    if not path.exists() or input_files.read(path) != pem:
         write_private(path, pem)
     return path
 
@@ -83,7 +83,7 @@ def update(path: Path, access: Access) -> bool:
     Returns False if the file is missing or damaged.
     """
     try:
-        found = config_files.parse(path.read_bytes())
+        found = config_files.parse(input_files.read(path))
         if found["kind"] != "Config":
             return False
         wanted = copy.deepcopy(found)

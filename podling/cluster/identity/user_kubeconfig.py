@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from podling.aiokit import output_files
+from podling.aiokit import input_files, output_files
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity.kubeconfigs import IN_DEFAULT, KEY, Access
 from podling.cluster.layout import ADMIN, Layout
@@ -112,6 +112,20 @@ def remove(layout: Layout, path: Path) -> list[str]:
         return own["context"]
 
 
+def redirect(layout: Layout, path: Path, old: str, new: str) -> None:
+    """Change the server of the cluster's entries. Raises LauncherError."""
+
+    def own(config: dict[str, Any]) -> list[Any]:
+        names = _own_names(layout, config)["cluster"]
+        entries = (e for e in _entries(config, "cluster") if e["cluster"].get("server") == old)
+        return [e["cluster"] for e in entries if path == layout.kubeconfig or e["name"] in names]
+
+    if path.is_file() and own(load(path)):
+        with _editing(path) as config:
+            for entry in own(config):
+                entry["server"] = new
+
+
 def _own_names(layout: Layout, config: dict[str, Any]) -> dict[str, list[str]]:
     def having(section: str, key: str, values: list[Any]) -> list[str]:
         return [e["name"] for e in _entries(config, section) if e[section].get(key) in values]
@@ -130,7 +144,7 @@ def _entries(config: dict[str, Any], section: str) -> list[Any]:
 def load(path: Path) -> dict[str, Any]:
     """Read a kubeconfig, which may be missing, empty or a device. Raises LauncherError."""
     try:
-        config = config_files.parse(path.read_bytes()) if path.is_file() else None
+        config = config_files.parse(input_files.read(path)) if path.is_file() else None
     except config_files.FileError as error:
         raise LauncherError(f"{path}: {error}") from None
     config = {"apiVersion": "v1", "kind": "Config"} if config is None else config

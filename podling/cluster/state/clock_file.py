@@ -11,6 +11,7 @@ import json
 import math
 import os
 
+from podling.aiokit import input_files
 from podling.aiokit.clock import WallClock
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -24,7 +25,7 @@ def load(layout: Layout) -> float:
     """Return the offset in seconds. Raises LauncherError if the file cannot be understood."""
     path = layout.root / NAME
     try:
-        content = json.loads(path.read_bytes())
+        content = json.loads(input_files.read(path))
         if content["version"] > VERSION:
             raise LauncherError(f"{path} was written by a newer release of Podling")
         if not 0 <= (offset := float(content["offsetSeconds"])) < math.inf:

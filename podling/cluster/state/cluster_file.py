@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import yaml
 
+from podling.aiokit import input_files
 from podling.cluster.config import image_policy_file, ingress_ports, subnets
 from podling.cluster.config.settings import (
     HOLLOW_NODES_MAX,
@@ -329,7 +330,7 @@ def _named(entries: tuple[Entry, ...], name: str) -> Entry:
 def load(path: Path) -> Cluster:
     """Read the file; raises ClusterFileError."""
     try:
-        return _parse_unless_known(path.read_bytes(), str(path))
+        return _parse_unless_known(input_files.read(path), str(path))
     except FileNotFoundError:
         raise ClusterFileError(
             f"no cluster in {path.parent} (there is no {path.name}); make one with: podling up"

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import Any
 
+from podling.aiokit import input_files
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
@@ -196,7 +197,7 @@ def worst(found: Sequence[Fault]) -> tuple[float, float] | None:
 def load(layout: Layout) -> FaultFile:
     """Return the file's content. A file that cannot be understood holds no faults."""
     try:
-        content = json.loads(layout.faults.read_bytes())
+        content = json.loads(input_files.read(layout.faults))
         if content["format"] != FORMAT:
             return FaultFile()
         faults = tuple(map(_fault, content["faults"]))

@@ -6,6 +6,8 @@ from urllib.parse import urlsplit
 
 import msgspec
 
+from podling.aiokit import input_files
+
 BYTES_MAX = 16 << 10
 RATE_MIN, RATE_MAX = 0.1, 500
 _TOKEN = r"[\w!#$%&'*+.^`|~-]+"
@@ -65,8 +67,7 @@ class UrlRequest(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
         """Return the data, or after an `@` the content of that file. Raises OSError too."""
         content = self.data.encode(errors="surrogateescape")
         if self.data.startswith("@"):
-            with Path(directory or "", self.data[1:]).open("rb") as file:
-                content = file.read(BYTES_MAX + 1)
+            content = input_files.read(Path(directory or "", self.data[1:]), BYTES_MAX)
         if len(content) + sum(map(len, self.header)) > BYTES_MAX:
             raise ValueError(f"the data and headers of a URL may have {BYTES_MAX >> 10} KiB")
         return content.decode(errors="surrogateescape")

@@ -7,6 +7,7 @@ from pathlib import Path, PosixPath
 from typing import TYPE_CHECKING, Literal, Protocol, overload
 from urllib.parse import urlsplit
 
+from podling.aiokit import input_files
 from podling.aiokit.portable import LOCALHOST
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.layout import Layout
@@ -119,7 +120,7 @@ class ClusterAccess(ABC):
 
     def _write_kubeconfig(self, file: Path, namespace: str, user: Object | None = None) -> Path:
         """Write the administrator's kubeconfig with another namespace, and perhaps another user."""
-        content = config_files.parse(self.kubeconfig.read_bytes())
+        content = config_files.parse(input_files.read(self.kubeconfig))
         content["users"] = [user] if user else content["users"]
         for entry in content["contexts"]:
             entry["context"] |= {"user": content["users"][0]["name"], "namespace": namespace}

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Protocol
 
-from podling.aiokit import user_paths
+from podling.aiokit import input_files, user_paths
 from podling.kube import kinds
 from podling.kube.encoding import config_files, strict_yaml
 from podling.kube.objects.meta import Object
@@ -53,9 +53,14 @@ def _objects(source: Source) -> Iterator[Object]:
         yield from _documents(source, "the text")
     else:
         for file in _files(user_paths.beside(Path(), os.fspath(source))):
-            if file.stat().st_size > _FILE_MAX:
-                raise ManifestError(f"{file} is larger than {_FILE_MAX >> 20} MiB")
-            yield from _documents(config_files.decode(file.read_bytes()), str(file))
+            yield from _documents(_text(file), str(file))
+
+
+def _text(file: Path) -> str:
+    try:
+        return config_files.decode(input_files.read(file, _FILE_MAX))
+    except input_files.FileTooLarge:
+        raise ManifestError(f"{file} is larger than {_FILE_MAX >> 20} MiB") from None
 
 
 def _plain(value: Any) -> Any:

@@ -5,7 +5,7 @@ from typing import Any
 
 import msgspec
 
-from podling.aiokit import durations
+from podling.aiokit import durations, input_files
 from podling.kube.encoding import config_files, strict_yaml
 
 VERSION = "1"
@@ -24,11 +24,10 @@ def read(path: Path, form: type[Form], in_seconds: tuple[str, ...]) -> dict[str,
     Raises ValueError.
     """
     try:
-        with path.open("rb") as source:
-            text = source.read(FILE_MAX + 1)
-        if len(text) > FILE_MAX:
-            raise ValueError(f"it is larger than {FILE_MAX >> 20} MiB")
+        text = input_files.read(path, FILE_MAX)
         content = config_files.parse(text, config_files.as_typed, unique=True)
+    except input_files.FileTooLarge as error:
+        raise ValueError(error.strerror) from None
     except (OSError, RecursionError) as error:
         raise ValueError(str(error)) from None
     if isinstance(content, dict):

@@ -7,7 +7,7 @@ cannot tell it from an absent one, and relative paths are resolved against the f
 from pathlib import Path
 from typing import Any, Final
 
-from podling.aiokit import durations, user_paths
+from podling.aiokit import durations, input_files, user_paths
 from podling.kube.encoding import config_files
 from podling.kube.encoding.config_files import FileError
 
@@ -56,7 +56,7 @@ def read(path: Path) -> tuple[dict[str, str], list[str]]:
     """Return the flag values in a file, and the fields that are ignored. Raises FileError and
     OSError.
     """
-    fields = config_files.parse(path.read_bytes(), config_files.as_text)
+    fields = config_files.parse(input_files.read(path), config_files.as_text)
     if not isinstance(fields, dict) or fields.get("kind") != "KubeletConfiguration":
         raise FileError("it is not a KubeletConfiguration")
     flags = {}

@@ -18,6 +18,7 @@ from dataclasses import Field, fields
 from pathlib import Path
 from typing import Any
 
+from podling.aiokit import input_files
 from podling.cluster.errors import LauncherError
 from podling.kube.encoding import config_files
 from podling.programs.standalone.store.store_flags import CLIENT_SECURITY, PEER_SECURITY, StoreFlags
@@ -80,7 +81,7 @@ def _places() -> Iterator[tuple[Place, "Field[Any]"]]:
 
 def _entries(path: Path) -> Iterator[tuple[Place, Any]]:
     try:
-        content = config_files.parse(path.read_bytes(), config_files.unambiguous, unique=True)
+        content = config_files.parse(input_files.read(path), config_files.unambiguous, unique=True)
     except OSError as error:
         raise ConfigFileError(f"--config-file: {error}") from None
     except config_files.FileError as error:

@@ -4,6 +4,7 @@ import ssl
 from collections.abc import Iterable
 from pathlib import Path
 
+from podling.aiokit import input_files
 from podling.aiokit.clock import WallClock
 from podling.cluster.errors import LauncherError
 from podling.controlplane.replica.peers.peer_security import PeerTls
@@ -53,7 +54,7 @@ def _tried(tls: TlsSettings, prefix: str) -> tuple[Path, Path]:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     for flag, path in _files(tls):
         try:
-            path.read_bytes()
+            input_files.read(path)
         except OSError as error:
             raise CertificateError(f"--{prefix}{flag}: {error}") from None
     try:

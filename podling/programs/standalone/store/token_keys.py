@@ -10,6 +10,7 @@ from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 
+from podling.aiokit import input_files
 from podling.aiokit.clock import WallClock
 from podling.cluster.errors import LauncherError
 from podling.controlplane.store.jwt_signer import JwtSigner, UnfitKey
@@ -74,6 +75,6 @@ def _public_key(path: Path) -> Any:
 
 def _read(option: str, path: Path) -> bytes:
     try:
-        return path.read_bytes()
+        return input_files.read(path)
     except OSError as error:
         raise TokenKeyError(f"--{FLAG}: {option}: {error}") from None

@@ -5,7 +5,10 @@ from typing import Literal
 
 import msgspec
 
+from podling.aiokit import input_files
 from podling.tools.explore.errors import ExploreError
+
+REPORT_MAX = 256 << 20
 
 
 class Continuation(msgspec.Struct, frozen=True):
@@ -24,7 +27,7 @@ class _Report(msgspec.Struct):
 def load(path: Path) -> Continuation:
     """Raises ExploreError and OSError."""
     try:
-        return msgspec.json.decode(path.read_bytes(), type=_Report).continuation
+        return msgspec.json.decode(input_files.read(path, REPORT_MAX), type=_Report).continuation
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
         raise ExploreError(
             f"{path} is not a JSON report that this Podling can continue: {error}"
