@@ -24,7 +24,11 @@ HEADER = """\
 <!-- Written by scripts/generate_cli_reference.py. Edit the help texts, then run it again. -->
 
 This page has the text of `podling COMMAND --help`, and of `podling up --help-all`. The option
-`--dir` is listed only once; commands that work on a cluster also accept it after their name."""
+`--dir` is listed only once; commands that work on a cluster also accept it after their name.
+
+A file that a command reads whole may have 64 MiB. The exceptions are scenarios (1 MiB), kind's
+configuration (256 KiB), a drill's request body (16 KiB), manifests (128 MiB) and the report for
+`--continue-from` (256 MiB)."""
 ESCAPED = {"*": r"\*", "\\": r"\\", "<": "&lt;"}
 """GitHub also accepts a backslash before `<`, but the site would show it."""
 

@@ -84,7 +84,7 @@ def examine(layout: Layout, image: str, rng: random.Random) -> Iterator[Finding]
         return
     firewall: list[str] = []
     private = cluster.has_private_network if cluster else _gets_private_network(rng, firewall)
-    now = machine_limits.of_report(_try_as_shim(layout, cluster), private_network=private)
+    now = machine_limits.of_report(_try_as_shim(layout, cluster), layout, private_network=private)
     running = machine_limits.of_nodes(layout, cluster) if cluster else None
     found = of_abilities(running or now, System.detect())
     if running and running.namespaces == "none" and now.namespaces != "none":

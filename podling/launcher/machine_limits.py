@@ -9,6 +9,7 @@ import os
 import socket
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from pathlib import Path
 from typing import NamedTuple
 
 from podling.aiokit.low_ports import is_denied
@@ -33,6 +34,10 @@ CHANGED_USER = (
     "a process that changes its user without starting a new program escapes NetworkPolicies, and "
     "may lose its pod's ports and DNS"
 )
+NO_PROGRAMS = (
+    "the cluster's directory is mounted noexec, so programs in volumes cannot run, nor all those "
+    "of stand-ins and mapped images"
+)
 SWITCH_IDS = f"{RESTART} --user-ids subordinate"
 LIMITED = {"cpu": "CPU", "memory": "memory", "pids": "process"}
 """The cgroup controllers that enforce limits, and what each of them limits."""
@@ -56,6 +61,8 @@ class Abilities:
     """With the way `user`, why subordinate IDs cannot be used; empty if they could."""
     loopback: bool = False
     """Whether the cluster's pods have loopback addresses."""
+    noexec: bool = False
+    """Whether the file system of the cluster's directory forbids programs."""
 
     @property
     def namespaces(self) -> str:
@@ -96,14 +103,22 @@ def of_nodes(layout: Layout, cluster: Cluster) -> Abilities | None:
     for node in cluster.nodes:
         with contextlib.suppress(OSError, protocol.ProtocolError):
             tried = _hello(layout, shim_of(node.name))
-            return of_report(tried, private_network=cluster.has_private_network)
+            return of_report(tried, layout, private_network=cluster.has_private_network)
     return None
 
 
-def of_report(tried: Mapping[str, str], *, private_network: bool) -> Abilities:
+def of_report(
+    tried: Mapping[str, str], layout: Layout | None = None, *, private_network: bool
+) -> Abilities:
     problem = ids_problem() if tried["mount_namespace"] == "user" else ""
     low_ports = private_network or not is_denied(LOW_PORT)
-    return Abilities(tried, low_ports, problem, not private_network)
+    noexec = layout is not None and _is_noexec(layout.root)
+    return Abilities(tried, low_ports, problem, not private_network, noexec)
+
+
+def _is_noexec(directory: Path) -> bool:
+    existing = next(path for path in (directory, *directory.parents) if path.exists())
+    return bool(os.statvfs(existing).f_flag & os.ST_NOEXEC)
 
 
 def ids_problem() -> str:
@@ -152,6 +167,8 @@ def find(abilities: Abilities, system: System) -> Iterator[Limit]:
         yield Limit("policies", CHANGED_USER, system.add_capabilities("SYS_PTRACE"))
     if not abilities.low_ports:
         yield Limit("low ports", SHIFTED_PORTS, system.allow_low_ports())
+    if abilities.noexec:
+        yield Limit("programs", NO_PROGRAMS, "make a cluster with --dir on another file system")
 
 
 def limits(abilities: Abilities | None) -> list[str]:

@@ -7,6 +7,7 @@ them. runc mounts everything in the container's namespace, so the bundle is safe
 import json
 import os
 import re
+import subprocess
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -21,6 +22,9 @@ REGISTRY_VARIABLES = re.compile(
     r"(?i)(https?|no)_proxy|SSL_CERT_FILE|NODE_EXTRA_CA_CERTS|PIP_INDEX_URL"
 )
 LISTENER_SOCKET = "listener"
+HOME_OPTIONS = {"shared-server": "bind,noexec,nosuid,nodev", "network-home": "bind"}
+"""The places whose home is the bundle's directory `home`, and the options of its mount."""
+LATIN_1 = "de_DE.ISO-8859-1"
 DOCKER_CAPABILITIES = (
     "CAP_AUDIT_WRITE", "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL",
     "CAP_MKNOD", "CAP_NET_BIND_SERVICE", "CAP_NET_RAW", "CAP_SETFCAP", "CAP_SETGID", "CAP_SETPCAP",
@@ -47,9 +51,13 @@ def write(bundle: Path, place: Place, shared: Sequence[Path], *, online: bool) -
     mounts = [
         *_kernel_mounts(place),
         *([_home_overlay(bundle, place)] if place.is_lived_in else []),
+        *([_special_home(bundle, place)] if place.name in HOME_OPTIONS else []),
         *(_overlay(bundle, directory) for directory in _borrowed_directories()),
         *(_mount(directory, "bind", "bind", directory) for directory in shared),
     ]
+    if place.name == "shared-server":
+        locale = ["localedef", "-i", "de_DE", "-f", "ISO-8859-1", bundle / "root/opt" / LATIN_1]
+        subprocess.run(locale, check=True)
     for name, text in _etc_files(place, online=online).items():
         (bundle / "upper/etc" / name).write_text(text)
     configuration = {
@@ -111,6 +119,12 @@ def _home_overlay(bundle, place):
     return _mount(place.home, "overlay", ",".join(f"{key}={path}" for key, path in layers.items()))
 
 
+def _special_home(bundle, place):
+    (bundle / "home").mkdir()
+    os.chown(bundle / "home", place.user, place.user)
+    return _mount(place.home, "bind", HOME_OPTIONS[place.name], bundle / "home")
+
+
 def _kernel_mounts(place):
     shared_memory = "noexec,size=64m" if place.is_container else "size=50%"
     cgroups = "rw" if place.is_privileged else "ro"
@@ -135,13 +149,14 @@ def _mount(target, kind, options, source=None):
 
 def _process(place, directory, *, online):
     kept = filter(REGISTRY_VARIABLES.fullmatch, os.environ) if online else ()
+    locale = ["LOCPATH=/opt", f"LANG={LATIN_1}"] if place.name == "shared-server" else []
     sets = ("bounding",) if place.user else ("bounding", "effective", "permitted")
     # Process 1 ends with its input, and takes all others with it. Only a shell reaps orphans.
     first = "echo started; exec cat" if place.is_container else "echo started; cat; exit"
     return {
         "args": ["bash", "-c", first],
         "cwd": str(directory),
-        "env": [f"PATH={PATH}", *(f"{name}={os.environ[name]}" for name in kept)],
+        "env": [f"PATH={PATH}", *locale, *(f"{name}={os.environ[name]}" for name in kept)],
         "user": {"uid": place.user, "gid": place.user},
         "capabilities": dict.fromkeys(sets, _capabilities(place)),
     }
@@ -165,6 +180,8 @@ def _limits(bundle, place, *, online):
         limits["namespaces"].append({"type": "cgroup"})
         limits["resources"]["devices"].append(TUN | {"allow": True, "access": "rwm"})
         return limits | {"devices": [TUN | {"path": "/dev/net/tun", "fileMode": 0o666}]}
+    if place.name in HOME_OPTIONS:
+        return limits
     if place.name == "ubuntu":
         return limits | {"seccomp": seccomp_profiles.like_ubuntu()}
     if place.name == "wsl-mirrored":

@@ -35,6 +35,8 @@ PLACES = {
         Place("container-user", 54321, None, "listener"),
         Place("ubuntu", 54322, "/home/user", "account home user_namespace pidfd_getfd listener"),
         Place("wsl-mirrored", 54323, "/home/user", "account home user_namespace mount pidfd_getfd"),
+        Place("shared-server", 54325, "/home/user", f"account home {UNCONFINED} latin_1 noexec"),
+        Place("network-home", 54326, "/home/user", f"account home {UNCONFINED} no_attributes"),
         Place("lived-in-root", 0, "/root", f"account home chown {UNCONFINED} network_namespace"),
         Place("lived-in-user", 54324, "/home/user", f"account home {UNCONFINED}"),
         Place("lived-in-container", 0, "/root", "account home chown listener"),

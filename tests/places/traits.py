@@ -4,6 +4,7 @@ import ctypes
 import os
 import pwd
 import struct
+import sys
 import tempfile
 
 CLONE_NEWNS = 0x20000
@@ -57,6 +58,18 @@ def network_namespace():
     return libc.unshare(CLONE_NEWNET) == 0
 
 
+def latin_1():
+    return sys.getfilesystemencoding() == "iso8859-1"
+
+
+def noexec():
+    return home() and os.statvfs(os.environ["HOME"]).f_flag & os.ST_NOEXEC
+
+
+def no_attributes():
+    return home() and libc.listxattr(os.environb[b"HOME"], None, 0) < 0
+
+
 def holds_in_a_child(trait):
     if os.fork() == 0:
         os._exit(0 if trait() else 1)
@@ -65,4 +78,5 @@ def holds_in_a_child(trait):
 
 if __name__ == "__main__":
     traits = account, home, chown, user_namespace, mount, pidfd_getfd, listener, network_namespace
+    traits += latin_1, noexec, no_attributes
     print(*(trait.__name__ for trait in traits if holds_in_a_child(trait)))  # noqa: T201

@@ -59,6 +59,8 @@ def visit(
         runc = [shutil.which("runc"), "--root", str(directory / "state")]
         start = [*runc, "run", "--bundle", name, directory.name]
         with contextlib.ExitStack() as stack:
+            if place.name == "network-home":
+                stack.enter_context(_like_a_network_home(directory / "home"))
             first = stack.enter_context(subprocess.Popen(start, stdin=PIPE, stdout=PIPE))
             assert first.stdout.readline(), f"runc could not start {place.name}"
             home = f"HOME={place.home}" if place.home else "--unset=HOME"
@@ -70,6 +72,16 @@ def visit(
                 stack.enter_context(gateway.connected_to(pid))
                 stack.enter_context((servers or Servers()).beside(pid))
             yield prefix
+
+
+@contextlib.contextmanager
+def _like_a_network_home(home: Path) -> Iterator[None]:
+    """Cover a directory with FUSE, which lacks attributes and hides open files that are deleted."""
+    subprocess.run(["bindfs", "--xattr-none", home, home], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", home], check=True)
 
 
 def _verify(place: Place, prefix: list[str]) -> None:

@@ -58,9 +58,24 @@ def make_in_memory(path: Path, size: int, pod_directory: Path) -> None:
 def is_in_memory(path: Path, pod_directory: Path) -> bool:
     """Whether the in-memory directory that `make_in_memory` created still exists."""
     # Before Python 3.12, `Path.is_mount` is also true of a symlink to another file system.
+    shared = pod_directory / MEMORY
     return os.path.ismount(path) or (
-        path.is_symlink() and path.exists() and _is_own(pod_directory / MEMORY)
+        path.is_symlink()
+        and path.exists()
+        and _is_own(shared)
+        and path.readlink().parent == shared.readlink()
     )
+
+
+def renew_memory(path: Path) -> None:
+    """Make a volume in /dev/shm again if it is gone, as after a logout under systemd's RemoveIPC.
+
+    Raises OSError.
+    """
+    pod_directory = path.parent.parent
+    if path.is_symlink() and not is_in_memory(path, pod_directory):
+        make_in_memory(path, 0, pod_directory)
+        path.chmod(0o1777)
 
 
 def secrets_directory(pod_directory: Path) -> Path | None:

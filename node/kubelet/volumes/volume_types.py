@@ -13,14 +13,14 @@ A volume is a directory of the pod, or a symlink to another place on the node:
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
 from podling.kube.objects import own_volumes, pod_resources, quantity
 from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_resources import LIMITS
-from podling.node import host_paths
+from podling.node import host_paths, os_text
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import MissingReferenceError, Sources
 from podling.node.kubelet.logs import log_directory
@@ -93,8 +93,9 @@ def _files(path: Path, given: SetUp) -> None:
     size = 0 if "configMap" in given.volume else _memory_size({}, given)
     if 0 < size < sum(len(file.content) for file in files):
         raise MissingReferenceError(f"its files exceed the pod's memory limit of {size} bytes")
+    named = (replace(file, path=os_text.of(file.path)) for file in files)
     atomic_writer.write_files(
-        path, files, partial(ownership.apply, pod=given.pod, permissions=ownership.READ)
+        path, named, partial(ownership.apply, pod=given.pod, permissions=ownership.READ)
     )
 
 

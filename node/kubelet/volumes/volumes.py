@@ -20,6 +20,7 @@ from podling.aiokit.file_trees import remove_tree
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volumes import claims_of
+from podling.node import os_text
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import expansion, pod_dns
 from podling.node.kubelet.containers.downward import PodFacts
@@ -120,7 +121,13 @@ class Volumes:
             found, logs = [], []
             of_all_pods = []
             for index, entry in enumerate(spec.get("volumeMounts") or []):
-                mount, below = self._mount(pod, entry), _sub_path(entry, environment)
+                volume = _volume(pod, entry["name"])
+                if (volume.get("emptyDir") or {}).get("medium") == "Memory":
+                    node_mounts.renew_memory(self.directory(meta.uid(pod), entry["name"]))
+                mount = self._mount(pod, entry)
+                below = _sub_path(entry, environment)
+                if volume_files.has_files(volume):  # Lasting volumes keep the names that they have.
+                    below = os_text.of(below)
                 if mount.host_path:
                     self._check_and_share(mount)
                 if pin:
@@ -337,7 +344,7 @@ def _make_mount_points(outer: cri.Mount, mounts: list[cri.Mount], nests_files: b
     """
     for inner in mounts:
         below = os.path.relpath(inner.container_path, outer.container_path)
-        point = Path(outer.host_path, below)
+        point = Path(outer.host_path, os_text.of(below))
         if below.startswith("..") or point.exists():
             continue
         point.parent.mkdir(parents=True, exist_ok=True)

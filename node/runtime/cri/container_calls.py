@@ -96,6 +96,7 @@ class ContainerCalls:
         config = request.config
         self._check(config, sandbox.id)
         isolation.check_container(config, sandbox)
+        container_process.localize_paths(config)
         log_path = ""
         if config.log_path and sandbox.config.log_directory:
             log_path = posixpath.join(sandbox.config.log_directory, config.log_path)

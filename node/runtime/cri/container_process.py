@@ -1,10 +1,13 @@
 """Turns a container's CRI configuration into the specification of its process. Pure."""
 
+import contextlib
+import os
 import re
 import signal
 from collections.abc import Mapping
 from pathlib import PurePath
 
+from podling.node import os_text
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.mapped_images import substitute
 from podling.node.runtime.cri import isolation, linux_capabilities
@@ -20,6 +23,9 @@ DEFAULT_ENVIRONMENT: Mapping[str, str] = {
 TERMINAL: Mapping[str, str] = {"TERM": "xterm"}
 """The environment variables that are added for a process with a terminal."""
 
+INTERCEPT_GETSOCKNAME = "podling.io/intercept-getsockname"
+"""The annotation by which a pod without a network namespace chooses between two drawbacks."""
+
 
 def process_spec(
     record: ContainerRecord,
@@ -29,7 +35,7 @@ def process_spec(
 ) -> ProcessSpec:
     """Return the process specification of a container; `folder` is its sandbox's directory.
 
-    `environment` holds the variables that every container of the node gets.
+    `environment` holds the variables that every container of the node gets. Raises CriError.
     """
     security = record.config.linux.security_context
     # In the node's network namespace they would capture and forge all of the machine's packets.
@@ -54,11 +60,20 @@ def process_spec(
         withheld=linux_capabilities.withheld(security, raw_sockets=raw_sockets),
         address=sandbox.socket_address,
         host_network=sandbox.host_network,
+        intercepts_getsockname=_getsockname_choice(sandbox),
         name_servers=() if sandbox.isolated else tuple(each for each in servers if ":" not in each),
         stdin=record.config.stdin,
         stdin_once=record.config.stdin_once,
         terminal=record.config.tty,
     )
+
+
+def _getsockname_choice(sandbox: SandboxRecord) -> str:
+    choice: str = sandbox.config.annotations.get(INTERCEPT_GETSOCKNAME, "")
+    if choice not in ("", "true", "false"):
+        text = f'the annotation {INTERCEPT_GETSOCKNAME} must be "true" or "false", not "{choice}"'
+        raise CriError("invalid_argument", text)
+    return choice
 
 
 def exec_spec(
@@ -70,8 +85,9 @@ def exec_spec(
 ) -> ExecSpec:
     terminal = isinstance(request, cri.ExecRequest) and request.tty
     own = environment_of(record, sandbox, folder, environment)
+    command = map(os_text.of, request.cmd)
     return ExecSpec(
-        argv=substitute([*map(Relocation.of(own).apply, request.cmd)], record.program_paths),
+        argv=substitute([*map(Relocation.of(own).apply, command)], record.program_paths),
         env={**TERMINAL, **own} if terminal else own,
         cwd=working_folder(record, sandbox, folder),
         timeout=0.0 if isinstance(request, cri.ExecRequest) else float(request.timeout),
@@ -113,8 +129,17 @@ def variables(config: cri.ContainerConfig) -> dict[str, str]:
 
 
 def text(word: bytes) -> str:
-    """Decode bytes as `os.fsdecode` does, so that non-text bytes survive encoding (PEP 383)."""
-    return word.decode(errors="surrogateescape")
+    """Decode bytes so that the process gets the very same ones, in any locale (PEP 383)."""
+    return os.fsdecode(word)
+
+
+def localize_paths(config: cri.ContainerConfig) -> None:
+    """Make a new container's paths match its arguments, before the node adds paths of its own."""
+    # Protobuf refuses the escapes of bytes that a locale with several bytes per letter leaves.
+    with contextlib.suppress(UnicodeError):
+        config.working_dir = os_text.of(config.working_dir)
+        for mount in config.mounts:
+            mount.container_path = os_text.of(mount.container_path)
 
 
 def user_name(config: cri.ContainerConfig) -> str:

@@ -8,6 +8,7 @@ these names stays a mount, which the shim refuses.
 
 import glob
 import itertools
+import json
 import os
 import re
 import shutil
@@ -17,7 +18,7 @@ from typing import Final
 
 from podling.aiokit import os_errors
 from podling.aiokit.file_trees import remove_tree, walk
-from podling.node import rootless
+from podling.node import container_notes, rootless
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.official_images.catalogue import OfficialImage
 from podling.node.runtime.official_images.relocation import Relocation
@@ -82,6 +83,8 @@ class StandIn:
         sources = {path: path for path in (*self._own, *self._write_accounts())}
         if self._at("/bin").exists():
             sources[BIN] = "/bin"
+            if _forbids_programs(self._root):  # An overlay's files can run, as an image's do.
+                self._config.annotations[container_notes.COPY_ON_WRITE] = json.dumps([BIN])
         self._finish(BIN)
         taken = [os.path.realpath(mount.container_path) for mount in self._config.mounts]
         read_only = self._config.linux.security_context.readonly_rootfs
@@ -221,11 +224,15 @@ def _link(path: Path, target: str) -> None:
     """Make a symlink, or a script in its place if the target needs a wrapper."""
     path.parent.mkdir(parents=True, exist_ok=True)
     wrapper = FILES / "wrappers" / path.name
-    if wrapper.exists() and not os.statvfs(path.parent).f_flag & os.ST_NOEXEC:
+    if wrapper.exists() and not _forbids_programs(path.parent):
         path.write_text(wrapper.read_text().replace("@PROGRAM@", target))
         path.chmod(0o755)
     else:
         path.symlink_to(target)
+
+
+def _forbids_programs(directory: Path) -> bool:
+    return bool(os.statvfs(directory).f_flag & os.ST_NOEXEC)
 
 
 def _files(directory: Path) -> Iterator[Path]:

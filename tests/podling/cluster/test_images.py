@@ -96,3 +96,12 @@ def test_a_wrong_key_is_named(layout: Layout, content: str, cause: str) -> None:
     layout.images.write_text(content)
     with pytest.raises(ImageError, match=cause):
         len(ImageTable(layout))
+
+
+@pytest.mark.parametrize(("word", "meaning"), [("TRUE", True), ("yes", True), ("False", False)])
+def test_writable_is_spelled_as_yaml_allows(layout: Layout, word: str, meaning: bool) -> None:
+    layout.images.write_text(f"version: 4\nimages: {{a: {{project: /p, writable: {word}}}}}")
+    assert ImageTable(layout)["a"].writable == meaning
+    layout.images.write_text("version: 4\nimages: {a: {project: /p, writable: maybe}}")
+    with pytest.raises(ImageError, match="a: writable must be true or false"):
+        ImageTable(layout)["a"]

@@ -49,6 +49,19 @@ def test_without_the_right_to_mount_a_pod_has_one_directory_in_shared_memory(tmp
             assert not shared.exists()
 
 
+def test_a_container_gets_new_volumes_after_shared_memory_was_cleaned(tmp_path):
+    node = volumes(tmp_path)
+    owner = pod(volumes=[{"name": n, "emptyDir": MEMORY} for n in "ab"])
+    container = {"name": "c", "volumeMounts": [{"name": n, "mountPath": f"/{n}"} for n in "ab"]}
+    with unable_to_mount():
+        node.set_up(owner, SOURCES, FACTS)
+        shutil.rmtree(node.directory(UID, "a").resolve().parent)
+        with node.mounts(owner, container, {}) as mounts:
+            modes = [mode(Path(each.host_path)) for each in mounts]
+        node.tear_down(UID)
+    assert modes == [0o1777, 0o1777]
+
+
 def test_without_the_right_to_mount_secrets_and_sub_paths_stay_on_the_disk(tmp_path):
     node = secretive(tmp_path)
     path = node.directory(UID, "v")
