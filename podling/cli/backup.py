@@ -142,6 +142,7 @@ def restore(
     given: set[str],
     new_keys: bool,
     passphrase_file: Path | None,
+    relocate: bool = False,
 ) -> None:
     """Restore a backup. This is a separate command so that `up` imports the store only for it."""
     passphrase = b""
@@ -154,7 +155,14 @@ def restore(
     deadline = Deadline(archive.SNAPSHOT_SECONDS, say)
     with progress(lambda: "restoring the stores"), local_cluster(layout).one_at_a_time(deadline):
         former = archive.restore(
-            layout, path, spec, given, new_keys=new_keys, passphrase=passphrase, say=say
+            layout,
+            path,
+            spec,
+            given,
+            new_keys=new_keys,
+            passphrase=passphrase,
+            say=say,
+            relocate=relocate,
         )
     signed = "" if new_keys else "ServiceAccounts and their tokens, static tokens, replaced keys, "
     say(

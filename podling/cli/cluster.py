@@ -7,6 +7,7 @@ from typing import Any
 import click
 
 from podling.admin.machines.administration import Administration
+from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.launching import announce, announcing_enforcement, local_cluster
 from podling.cli.options import directory
@@ -22,8 +23,10 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.identity import user_kubeconfig
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
+from podling.cluster.network import addresses
 from podling.cluster.state import cluster_file
-from podling.launcher import outdated
+from podling.cluster.waiting import Deadline
+from podling.launcher import new_addresses, outdated
 from podling.node.isolation_levels import LEVELS
 
 FILE = UserPath(exists=True, dir_okay=False, path_type=Path)
@@ -49,7 +52,7 @@ STAND_IN_DATA = (
     callback=use_config_file,
     help="YAML file of settings. Its keys are the names of the flags, such as `max-pods: 50`; "
     "flags on the command line take precedence. It cannot set --dir, --timeout, "
-    "--require-isolation or the options for restoring.",
+    "--require-isolation, --relocate or the options for restoring.",
 )
 @click.option(
     "--timeout",
@@ -68,6 +71,14 @@ STAND_IN_DATA = (
     type=click.Choice(LEVELS),
     help="Fail before creating anything unless pods get at least this isolation level. Images "
     "need 'sandboxed' (default: accept any level).",
+)
+@click.option(
+    "--relocate",
+    cls=SectionOption,
+    section=Section.NETWORK.value,
+    is_flag=True,
+    help="If another program or cluster has this cluster's loopback addresses, move it to free "
+    "ones, with its objects and volumes. This also works with --restore.",
 )
 @click.option(
     "--restore",
@@ -102,6 +113,7 @@ def up(
     restore: Path | None,
     new_keys: bool,
     passphrase_file: Path | None,
+    relocate: bool = False,
     **options: Any,
 ) -> None:
     """Create or start a cluster, and wait until it is Ready.
@@ -130,6 +142,7 @@ def up(
             given=set(given),
             new_keys=new_keys,
             passphrase_file=passphrase_file,
+            relocate=relocate,
         )
         _check_isolation(require_isolation, layout, spec)  # The backup decides the network.
     elif new_keys or passphrase_file:
@@ -137,6 +150,8 @@ def up(
         raise click.UsageError(f"{flag} needs --restore FILE")
     if layout.cluster_file.exists():
         _prepare_existing(context, layout, given)
+        if relocate:
+            _relocate(layout, timeout)
     with announcing_enforcement(layout):
         cluster = local_cluster(layout).up(spec, timeout)
     if new_keys and layout.encryption.exists():
@@ -159,6 +174,17 @@ def _check_isolation(level: str | None, layout: Layout, spec: ClusterSpec) -> No
         from podling.admin import required_isolation
 
         required_isolation.check(level, layout, spec)
+
+
+def _relocate(layout: Layout, timeout: float) -> None:
+    """Move the cluster if it is down and its addresses are taken."""
+    launcher = local_cluster(layout)
+    with launcher.one_at_a_time(Deadline(timeout, say)):
+        new_addresses.adopt(layout, say)
+        if not launcher.running() and addresses.is_taken(launcher.load()):
+            from podling.admin.backups import relocation
+
+            relocation.relocate(layout, ids.system_rng(), say)
 
 
 def _prepare_existing(context: click.Context, layout: Layout, given: dict[str, Any]) -> None:

@@ -13,6 +13,7 @@ pki/encryption.yaml          the keys with which Secrets are stored
 data/NAME/                   a replica's log and snapshots; a node's pods and their state
 data/volumes/DRIVER/         the volumes that claims are bound to
 data/moved_ports.1/          the ports that the cluster leaves to the machine, in format 1
+data/new_addresses.1/        the next stores and settings, during `podling up --relocate`
 logs/NAME.log                each process's log; older parts are NAME.log.1 and NAME.log.2
 logs/NAME-audit.jsonl        each replica's audit log
 logs/substitutes.1.jsonl     the images for which another program ran, in format 1
@@ -157,6 +158,10 @@ class Layout:
     @property
     def moved_ports(self) -> Path:
         return self.data("moved_ports.1")  # No node can have this name.
+
+    @property
+    def new_addresses(self) -> Path:
+        return self.data("new_addresses.1")
 
     @property
     def taken_ports(self) -> Path:

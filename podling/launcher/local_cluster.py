@@ -21,7 +21,7 @@ from podling.cluster.config.host_names import is_node_process
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import LAUNCHER, RESTORING, DirectoryError, Layout
 from podling.cluster.machines import membership
-from podling.cluster.network import addresses, cluster_network, rootless_network
+from podling.cluster.network import addresses, cluster_network, network_claims, rootless_network
 from podling.cluster.private_files import try_lock
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
@@ -30,6 +30,7 @@ from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.compat import old_names
 from podling.launcher import (
     hollow_nodes,
+    new_addresses,
     node_handover,
     other_hosts,
     outdated,
@@ -115,6 +116,8 @@ class LocalCluster:
             with deadline.paused():  # Unpacking images may take long.
                 self._prepare_files(spec)
             cluster, listener = self._load_or_design(spec, changes)
+            if tether is None:  # A cluster that ends with its owner is never started again.
+                addresses.claim(cluster, self.layout.cluster_file)
             if problem := membership.lost_address(cluster):
                 raise ClusterError(problem)
             if cluster.rootless_network:
@@ -253,6 +256,7 @@ class LocalCluster:
                 purging.purge(self.layout, self._say, keep_volumes=keep_volumes)
         if purge:
             purging.finish(self.layout)
+        network_claims.renew()
         return True
 
     def _end_strays(self) -> bool:
@@ -348,6 +352,7 @@ class LocalCluster:
     ) -> tuple[Cluster, socket.socket | None]:
         if self.layout.cluster_file.exists():
             (self.layout.root / RESTORING).unlink(missing_ok=True)
+            new_addresses.adopt(self.layout, self._say)
             return self.load(), None
         if (self.layout.root / RESTORING).exists():
             raise ClusterError("a restore was interrupted; repeat it: podling up --restore FILE")

@@ -24,11 +24,12 @@ import socket
 from collections.abc import Callable
 from dataclasses import replace
 from ipaddress import IPv4Network
+from pathlib import Path
 
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET
 from podling.aiokit.portable import LOCALHOST, has_whole_loopback
 from podling.cluster.errors import LauncherError
-from podling.cluster.network import recent_networks
+from podling.cluster.network import network_claims, recent_networks
 from podling.cluster.state.cluster_file import VERSION, Cluster, NodeEntry, ReplicaEntry
 from podling.node import rootless
 
@@ -42,6 +43,10 @@ DNS_PORT_UNPRIVILEGED = DNS_PORT + HIGH_PORT_OFFSET
 BACKLOG = 1024
 BLOCKS_START, BLOCK = 11_000, 32
 """The blocks of ports: two for all replicas together, and then three for each."""
+MOVE_BY_BACKUP = (
+    "run `podling backup FILE`, `podling down --purge --keep-volumes` and "
+    "`podling up --restore FILE --relocate`"
+)
 
 
 class AddressError(LauncherError):
@@ -63,14 +68,14 @@ def design(
     `former` one, because its Services have addresses there.
     """
     if former and (former.api_address == LOCALHOST or has_whole_loopback()):
-        listener = listen(former)
+        listener = listen(former, "add --relocate")
     else:
-        listener = _listen_anywhere(rng)
+        listener = _listen_anywhere(rng, is_whole=has_whole_loopback())
     host, port = listener.getsockname()
     prefix = network.removesuffix(".0.0/16") or host.removesuffix(".0.1")
     if host == LOCALHOST:
         kept = former.network.removesuffix(".0.0/16") if former else ""
-        prefix = kept or f"127.{(port - BLOCKS_START) // BLOCK}"
+        prefix = kept or f"127.{_number(host, port)}"
     cluster = Cluster(
         version=VERSION,
         cluster_id=new_id(),
@@ -126,21 +131,79 @@ def unproxied(cluster: Cluster) -> list[str]:
     return ["localhost", LOCALHOST, cluster.api_address, *([] if cluster.in_memory else ranges)]
 
 
-def listen(cluster: Cluster) -> socket.socket:
+def listen(cluster: Cluster, remedy: str = "") -> socket.socket:
     """Bind the API listener of an existing cluster. Raises AddressError."""
     listener = _try_listen(cluster.api_address, cluster.api_port)
     if listener is None:
         raise AddressError(
             f"{cluster.api_address}:{cluster.api_port}, where this cluster's API server listens, "
-            "is in use by another program: end that one, or make another cluster with --dir"
+            "is in use by another program or cluster. End that one, or move this cluster to free "
+            "addresses, with its objects and volumes: "
+            + (remedy or ("podling up --relocate" if can_move(cluster) else MOVE_BY_BACKUP))
         )
     return listener
 
 
-def _listen_anywhere(rng: random.Random) -> socket.socket:
-    networks = [IPv4Network((127 << 24 | n << 16, 16)) for n in range(2, 255)]
-    is_whole = has_whole_loopback()
-    for network in recent_networks.in_turn(networks, rng):
+def is_taken(cluster: Cluster) -> bool:
+    """Return whether this machine has the address of the cluster's API, and it is in use."""
+    exists = cluster.api_address == LOCALHOST or has_whole_loopback()
+    return exists and not is_free(cluster.api_address, cluster.api_port)
+
+
+def can_move(cluster: Cluster) -> bool:
+    """Return whether all that has the cluster's addresses is in its directory."""
+    return not cluster.machine and (cluster.has_private_network or not cluster.etcd_servers)
+
+
+def elsewhere(cluster: Cluster, rng: random.Random) -> tuple[Cluster, socket.socket]:
+    """Return the cluster in a free part of the loopback network, with its bound API listener.
+
+    A private network stays as it is. Raises AddressError.
+    """
+    listener = _listen_anywhere(rng, is_whole=cluster.api_address != LOCALHOST)
+    host, port = listener.getsockname()
+    old, new = cluster.api_address.removesuffix("0.1"), host.removesuffix("0.1")
+    step = port - cluster.api_port
+
+    def at(address: str) -> str:
+        return new + address.removeprefix(old) if address.startswith(old) else address
+
+    replicas = tuple(
+        replace(
+            each,
+            address=at(each.address),
+            api_port=each.api_port + step,
+            peer_port=each.peer_port + step,
+            grpc_port=each.grpc_port + step,
+        )
+        for each in cluster.replicas
+    )
+    moved = replace(
+        cluster,
+        network=at(cluster.network),
+        api_address=host,
+        api_port=port,
+        dns_address=at(cluster.dns_address),
+        replicas=replicas,
+        nodes=tuple(replace(each, address=at(each.address)) for each in cluster.nodes),
+    )
+    return moved, listener
+
+
+def claim(cluster: Cluster, cluster_file: Path) -> None:
+    """Ask the new clusters of all users to leave this one's addresses alone while it is down."""
+    network_claims.claim(_number(cluster.api_address, cluster.api_port), cluster_file)
+
+
+def _number(address: str, port: int) -> int:
+    """Return the x of an API server."""
+    return (port - BLOCKS_START) // BLOCK if address == LOCALHOST else int(address.split(".")[1])
+
+
+def _listen_anywhere(rng: random.Random, *, is_whole: bool) -> socket.socket:
+    networks = {n: IPv4Network((127 << 24 | n << 16, 16)) for n in range(2, 255)}
+    claimed = {networks[n]: at for n, at in network_claims.times().items() if n in networks}
+    for network in recent_networks.in_turn(list(networks.values()), rng, claimed):
         address, port = str(network[1]), API_PORT
         if not is_whole:
             address, port = LOCALHOST, BLOCKS_START + BLOCK * network[0].packed[1]
