@@ -14,7 +14,7 @@ import asyncio
 import logging
 import math
 from collections.abc import Callable, Coroutine
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
@@ -43,6 +43,7 @@ from podling.node.kubelet.pods.pod_timers import PodTimers
 from podling.node.kubelet.pods.pod_volumes import PodVolumes
 from podling.node.kubelet.pods.start_objects import StartObjects
 from podling.node.kubelet.pods.status_manager import StatusManager
+from podling.node.kubelet.pods.sync_turns import SyncTurns
 from podling.node.kubelet.probes.pod_probes import PodProbes
 from podling.node.kubelet.probes.probe_state import ProbeKind
 from podling.node.kubelet.probes.prober import Answer
@@ -65,6 +66,7 @@ class WorkerSettings:
     """Seconds that a container has to have run before it can be ready."""
     report_unsettled: bool
     interruptions: Interruptions
+    turns: SyncTurns = field(default_factory=SyncTurns)
 
 
 class PodWorker:
@@ -183,9 +185,10 @@ class PodWorker:
     async def _run(self) -> None:
         while True:
             await self._wake.wait()
-            self._wake.clear()
             try:
                 with self._clock.activity.doing(f"pod/{self.key}"):
+                    await self._settings.turns.take()
+                    self._wake.clear()
                     self._sync_once()
             except Exception as error:
                 log.exception("pod %s: sync failed", self.key)

@@ -75,10 +75,10 @@ class NodeLease:
                 if isinstance(error, ApiError) and error.code < HTTPStatus.INTERNAL_SERVER_ERROR:
                     self._lease = None
             self._on_result(is_renewed)
-            # An attempt that has outlasted a beat is followed by the next one at once.
-            if loop.time() - began <= self._interval:
-                now = loop.time() - self._offset
-                await asyncio.sleep(next_beat(now, self._interval) - now)
+            # A late or slow attempt may have missed a beat. Waiting for the next would double the
+            # pause just when the node is busiest.
+            beat = next_beat(loop.time() - self._offset, self._interval) + self._offset
+            await asyncio.sleep(min(beat, began + self._interval) - loop.time())
 
     async def _renew_insistently(self, node_uid: str) -> Object:
         """Send another renewal in each interval, until one of them has a result.

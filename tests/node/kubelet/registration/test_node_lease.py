@@ -127,5 +127,20 @@ async def test_a_renewal_that_gets_no_answer_does_not_hold_up_the_next() -> None
     for tap.delay in (0, 60, 0):
         await asyncio.sleep(0.75)
     await lease.stop()
-    assert results == [True, True]
+    assert results == [True] * 3  # The second took a whole interval, so the third follows at once.
     assert len(asyncio.all_tasks()) == 1
+
+
+@in_virtual_time
+async def test_a_renewal_that_a_busy_node_begins_late_costs_no_whole_beat() -> None:
+    tap = Tap()
+    tap.answers = {"POST": dict, "PUT": dict}
+    tap.delay = 0.5
+    lease = NodeLease(tap.client, "n", lambda: 0, duration=4, interval=1, offset=0)
+    await asyncio.sleep(0.75)
+    await lease.start("u", lambda: True)
+    await asyncio.sleep(0.75)
+    tap.delay = 0
+    await asyncio.sleep(2)
+    await lease.stop()
+    assert (tap.times("POST"), tap.times("PUT")) == ([0.75], [1.75, 2, 3])
