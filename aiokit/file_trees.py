@@ -31,12 +31,13 @@ class _Level(NamedTuple):
     waiting: list[tuple[str, bool]]
 
 
-def walk(top: Path, *, unlock: bool = False) -> Iterator[Entry]:
+def walk(top: Path, *, unlock: bool = False, prune: bool = False) -> Iterator[Entry]:
     """Yield everything below `top`, each directory after its contents, without following symlinks.
 
     Skips mount points and unreadable directories; `unlock` first gives the owner all permissions on
-    each directory. Raises OSError if `top` cannot be read, or if a directory is moved during the
-    walk. This call blocks.
+    each directory. `prune` removes the empty directories instead of entering them, which is much
+    cheaper. Raises OSError if `top` cannot be read, or if a directory is moved during the walk.
+    This call blocks.
     """
     current = os.open(top, O_PATH | os.O_DIRECTORY)
     try:
@@ -55,6 +56,8 @@ def walk(top: Path, *, unlock: bool = False) -> Iterator[Entry]:
             name, is_directory = levels[-1].waiting.pop()
             if not is_directory:
                 yield Entry(current, name, False)
+                continue
+            if prune and _remove_if_empty(name, current):
                 continue
             with contextlib.suppress(OSError):
                 other = _open(name, current)
@@ -87,7 +90,8 @@ def remove_tree(
         if keep is not None and os.path.lexists(keep):
             _remove_around(path, keep)
             return False
-        for parent, name, is_directory in () if path.is_symlink() else walk(path, unlock=True):
+        entries = () if path.is_symlink() else walk(path, unlock=True, prune=True)
+        for parent, name, is_directory in entries:
             if canceled is not None and canceled.is_set():
                 return False
             with contextlib.suppress(OSError):
@@ -114,6 +118,14 @@ def _remove_around(directory: Path, keep: Path) -> None:
                 child.unlink()
             except OSError:
                 remove_tree(child, keep=keep if keep.is_relative_to(child) else None)
+
+
+def _remove_if_empty(name: str, parent: int) -> bool:
+    try:
+        os.rmdir(name, dir_fd=parent)
+    except OSError:
+        return False
+    return True
 
 
 def _open(name: str, parent: int) -> int:

@@ -76,7 +76,8 @@ def test_a_directory_that_becomes_a_link_during_the_walk_is_not_entered(tmp_path
 
 
 def test_a_canceled_removal_leaves_the_rest_for_the_next(tmp_path: Path) -> None:
-    (tmp_path / "tree/a/b").mkdir(parents=True)
+    (tmp_path / "tree/a").mkdir(parents=True)
+    (tmp_path / "tree/a/b").touch()
     canceled = threading.Event()
     canceled.set()
     assert not file_trees.remove_tree(tmp_path / "tree", canceled=canceled)

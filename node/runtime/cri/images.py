@@ -48,7 +48,8 @@ class ImageTable:
 
     def mapped_name(self, image: str) -> str:
         """Return the name of the mapping that applies to an image, or an empty string."""
-        return next((name for name in _spellings(image) if name in self._configured), "")
+        mapped = set(self._configured)  # Each access may look at a file.
+        return next((name for name in _spellings(image) if name in mapped), "")
 
     def mapped(self, image: str) -> MappedImage:
         """Return the command that is configured for an image, or an empty one."""
