@@ -180,3 +180,10 @@ def test_without_the_option_nothing_is_purged(tmp_path):
     write(tmp_path, "data/replica-1/wal", "pki/ca.key")
     assert LocalCluster(layout, random.Random(1), print).down(purge=False)
     assert names(tmp_path) >= {"data/replica-1/wal", "pki/ca.key"}
+
+
+def test_a_long_removal_says_how_many_pods_are_left(tmp_path):
+    assert purging.describe_removal(tmp_path) == f"the removal of {tmp_path}"
+    write(tmp_path, *(f"node-{n}/runtime/sandboxes/{n}{m}/hosts" for n in "12" for m in "ab"))
+    assert purging.describe_removal(tmp_path) == f"the removal of {tmp_path} (pods left: 4)"
+    assert purging.describe_removal(tmp_path / "node-1").endswith("(pods left: 2)")
