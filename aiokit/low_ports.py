@@ -7,6 +7,7 @@ translates, so manifests and programs still say 80.
 
 import functools
 import socket
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -39,6 +40,32 @@ def moved_port(address: str, port: int, protocol: str = "TCP") -> int:
 def original_ports(address: str, port: int, protocol: str) -> list[int]:
     """Return the other ports for which `moved_port` returns `port`."""
     return [] if moved is None else moved.originals(address, port, protocol)
+
+
+def asked_port(address: str, port: int, protocol: str) -> int:
+    """Return the port that the pod's server asked for which a call reaches, or 0 if unknown."""
+    if moved is None or not moved.has_address(address):
+        return 0
+    return moved.addresses.holder(address, actual_port(address, port, protocol), protocol)
+
+
+def separate_ports(address: str, ports: Iterable[tuple[int, str]]) -> None:
+    """Give each of these ports and protocols its own real port. Those that are moved give way."""
+    if moved is None:
+        return
+    shifted = sorted({(shifted_port(address, port), protocol) for port, protocol in ports})
+    for port, protocol in shifted:
+        real = moved.actual(address, port, protocol)
+        holder = shifted_port(address, moved.addresses.holder(address, real, protocol))
+        if port not in (real, holder):
+            others = [each for each, its_protocol in shifted if its_protocol == protocol]
+            moved.separate(address, port, protocol, others)
+
+
+def forget_address(address: str) -> None:
+    """Delete what was recorded about the ports of the pod that had this address."""
+    if moved is not None and moved.has_address(address):
+        moved.addresses.forget(address)
 
 
 def shifted_port(address: str, port: int) -> int:

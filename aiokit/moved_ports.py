@@ -3,16 +3,20 @@
 On the loopback network, such a server keeps them from binding its port, and answers in their place.
 The kernel lets only one side have the port, so when the machine has it, nothing of the cluster
 listens there, and all of the cluster's processes can change to the substitute at once.
+
+A pod or Service that uses both a port and its substitute gets an exception for one of them.
 """
 
 import contextlib
 import os
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from pathlib import Path
 
-from podling.aiokit.addresses import SOCKET_TYPES, client_ports, is_bound_everywhere
+from podling.aiokit.address_ports import AddressPorts
+from podling.aiokit.addresses import SOCKET_TYPES, client_ports, is_bound, is_bound_everywhere
 from podling.aiokit.clock import WallClock
+from podling.aiokit.low_ports import shifted_port
 
 FREE_SECONDS = 0.002
 """How long a port counts as free. Trying it each time would slow a burst of connections by a tenth,
@@ -24,6 +28,8 @@ _REDIS_PORT = 6379
 """Redis Cluster uses the port that is 10000 higher itself."""
 _API_PORTS = (6443, 6444)
 _DNS_PORTS = (53, 10053)
+_SPARE_PORTS = range(61000, 65536)
+"""Linux gives these to no client by default, and few servers ask for them."""
 
 
 def substitute(port: int) -> int:
@@ -44,6 +50,7 @@ class MovedPorts:
     ) -> None:
         """`may_move` is asked about a port and protocol that some socket has on all addresses."""
         self._folder = str(folder)
+        self.addresses = AddressPorts(folder)
         self._api_address = api_address
         self._prefix = api_address.removesuffix("0.1")
         self._nodes = f"{self._prefix}254."
@@ -57,19 +64,45 @@ class MovedPorts:
         return address.startswith(self._prefix)
 
     def actual(self, address: str, port: int, protocol: str) -> int:
-        """Return the port to really bind or call. Applying this to its result changes nothing."""
+        """Return the port to really bind or call.
+
+        Applying this to its result changes nothing, unless a pod has bound a moved port and then
+        its substitute.
+        """
+        if real := self._exception(address, port, protocol):
+            if self._is_machines(real, protocol):
+                self._make_exception(address, port, protocol, {real})
+            return self._exception(address, port, protocol)
         while self._is_movable(address, port) and self.notice(port, protocol):
             port = substitute(port)
         return port
 
     def originals(self, address: str, port: int, protocol: str) -> list[int]:
         """Return the ports that have been moved to `port`."""
-        found = []
-        for each in (port - _OFFSET, port - _OFFSET - 1, port - _OFFSET + _UNPRIVILEGED_PORTS):
-            is_possible = substitute(each) == port and self._is_movable(address, each)
-            if is_possible and self._is_recorded(each, protocol):
-                found += [*self.originals(address, each, protocol), each]
-        return found
+        if not self.has_address(address):
+            return []
+        exceptions = self.addresses.exceptions(address, protocol)
+        by_rule = self._originals_by_rule(address, port, protocol)
+        by_exception = [each for each, real in exceptions.items() if real == port != each]
+        return [each for each in by_rule if each not in exceptions] + by_exception
+
+    def separate(self, address: str, port: int, protocol: str, others: Collection[int]) -> None:
+        """Give a port another real one if it shares that with one of the address's `others`."""
+        taken = {self.actual(address, each, protocol) for each in others if each != port}
+        if self.actual(address, port, protocol) in taken:
+            self._make_exception(address, port, protocol, taken)
+
+    def make_room(self, address: str, port: int, protocol: str) -> None:
+        """Before a port is bound, `separate` it from the one that has its real port, if any."""
+        real = self.actual(address, port, protocol)
+        holder = shifted_port(address, self.addresses.holder(address, real, protocol))
+        if holder or (real != port and is_bound(address, real, SOCKET_TYPES[protocol])):
+            self.separate(address, port, protocol, [holder or real])
+
+    def hold(self, address: str, real: int, protocol: str, port: int) -> None:
+        """Record that the socket on a real port was meant for `port`."""
+        if self.has_address(address):
+            self.addresses.set_holder(address, real, protocol, port)
 
     def notice(self, port: int, protocol: str) -> bool:
         """Move a port if the machine has it now, and return whether it is moved."""
@@ -99,6 +132,31 @@ class MovedPorts:
         names = (each.name for each in Path(self._folder).glob("*"))
         matches = (re.fullmatch(r"(\d+)-(TCP|UDP)", name) for name in names)
         return sorted((int(each[1]), each[2]) for each in matches if each)
+
+    def _exception(self, address: str, port: int, protocol: str) -> int:
+        return self.addresses.exception(address, port, protocol) if self.has_address(address) else 0
+
+    def _make_exception(self, address: str, port: int, protocol: str, taken: set[int]) -> None:
+        """Prefer the port's own number. All processes choose alike, so they need no lock."""
+        exceptions = self.addresses.exceptions(address, protocol)
+        taken = taken | {real for each, real in exceptions.items() if each != port}
+        start = port % len(_SPARE_PORTS)
+        for real in (port, *_SPARE_PORTS[start:], *_SPARE_PORTS[:start]):
+            is_held = real in taken or self.addresses.holder(address, real, protocol)
+            if not is_held and not is_bound_everywhere(real, SOCKET_TYPES[protocol]):
+                self.addresses.set_exception(address, port, protocol, real)
+                return
+
+    def _is_machines(self, port: int, protocol: str) -> bool:
+        return is_bound_everywhere(port, SOCKET_TYPES[protocol]) and self._may_move(port, protocol)
+
+    def _originals_by_rule(self, address: str, port: int, protocol: str) -> list[int]:
+        found = []
+        for each in (port - _OFFSET, port - _OFFSET - 1, port - _OFFSET + _UNPRIVILEGED_PORTS):
+            is_possible = substitute(each) == port and self._is_movable(address, each)
+            if is_possible and self._is_recorded(each, protocol):
+                found += [*self._originals_by_rule(address, each, protocol), each]
+        return found
 
     def _is_recorded(self, port: int, protocol: str) -> bool:
         return os.access(f"{self._folder}/{port}-{protocol}", os.F_OK)

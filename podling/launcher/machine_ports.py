@@ -50,6 +50,7 @@ class MachinePorts:
             return
         with contextlib.suppress(OSError):  # A full disk must not keep a process from starting.
             self._layout.moved_ports.mkdir(exist_ok=True)
+        self.moved.addresses.allow_exceptions()
         for address, port, protocol, _ in _listeners():
             if address == ANY and port not in client_ports():
                 self.moved.notice(port, protocol)

@@ -49,7 +49,8 @@ def moved(layout: Layout, cluster: Cluster) -> list[MovedPort]:
     found = []
     for kind, name, address, port, protocol in _declared(layout, cluster) if recorded else ():
         usual = shifted_port(cluster.reachable_address(address), port)
-        if (usual, protocol) in recorded:
+        is_exception = ports.moved.addresses.exception(address, usual, protocol)
+        if is_exception or (usual, protocol) in recorded:
             host, actual = ports.from_shell(address, port, protocol)
             if actual != usual:
                 found.append(MovedPort(kind, name, port, protocol, f"{host}:{actual}"))

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import NoReturn, Protocol
 
 from podling.aiokit import addresses
+from podling.aiokit.low_ports import asked_port
 from podling.firewall import address_sets
 from podling.firewall.packet_rules import Call, Rules
 from podling.kube import kinds
@@ -139,13 +140,13 @@ class Enforcer:
         return self._failure
 
     def permitted(self, client: str, endpoints: Sequence[E], protocol: str) -> Sequence[E]:
-        allowed = [one for one in endpoints if self._judge(client, one, protocol) is None]
+        allowed = [one for one in endpoints if self._verdict(client, one, protocol) is None]
         if endpoints and not allowed:
             self.allows(client, endpoints[0], protocol)
         return allowed
 
     def allows(self, client: str, endpoint: tuple[str, int], protocol: str) -> bool:
-        denied = self._judge(client, endpoint, protocol)
+        denied = self._verdict(client, endpoint, protocol)
         if denied is not None and self.world is not None and self._is_due(denied):
             self._denials.report(self.world, denied, None)
         return denied is None
@@ -158,6 +159,11 @@ class Enforcer:
 
     def _is_due(self, call: Call) -> bool:
         return self._denials.is_due(call, asyncio.get_running_loop().time())
+
+    def _verdict(self, client: str, endpoint: tuple[str, int], protocol: str) -> Call | None:
+        """An endpoint may name the real number of a port, which must not evade the policies."""
+        address, port = endpoint[:2]
+        return self._judge(client, (address, asked_port(address, port, protocol) or port), protocol)
 
     def _denied(self, client: str, endpoint: tuple[str, int], protocol: str) -> Call | None:
         topology = self._context.topology

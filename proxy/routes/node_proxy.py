@@ -27,7 +27,7 @@ from podling.proxy.http_core.table import Site
 from podling.proxy.routes.backends import Backends
 from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.routes.settling import Settling
-from podling.proxy.services.listeners import ProxySockets, listening_place
+from podling.proxy.services.listeners import ProxySockets, listening_place, separate
 from podling.proxy.services.routing_table import Frontend
 
 log = logging.getLogger(__name__)
@@ -110,6 +110,7 @@ class NodeProxy:
             port, at = self._ports.pop(frontend)
             port.close()
             await self._sockets.release(at)
+        separate(wanted, wanted.keys() - self._ports.keys())
         for frontend in wanted.keys() - self._ports.keys():
             await self._open(frontend, wanted[frontend])
         if self._retry is not None:

@@ -18,9 +18,11 @@ from podling.aiokit.links import INTACT, Links
 from podling.aiokit.low_ports import (
     HIGH_PORT_OFFSET,
     PRIVILEGED_BELOW,
+    actual_port,
     is_cluster_loopback,
     listening_port,
     moved_port,
+    separate_ports,
 )
 from podling.aiokit.relay.connection import Connection
 from podling.aiokit.relay.destinations import Address, OnDial, Outbound, PortMap, SourceSockets
@@ -115,6 +117,21 @@ def listening_place(frontend: Frontend) -> Frontend:
     return frontend._replace(port=moved_port(address, listening_port(port), protocol))
 
 
+def separate(frontends: Collection[Frontend], new: Collection[Frontend]) -> set[Frontend]:
+    """Give the frontends that share an address with a `new` one their own ports; returns them."""
+    ports: dict[str, list[tuple[int, str]]] = {each.address: [] for each in new}
+    affected = {each for each in frontends if each.address in ports}
+    for each in affected:
+        ports[each.address].append((each.port, each.protocol))
+    for address, its_ports in ports.items():
+        separate_ports(address, its_ports)
+    return affected
+
+
+def _has_moved(frontend: Frontend, listener: _Listener) -> bool:
+    return listener.at.port != actual_port(*frontend)
+
+
 def _telling(witness: Witness, service: str, accepted: socket.socket) -> OnDial | None:
     """Return what tells the witness how the endpoint of a new connection has answered."""
     try:
@@ -163,11 +180,15 @@ class Listeners:
         for frontend, route in table.items():
             if route.problem:
                 self._report(frontend, route, "AddressRefused", route.problem)
+        affected = separate(table, wanted.keys() - self._open.keys())
         await self._sockets.keep_internal(
             [at for at, route in wanted.items() if route.for_own_pods]
         )
         for frontend, listener in list(self._open.items()):
-            if frontend in wanted and (listener.at == frontend or listener.at not in wanted):
+            is_displaced = listener.at != frontend and (
+                listener.at in wanted or (frontend in affected and _has_moved(frontend, listener))
+            )
+            if frontend in wanted and not is_displaced:
                 listener.reroute(wanted[frontend])
             else:
                 self._open.pop(frontend).close()

@@ -81,3 +81,38 @@ def test_a_record_of_format_1_is_read_in_both_directions(tmp_path):
         assert {ports.actual(POD, each, "TCP") for each in (*originals, actual)} == {actual}
     assert ports.originals(POD, 16379, "TCP") == ports.originals(POD, 15353, "TCP") == []
     assert ports.actual(POD, 8080, "SCTP") == 8080
+
+
+def test_an_exception_of_format_1_holds_only_at_its_address(tmp_path):
+    ports = moved_ports(tmp_path, "9092-TCP")
+    (folder := tmp_path / "addresses.1" / POD).mkdir(parents=True)
+    (folder / "19092-TCP").symlink_to("61948")
+    (folder / "19092-TCP.holder").symlink_to("9092")
+    assert [ports.actual(POD, each, "TCP") for each in (9092, 19092)] == [19092, 61948]
+    assert [ports.originals(POD, each, "TCP") for each in (19092, 61948)] == [[9092], [19092]]
+    assert ports.addresses.holder(POD, 19092, "TCP") == 9092
+    assert ports.actual("127.9.64.3", 19092, "TCP") == 19092
+    ports.addresses.forget(POD)
+    assert ports.actual(POD, 19092, "TCP") == 19092
+
+
+def test_a_port_whose_substitute_is_taken_has_its_own_number_until_the_machine_does(tmp_path):
+    (port,) = free_ports(1)
+    ports = moved_ports(tmp_path, f"{port}-TCP", may_move=True)
+    ports.addresses.allow_exceptions()
+    usual = ports.actual(POD, port, "TCP")
+    ports.separate(POD, port, "TCP", [usual])
+    assert ports.actual(POD, port, "TCP") == port
+    assert ports.originals(POD, usual, "TCP") == []
+    with listen("0.0.0.0", port, "TCP"):
+        spare = ports.actual(POD, port, "TCP")
+    assert ports.actual(POD, port, "TCP") == spare not in (port, usual)
+    assert ports.actual(POD, usual, "TCP") == usual
+
+
+def test_two_ports_that_are_moved_to_the_same_one_are_separated(tmp_path):
+    ports = moved_ports(tmp_path, "7313-TCP", "17313-TCP")
+    ports.addresses.allow_exceptions()
+    for port in (both := (7313, 17313)):
+        ports.separate(POD, port, "TCP", both)
+    assert [ports.actual(POD, each, "TCP") for each in both] == [7313, 27313]

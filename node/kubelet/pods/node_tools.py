@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from podling.aiokit.cluster_clock import ClusterClock
-from podling.aiokit.low_ports import actual_port, shifted_port
+from podling.aiokit.low_ports import actual_port, separate_ports, shifted_port
 from podling.kube.objects.meta import Object
 from podling.node import rootless
 from podling.node.cripb import api_pb2 as cri
@@ -160,16 +160,20 @@ class NodeTools:
 
     def report_moved_ports(self, pod: Object, address: str) -> None:
         """Record an Event for each port of a container that the cluster leaves to the machine."""
-        for container in pod["spec"]["containers"]:
-            for each in container.get("ports") or ():
-                port = each["containerPort"]
-                protocol = each.get("protocol", "TCP")
-                if (actual := actual_port(address, port, protocol)) != shifted_port(address, port):
-                    text = (
-                        f"A program of the machine has used port {port}/{protocol}; "
-                        f"outside of pods, use {address}:{actual}"
-                    )
-                    self.event(pod, NORMAL, "PortMoved", text)
+        ports = [
+            (each["containerPort"], each.get("protocol", "TCP"))
+            for container in pod["spec"]["containers"]
+            for each in container.get("ports") or ()
+        ]
+        if not pod_spec.uses_host_network(pod):
+            separate_ports(address, ports)
+        for port, protocol in ports:
+            if (actual := actual_port(address, port, protocol)) != shifted_port(address, port):
+                text = (
+                    f"A program of the machine has used port {port}/{protocol}; "
+                    f"outside of pods, use {address}:{actual}"
+                )
+                self.event(pod, NORMAL, "PortMoved", text)
 
     def pod_facts(self, pod_ips: tuple[str, ...]) -> PodFacts:
         facts = self.facts

@@ -212,7 +212,10 @@ def http_url(action: Object, target: Target) -> str:
     """The URL of an `httpGet`; ValueError if its port has no number."""
     host = action.get("host") or target.address
     host = f"[{host}]" if ":" in host else host
-    port = actual_port(host, pod_spec.port_number(target.spec, action["port"]))
+    port = pod_spec.port_number(target.spec, action["port"])
+    # The request translates the port again, because a redirect may name either number.
+    if actual_port(host, actual := actual_port(host, port)) == actual:
+        port = actual
     path = action.get("path") or "/"
     separator = "" if path.startswith("/") else "/"
     return f"{action.get('scheme', 'HTTP').lower()}://{host}:{port}{separator}{path}"

@@ -13,6 +13,8 @@ import signal
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from podling.node import process_reserve
+
 _CLONE_NEWNET = 0x40000000
 _CLONE_NEWUSER = 0x10000000
 _STACK_BYTES = 1 << 16
@@ -48,8 +50,10 @@ class Namespace:
         # So the child only calls sleep(3), which also ends it if this process is killed.
         stack = ctypes.create_string_buffer(_STACK_BYTES)
         flags = _CLONE_NEWUSER | _CLONE_NEWNET | signal.SIGCHLD
-        pid = _libc.clone(_libc.sleep, ctypes.byref(stack, _STACK_BYTES), flags, _HOLDER_SECONDS)
-        _check(min(pid, 0), "create a user and a network namespace")
+        top = ctypes.byref(stack, _STACK_BYTES)
+        with process_reserve.lowered_for_pods():
+            pid = _libc.clone(_libc.sleep, top, flags, _HOLDER_SECONDS)
+            _check(min(pid, 0), "create a user and a network namespace")
         try:
             for name in ("uid_map", "gid_map"):
                 lines = (f"{ids.start} {ids.start} {len(ids)}\n" for ids in _mapped_ids(name))

@@ -8,8 +8,8 @@ import contextlib
 import json
 import logging
 from dataclasses import replace
-from pathlib import Path
 
+from podling.node import process_reserve
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cgroups.cgroup import Cgroup
 from podling.node.runtime.cgroups.values import Limits
@@ -57,7 +57,7 @@ class PodCgroups:
             cgroup.directories,
             wanted.oom_score_adj,
             data_bytes=memory and _data_limit(memory),
-            user_tasks=pids and pids + _tasks_of_machine(),
+            user_tasks=pids and pids + process_reserve.tasks_of_machine(),
         )
         shown = replace(own, memory=memory)
         return shown_limits.show(replace(spec, resources=limits), self._shim.capabilities, shown)
@@ -127,10 +127,3 @@ def pod_limits(wanted: cri.LinuxContainerResources) -> Limits:
 
 def _data_limit(memory: int) -> int:
     return min(2 * memory + DATA_MARGIN, 2**62)
-
-
-def _tasks_of_machine() -> int:
-    """Return the machine's thread count, an upper bound on the user's, which RLIMIT_NPROC
-    counts.
-    """
-    return int(Path("/proc/loadavg").read_text().split()[3].partition("/")[2])

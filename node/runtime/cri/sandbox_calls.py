@@ -8,6 +8,7 @@ from pathlib import Path
 
 from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.ids import IdSource
+from podling.aiokit.low_ports import forget_address
 from podling.node.cripb import api_pb2 as cri
 from podling.node.isolation_levels import CONTAINER, Feature, default_level
 from podling.node.network.address_pool import NetworkError
@@ -193,6 +194,7 @@ class SandboxCalls:
             )
             record.addresses, namespace = attached.addresses, attached.namespace
             record.socket_address = "" if namespace else record.addresses[0]
+            forget_address(record.socket_address)
         with contextlib.closing(namespace) if namespace else contextlib.nullcontext():
             if record.isolated:
                 path = namespace.path if namespace else ""
@@ -250,6 +252,8 @@ class SandboxCalls:
             await self._containers.stop(container, grace=0)
         self._containers.cgroups.remove(record.id)
         if record.ready:
+            if not record.host_network:
+                forget_address(record.socket_address)
             await self._notify(nri.StopPodSandbox, record)
             await self._release(record.id)
         if record.ready:  # Unless another call has stopped it meanwhile.

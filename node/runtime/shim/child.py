@@ -25,10 +25,10 @@ import signal
 import socket
 import stat
 import termios
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import NoReturn
 
-from podling.node import rootless
+from podling.node import process_reserve, rootless
 from podling.node.runtime.shim import linux, resources
 from podling.node.runtime.shim.isolation import privileges
 from podling.node.runtime.shim.isolation.namespaces import Namespaces
@@ -58,6 +58,7 @@ class ChildPlan:
     stderr: int
     lent_sockets: bool = False
     """Whether the shim creates the child's IP sockets."""
+    pod_tasks: int = field(default_factory=process_reserve.for_pods)
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,7 +132,7 @@ def _set_up_and_exec(
         os.setsid()
         os.umask(0o022)
         linux.die_with_parent()
-        cgroup = resources.prepare(plan.spec.resources)
+        cgroup = resources.prepare(plan.spec.resources, plan.pod_tasks)
         kept = [go, status]
         if calls is not None:
             kept.append(calls.fileno())
@@ -142,7 +143,8 @@ def _set_up_and_exec(
         # Before the user changes: the way to the directory may be closed to the new one.
         os.chdir(plan.spec.cwd)
         if calls is not None:
-            seccomp.hand_over(calls, creation=plan.lent_sockets)
+            names = seccomp.needs_names(plan.spec.argv, plan.spec.intercepts_getsockname)
+            seccomp.hand_over(calls, creation=plan.lent_sockets, names=names)
         _reset_signals()
         if os.read(go, 1) != b"g":
             os._exit(EXIT_SETUP)

@@ -10,6 +10,7 @@ import ctypes
 import errno
 import gc
 import os
+import resource
 import signal
 import struct
 import sys
@@ -198,15 +199,26 @@ def unshare_user(user: int, group: int) -> None:
     map_one_user("self", (user, group), outside)
 
 
+def limit_tasks(limit: int) -> None:
+    """Lower this process's RLIMIT_NPROC for good, unless `limit` is 0."""
+    soft, _ = resource.getrlimit(resource.RLIMIT_NPROC)
+    if limit:
+        limit = limit if soft == resource.RLIM_INFINITY else min(limit, soft)
+        resource.setrlimit(resource.RLIMIT_NPROC, (limit, limit))
+
+
 @contextlib.contextmanager
-def new_user_namespace() -> Iterator[int]:
-    """Yield the PID of a child in a new user namespace that has no IDs yet. Raises OSError."""
+def new_user_namespace(tasks: int = 0) -> Iterator[int]:
+    """Yield the PID of a child in a new user namespace that has no IDs yet. Raises OSError.
+
+    Nothing can fork there while this user has `tasks` processes and threads, unless that is 0.
+    """
     (ready, report), (wait, done) = os.pipe(), os.pipe()
     with contextlib.ExitStack() as stack:
         for descriptor in (ready, wait, done):
             stack.callback(os.close, descriptor)
         try:
-            pid = _start_holder(report, wait)
+            pid = _start_holder(report, wait, tasks)
         finally:
             os.close(report)
         stack.callback(os.waitpid, pid, 0)
@@ -216,20 +228,21 @@ def new_user_namespace() -> Iterator[int]:
         yield pid
 
 
-def _start_holder(report: int, wait: int) -> int:
+def _start_holder(report: int, wait: int, tasks: int) -> int:
     if len(os.listdir("/proc/self/task")) > 1:
         # As in a user's tests. A `fork` could wait forever for a lock of another thread.
         streams = [(os.POSIX_SPAWN_DUP2, wait, 0), (os.POSIX_SPAWN_DUP2, report, 1)]
-        command = [sys.executable, "-IS", __file__]
+        command = [sys.executable, "-IS", __file__, str(tasks)]
         return os.posix_spawn(command[0], command, os.environ, file_actions=streams)
     if (pid := fork()) == 0:
-        _hold_user_namespace(report, wait)
+        _hold_user_namespace(report, wait, tasks)
     return pid
 
 
-def _hold_user_namespace(report: int, wait: int) -> NoReturn:
+def _hold_user_namespace(report: int, wait: int, tasks: int) -> NoReturn:
     try:
         close_all_but([report, wait])
+        limit_tasks(tasks)
         unshare(CLONE_NEWUSER)
         unshare(CLONE_NEWUTS)  # Ubuntu's AppArmor allows the first call, but then no capability.
         os.write(report, b"1")
@@ -402,4 +415,4 @@ def _check(result: int, call: str, target: str = "") -> None:
 
 
 if __name__ == "__main__":
-    _hold_user_namespace(report=1, wait=0)
+    _hold_user_namespace(report=1, wait=0, tasks=int(sys.argv[1]))

@@ -28,6 +28,7 @@ VERSION = 7
 
 _OPTIONAL = frozenset(
     {"as_node_user", "name_servers", "guards_low_ports", "copy_on_write", "cgroup_namespace"}
+    | {"intercepts_getsockname"}
 )
 """Fields that are sent only if set, because an earlier shim of this version does not know them."""
 
@@ -178,6 +179,8 @@ class ProcessSpec:
     """Whether `address` is the node's own, so that localhost stays the machine's."""
     guards_low_ports: bool = False
     """Whether the shim binds a privileged port only for a caller that could do so itself."""
+    intercepts_getsockname: str = ""
+    """Either "true" or "false"; if empty, it depends on the command."""
     name_servers: tuple[str, ...] = ()
     """The IPv4 addresses that get the DNS queries which the process sends to the machine's."""
     stdin: bool = False

@@ -49,10 +49,10 @@ def allow_many_files() -> None:
     _set_soft_limit(resource.RLIMIT_NOFILE, OPEN_FILES)
 
 
-def prepare(resources: Resources) -> list[int]:
+def prepare(resources: Resources, pod_tasks: int) -> list[int]:
     """In the child, while it sees the node's files, set its OOM score and rlimits.
 
-    Returns the descriptors that `join_cgroup` needs.
+    `pod_tasks` is from `process_reserve`. Returns the descriptors that `join_cgroup` needs.
     """
     if resources.oom_score_adj:
         # Lowering it takes CAP_SYS_RESOURCE. Without, it stays the lowest among the pods.
@@ -66,6 +66,7 @@ def prepare(resources: Resources) -> list[int]:
     if resources.user_tasks:
         tasks = _set_soft_limit(resource.RLIMIT_NPROC, resources.user_tasks)
         resource.setrlimit(resource.RLIMIT_NPROC, (tasks, tasks))
+    linux.limit_tasks(pod_tasks)
     return Cgroup(resources.cgroup).open_for_joining()
 
 

@@ -18,6 +18,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
 from podling.cluster.user_ids import id_ranges
 from podling.cluster.user_ids.id_ranges import IdsUnavailable, Range
+from podling.node import process_reserve
 from podling.node.runtime.shim import linux
 
 VERSION: Final = 1
@@ -34,7 +35,7 @@ class SubordinateIds:
     def create_namespace(self) -> int:
         """Return the descriptor of a new user namespace with these IDs. Raises IdsUnavailable."""
         try:
-            with linux.new_user_namespace() as pid:
+            with linux.new_user_namespace(process_reserve.for_cluster()) as pid:
                 _write_map("newuidmap", pid, id_ranges.id_map(os.getuid(), self.uids))
                 _write_map("newgidmap", pid, id_ranges.id_map(os.getgid(), self.gids))
                 return os.open(f"/proc/{pid}/ns/user", os.O_RDONLY)

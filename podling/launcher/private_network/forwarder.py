@@ -76,7 +76,10 @@ class Forwarder:
 
     def _machine_listener(self, forward: Forward) -> socket.socket:
         address, _, port, protocol = forward
-        port = self._ports.moved.actual(address, low_ports.listening_port(port), protocol)
+        moved, usual = self._ports.moved, low_ports.listening_port(port)
+        moved.make_room(address, usual, protocol)
+        if (port := moved.actual(address, usual, protocol)) != usual:
+            moved.hold(address, port, protocol, usual)
         # Ephemeral ports were not chosen by a user.
         taken = TakenPorts() if port in addresses.client_ports() else self._taken
         with taken.trying(address, port, protocol):
@@ -121,7 +124,8 @@ class _Listeners:
             _, serving = self._open.pop(forward)
             serving.close()
         reported, self.failed = self.failed, set()
-        for forward in wanted - self._open.keys():
+        # High ports come first, so that a moved port cannot take one of their numbers.
+        for forward in sorted(wanted - self._open.keys(), reverse=True):
             try:
                 self._open[forward] = await self._listen(forward)
             except OSError as error:

@@ -71,6 +71,18 @@ def test_nothing_moves_beside_an_earlier_shim(layout, cluster, record, begins):
     assert layout.moved_ports.exists() == begins
 
 
+@pytest.mark.parametrize("is_earlier", [False, True])
+def test_no_exception_is_made_that_an_earlier_shim_would_miss(layout, cluster, is_earlier):
+    layout.moved_ports.mkdir()
+    if is_earlier:
+        layout.version(SHIM).write_text(f"{os.getpid()} 0.2.1 7")
+    ports = MachinePorts(layout, cluster)
+    ports.begin_moving()
+    ports.moved.record(7312, "TCP")
+    ports.moved.separate(cluster.dns_address, 7312, "TCP", [17312])
+    assert (ports.from_shell(cluster.dns_address, 7312)[1] == 17312) == is_earlier
+
+
 def test_a_pod_s_own_server_on_all_addresses_keeps_its_port(layout, cluster):
     now = 100.0
     ports = MachinePorts(layout, cluster, lambda: now)

@@ -9,6 +9,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from podling.aiokit import low_ports
+from podling.aiokit.moved_ports import MovedPorts
 from podling.aiokit.tasks import TaskSet
 from podling.firewall.address_sets import parse
 from podling.firewall.packet_rules import Call
@@ -108,3 +110,14 @@ async def test_the_proxies_know_a_pod_of_another_node_as_soon_as_the_directory_d
         await api.store(kinds.POD, pod("new", podIP=new))
         await until(lambda: verdicts, "the pod")
     assert verdicts == [True]
+
+
+async def test_an_endpoint_s_real_port_counts_as_the_moved_one(api, node, tmp_path, monkeypatch):
+    moved = MovedPorts(tmp_path, "127.44.0.1", lambda *_: False, lambda: 0.0)
+    monkeypatch.setattr(low_ports, "moved", moved)
+    rule = {"ports": [{"protocol": "TCP", "port": 15432}]}
+    await api.store(kinds.NETWORK_POLICY, policy("high", named("b"), ingress=[rule]))
+    await until(lambda: not node.enforcer.allows(INGRESS_PROXY, (B, 80), "TCP"), "the policy")
+    assert node.enforcer.allows(INGRESS_PROXY, (B, 15432), "TCP")
+    moved.hold(B, 15432, "TCP", 5432)
+    assert node.enforcer.permitted(INGRESS_PROXY, [(B, 15432)], "TCP") == []

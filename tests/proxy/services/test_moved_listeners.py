@@ -41,7 +41,19 @@ async def test_it_listens_on_the_substitute_and_says_so(listeners, said):
     assert is_bound(*OWN[:2], socket.SOCK_DGRAM)
 
 
-async def test_a_port_that_has_the_substitute_s_number_comes_first(listeners, said):
+@pytest.mark.parametrize("earlier", [[], [OWN], [SUBSTITUTE]])
+async def test_a_service_has_both_a_port_and_its_substitute(listeners, earlier):
+    low_ports.moved.addresses.allow_exceptions()
+    await listeners.apply(dict.fromkeys(earlier, ROUTE))
+    assert await listeners.apply({OWN: ROUTE, SUBSTITUTE: ROUTE})
+    for each in (OWN, SUBSTITUTE):
+        assert low_ports.actual_port(*each) == each.port
+        assert is_bound(*each[:2], socket.SOCK_STREAM)
+
+
+async def test_beside_an_earlier_shim_the_port_with_the_substitute_s_number_comes_first(
+    listeners, said
+):
     await listeners.apply({OWN: ROUTE})
     assert not await listeners.apply({OWN: ROUTE, SUBSTITUTE: ROUTE})
     assert said[1:] == [

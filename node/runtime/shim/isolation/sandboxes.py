@@ -30,6 +30,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, NoReturn
 
+from podling.node import process_reserve
 from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.isolation import privileges, user_namespaces
 from podling.node.runtime.shim.isolation.capabilities import Way
@@ -153,6 +154,7 @@ def _create(spec: SandboxSpec, way: Way) -> Sandbox:
         # A process does not enter the PID namespace that it creates; only its children do.
         "pid_for_children": spec.shares_pids,
     }
+    tasks = process_reserve.for_pods()
     channel, remote = socket.socketpair()
     init = socket.socketpair() if spec.shares_pids else None
     sandbox = Sandbox(spec, way, {}, init[0] if init else None)
@@ -161,7 +163,7 @@ def _create(spec: SandboxSpec, way: Way) -> Sandbox:
             pid = linux.fork()
             if pid == 0:
                 channel.close()
-                _build(spec, way, remote, init)
+                _build(spec, way, remote, init, tasks)
         if way == "user":
             _expect_ok(channel)
             user_namespaces.map_node_ids(pid)
@@ -220,9 +222,11 @@ def _build(
     way: Way,
     shim: socket.socket,
     init: tuple[socket.socket, socket.socket] | None,
+    tasks: int,
 ) -> NoReturn:
     """In the child: create the namespaces, and stay in them until the shim has opened them."""
     try:
+        linux.limit_tasks(tasks)
         if spec.network:
             linux.join_namespaces([spec.network])
         if way == "user":

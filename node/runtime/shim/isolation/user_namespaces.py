@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from podling.node import rootless
+from podling.node import process_reserve, rootless
 from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.protocol import ProcessSpec, SandboxSpec
 
@@ -43,7 +43,7 @@ def mapped_groups(spec: ProcessSpec) -> tuple[int, ...]:
 
 def create_nested(own: OwnIds) -> int:
     """Return the descriptor of a new user namespace with all IDs of this one. Raises OSError."""
-    with linux.new_user_namespace() as pid:
+    with linux.new_user_namespace(process_reserve.for_pods()) as pid:
         for name, number in zip(("uid_map", "gid_map"), own, strict=True):
             lines = (" ".join(map(str, line)) for line in swapped(_extents(name), number))
             Path(f"/proc/{pid}", name).write_text("\n".join(lines))

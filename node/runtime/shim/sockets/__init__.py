@@ -5,5 +5,6 @@ addresses for `bind` and `connect`, and `datagrams` sends and receives on a pod'
 applies the node's packet rules, and `pod_cuts` implements `podling chaos cut`. `trial` detects what
 the machine allows, and `lent_sockets` is the fallback without pidfd_getfd(2). `ipv6_ports` gives
 each pod its own ports on ::1. `receiver` reads seccomp notifications before a signal can cancel
-them, and lets the calls of established connections proceed.
+them, and lets the calls of established connections proceed. `port_holders` knows which port a pod
+asked for when it got a low or moved one.
 """

@@ -17,7 +17,7 @@ from podling.aiokit.low_ports import actual_port
 from podling.node.listen_records import ListenRecords
 from podling.node.network.kernel import listening_sockets
 from podling.node.runtime.shim import inspection, process_table
-from podling.node.runtime.shim.sockets import pod_addresses, receiver
+from podling.node.runtime.shim.sockets import pod_addresses, port_holders, receiver
 from podling.node.runtime.shim.sockets.bound_ports import LOCALHOST_TTL, BoundPorts
 from podling.node.runtime.shim.sockets.duplicates import Duplicate
 from podling.node.runtime.shim.sockets.ipv6_ports import Ipv6Ports
@@ -94,6 +94,8 @@ class PodSockets:
 
     def bind(self, own: Duplicate, wanted: Address) -> bool:
         """Bind a socket, or return False to leave that to the kernel."""
+        if not self._host_network and (wanted.ip in ITSELF or wanted.ipv4 == self.pod):
+            port_holders.make_room(self.pod, wanted.port, own.protocol)
         found = self._to_bind(wanted, own.protocol, only_ipv6=own.only_ipv6)
         if found is None:
             return False
@@ -112,6 +114,8 @@ class PodSockets:
             self._bound.bind(own, found, "localhost")
         else:
             self._bound.bind(own, found, "any" if wanted.ip in ANY else "pod")
+        if not self._host_network and own.local.ipv4 == self.pod:
+            port_holders.record(own.local, wanted.port, own.protocol)
         if own.is_udp:
             self._connected.pop(own.local.port, None)
         elif wanted.ip in LOCALHOST and wanted.port:
@@ -192,13 +196,22 @@ class PodSockets:
         if call == "bind":
             if wanted.ip.version == 4:
                 self._ipv4_ports.add(wanted.port)
-            return self._to_bind(wanted, "TCP", only_ipv6=wanted.port in self._ipv4_ports) or wanted
+            return self._guess_binding(wanted)
         # If the program reused the overwritten address, it would reach the pod's own localhost.
         if wanted.ipv4 == self._machine:
             return wanted
         if call != "connect":
             return self._to_send(wanted)
         return self._to_connect(wanted, "UDP" if wanted.ip in ANY else "TCP")
+
+    def _guess_binding(self, wanted: Address) -> Address:
+        is_own = not self._host_network and (wanted.ip in ITSELF or wanted.ipv4 == self.pod)
+        if is_own:
+            port_holders.make_room(self.pod, wanted.port, "TCP")
+        found = self._to_bind(wanted, "TCP", only_ipv6=wanted.port in self._ipv4_ports) or wanted
+        if is_own:
+            port_holders.record(found, wanted.port, "TCP")
+        return found
 
     def _hide_substitute_port(self, inode: int, shown: Address) -> None:
         """Hide a substitute port, which the `cluster` module of Node.js treats as a failed bind."""

@@ -11,6 +11,7 @@ import fcntl
 import os
 import socket
 import struct
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from typing import Final, NamedTuple
 
@@ -29,6 +30,7 @@ _ADD_DESCRIPTOR = 0x40182103
 _CONTINUE = _SYNC_WAKE_UP = 1
 _UNWATCHED = 0x40000000
 """MSG_CMSG_CLOEXEC, which `sendmsg` ignores. It exempts the call in `hand_over` from the filter."""
+_NGINX = ("nginx", "nginx-debug", "openresty")
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,9 +79,21 @@ class Call(NamedTuple):
         return self.name.startswith(("send", "recv"))
 
 
-def hand_over(channel: socket.socket, *, creation: bool = False) -> None:
+def needs_names(argv: Sequence[str], choice: str) -> bool:
+    """Whether to intercept a command's `getsockname`, unless the pod has made its `choice`.
+
+    Node's `cluster` fails without that. But a signal can then interrupt the call, which nginx does
+    not retry, and nginx does not need it.
+    """
+    if choice:
+        return choice == "true"
+    names = map(os.path.basename, argv)
+    return next((each for each in names if each != "docker-entrypoint.sh"), "") not in _NGINX
+
+
+def hand_over(channel: socket.socket, *, creation: bool = False, names: bool = True) -> None:
     """Install the seccomp filter, and send its listener over a Unix socket. Raises OSError."""
-    listener = watch(creation=creation)
+    listener = watch(creation=creation, names=names)
     with contextlib.suppress(OSError):  # Since Linux 6.6, both sides can stay on one CPU.
         fcntl.ioctl(listener, _SET_FLAGS, _SYNC_WAKE_UP)
     rights = socket.SOL_SOCKET, socket.SCM_RIGHTS, struct.pack("i", listener)
@@ -87,18 +101,19 @@ def hand_over(channel: socket.socket, *, creation: bool = False) -> None:
     os.close(listener)
 
 
-def watch(*, creation: bool = False) -> int:
+def watch(*, creation: bool = False, names: bool = True) -> int:
     """Intercept the socket calls that may have an address, in this process and its children.
 
-    With `creation`, the calls that create IP sockets are intercepted too. Returns the listener
-    descriptor; once its last copy closes, those calls fail with ENOSYS. Without root, or without
-    CAP_SYS_ADMIN, this also sets no_new_privs. Raises OSError.
+    With `creation`, the calls that create IP sockets are intercepted too. Without `names`,
+    `getsockname` is not. Returns the listener descriptor; once its last copy closes, those calls
+    fail with ENOSYS. Without root, or without CAP_SYS_ADMIN, this also sets no_new_privs. Raises
+    OSError.
     """
     if NUMBERS is None:
         raise OSError(errno.ENOSYS, f"seccomp is not known on {os.uname().machine}")
     if os.geteuid() != 0:
         linux.forbid_new_privileges()
-    program = _program(NUMBERS, creation)
+    program = _program(NUMBERS, creation, names)
     try:
         return _load(NUMBERS.seccomp, program)
     except PermissionError:
@@ -162,7 +177,7 @@ def answer(call: Call, result: int | None) -> None:
             raise
 
 
-def _program(numbers: Numbers, creation: bool) -> bytes:
+def _program(numbers: Numbers, creation: bool, names: bool) -> bytes:
     """Build the classic BPF filter. Each step is (opcode, jump if true, jump if false, value)."""
     load, equal, leave = 0x20, 0x15, 0x06
     allow, notify = (leave, 0, 0, _ALLOW), (leave, 0, 0, _NOTIFY)
@@ -171,6 +186,7 @@ def _program(numbers: Numbers, creation: bool) -> bytes:
     if_ip = [(load, 0, 0, 16), (equal, 2, 0, socket.AF_INET), (equal, 1, 0, socket.AF_INET6), allow]
     conditions = {
         numbers.socket: if_ip if creation else [allow],
+        numbers.getsockname: [] if names else [allow],
         numbers.sendto: if_address,
         numbers.recvfrom: if_address,
         numbers.sendmsg: [(load, 0, 0, 32), (equal, 0, 1, _UNWATCHED), allow],

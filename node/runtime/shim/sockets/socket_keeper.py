@@ -20,7 +20,7 @@ from ipaddress import IPv4Address
 from pathlib import Path
 
 from podling.aiokit.addresses import SOCKET_TYPES
-from podling.aiokit.low_ports import HIGH_PORT_OFFSET, is_denied, original_ports, shifted_port
+from podling.aiokit.low_ports import is_denied
 from podling.firewall import address_sets, packet_rules
 from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import inspection
@@ -30,6 +30,7 @@ from podling.node.runtime.shim.sockets import (
     name_servers,
     outgoing,
     pod_addresses,
+    port_holders,
     seccomp,
 )
 from podling.node.runtime.shim.sockets.duplicates import Duplicate
@@ -268,8 +269,8 @@ class SocketKeeper:
         if self._rules is None or wanted.ip in ITSELF or (rules := self._rules.current()) is None:
             return False
         ends, denied = (int(self._pod), address_sets.number(wanted.ip)), {}
-        for protocol in SOCKET_TYPES:
-            ports = _port_aliases(wanted, protocol)
+        for protocol in [own.protocol] if own else SOCKET_TYPES:
+            ports = port_holders.of_destination(wanted, protocol)
             calls = [packet_rules.Call(*ends, protocol, port) for port in ports]
             if not outgoing.is_allowed(rules, calls):
                 denied[protocol] = calls[0]
@@ -281,7 +282,7 @@ class SocketKeeper:
             return False
         served = []
         if own and is_udp and self._sockets.is_server(own):
-            served = _port_aliases(own.local, "UDP")
+            served = port_holders.of_socket(own.local, "UDP")
         if outgoing.is_reply(rules, refused, served):
             return False
         if not (is_udp and call.name == "connect" and outgoing.may_be_lookup(rules, refused)):
@@ -296,14 +297,6 @@ def _lacks_privilege(thread: int, port: int) -> bool:
     return (
         0 < port < first_open and not int(effective, 16) & _NET_BIND_SERVICE and not is_denied(port)
     )
-
-
-def _port_aliases(address: Address, protocol: str) -> list[int]:
-    """Return the ports that are remapped to the address's port, followed by that port itself."""
-    host = str(address.ipv4)
-    ports = [*original_ports(host, address.port, protocol), address.port]
-    low = ports[0] - HIGH_PORT_OFFSET
-    return [low, *ports] if shifted_port(host, low) == ports[0] else ports
 
 
 def _duplicate(call: Call) -> Duplicate | None:

@@ -94,3 +94,13 @@ def test_an_image_names_its_stop_signal_as_kill_does(text: str, number: int) -> 
 def test_what_is_no_signal_is_refused(text: str) -> None:
     with pytest.raises(CriError, match="invalid stop signal"):
         container_process.stop_signal(cri.ContainerConfig(), text)
+
+
+def test_a_pod_chooses_whether_getsockname_is_intercepted() -> None:
+    def chosen(value: str) -> str:
+        pod = cri.PodSandboxConfig(annotations={"podling.io/intercept-getsockname": value})
+        return spec(cri.ContainerConfig(), pod).intercepts_getsockname
+
+    assert chosen("false") == "false"
+    with pytest.raises(CriError, match='must be "true" or "false", not "no"'):
+        chosen("no")

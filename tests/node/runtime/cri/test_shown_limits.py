@@ -18,6 +18,11 @@ V1 = {
     "cpu,cpuacct/cpu.cfs_quota_us": "50000\n",
     "memory/own/memory.usage_in_bytes": "7\n",
     "memory/memory.usage_in_bytes": "7\n",
+    "memory/own/memory.max_usage_in_bytes": "64\n",
+    "memory/memory.memsw.usage_in_bytes": "7\n",
+    "memory/own/memory.memsw.usage_in_bytes": "7\n",
+    "memory/own/memory.memsw.limit_in_bytes": "64\n",
+    "cpu,cpuacct/own/cpu.cfs_period_us": "100000\n",
 }
 V2 = ["own/memory.max", "own/cpu.max"]
 
@@ -51,3 +56,33 @@ def test_the_limits_are_mounted_where_programs_look(tmp_path, named, existing, e
     assert seen == expected
     assert all(bind.read_only for bind in shown.binds)
     assert shown.resources.cgroup_namespace == ("." in expected)
+
+
+@pytest.mark.parametrize(
+    ("limit", "node", "expected"),
+    [
+        (
+            "memory/memory.limit_in_bytes",
+            "total_rss 9000\nhierarchical_memory_limit 99999\ntotal_inactive_file 8000\n",
+            {"total_rss": 70, "hierarchical_memory_limit": 500, "total_inactive_file": 0},
+        ),
+        ("own/memory.max", "anon 9000\ninactive_file 8000\n", {"anon": 70, "inactive_file": 0}),
+    ],
+    ids=["v1", "v2"],
+)
+def test_the_statistics_agree_with_the_usage_and_a_resized_limit(tmp_path, limit, node, expected):
+    top, changes = tmp_path / "cgroup", tmp_path / "changes"
+    (top / limit).parent.mkdir(parents=True)
+    (top / limit).touch()
+    (top / limit).with_name("memory.stat").write_text(node)
+    plain = spec("true", sandbox="pod", root=Root(str(changes)))
+    shown = shown_limits.show(
+        plain, {"memory_limit_file": str(top / limit)}, Limits(memory=900), top
+    )
+    (stat,) = (Path(b.source) for b in shown.binds if b.target.endswith("memory.stat"))
+    size = stat.stat().st_size
+    shown_limits.show_usage(changes, 70)
+    assert stat.stat().st_size == size
+    shown_limits.update(changes, Limits(memory=500))
+    rows = map(str.split, stat.read_text().splitlines())
+    assert {key: int(value) for key, value in rows} == expected
