@@ -26,7 +26,7 @@ def adopt(layout: Layout, say: Callable[[str], None]) -> None:
                 layout.data(name).rename(prepared / f"{name}.old")
             (prepared / name).rename(layout.data(name))
         sync_folder(prepared.parent)
-        for name in (each.name for each in (*moved.replicas, *moved.nodes)):
+        for name in [each.name for each in moved.replicas] + [each.name for each in moved.nodes]:
             layout.certificate(name).unlink(missing_ok=True)
         if (old := cluster_file.load(layout.cluster_file)) != moved:
             _redirect_kubeconfigs(layout, old.api_url, moved.api_url, say)
