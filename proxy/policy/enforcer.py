@@ -162,8 +162,10 @@ class Enforcer:
 
     def _verdict(self, client: str, endpoint: tuple[str, int], protocol: str) -> Call | None:
         """An endpoint may name the real number of a port, which must not evade the policies."""
-        address, port = endpoint[:2]
-        return self._judge(client, (address, asked_port(address, port, protocol) or port), protocol)
+        denied = self._judge(client, endpoint, protocol)
+        if denied is None and (asked := asked_port(endpoint[0], endpoint[1], protocol)):
+            return self._judge(client, (endpoint[0], asked), protocol)
+        return denied
 
     def _denied(self, client: str, endpoint: tuple[str, int], protocol: str) -> Call | None:
         topology = self._context.topology

@@ -25,10 +25,10 @@ def record(real: Address, port: int, protocol: str) -> None:
         low_ports.moved.hold(str(real.ipv4), real.port, protocol, port)
 
 
-def of_destination(wanted: Address, protocol: str) -> list[int]:
-    """Return the ports for which a call may be meant."""
+def of_destination(wanted: Address, protocol: str) -> list[list[int]]:
+    """Return lists of ports. A call is allowed if the policies allow one port of each list."""
     asked = low_ports.asked_port(str(wanted.ipv4), wanted.port, protocol)
-    return [asked] if asked else _aliases(wanted, protocol)
+    return [_aliases(wanted, protocol), *([[asked]] if asked else [])]
 
 
 def of_socket(real: Address, protocol: str) -> list[int]:

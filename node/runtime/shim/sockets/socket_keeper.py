@@ -270,10 +270,10 @@ class SocketKeeper:
             return False
         ends, denied = (int(self._pod), address_sets.number(wanted.ip)), {}
         for protocol in [own.protocol] if own else SOCKET_TYPES:
-            ports = port_holders.of_destination(wanted, protocol)
-            calls = [packet_rules.Call(*ends, protocol, port) for port in ports]
-            if not outgoing.is_allowed(rules, calls):
-                denied[protocol] = calls[0]
+            for ports in port_holders.of_destination(wanted, protocol):
+                calls = [packet_rules.Call(*ends, protocol, port) for port in ports]
+                if not outgoing.is_allowed(rules, calls):
+                    denied[protocol] = calls[0]
         if own is None and len(denied) < len(SOCKET_TYPES):  # The protocol is unknown.
             return False
         is_udp = own is not None and own.is_udp
