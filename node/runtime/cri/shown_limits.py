@@ -129,7 +129,7 @@ def _stat(keys: Sequence[str], used: int, limit: int) -> str:
 
 def _texts(limits: Limits) -> dict[str, str]:
     """Return the files of both cgroup versions for the limits that are set."""
-    texts = {}
+    texts: dict[str, str] = {}
     if limits.memory:
         texts |= dict.fromkeys(_LIMITS, f"{limits.memory}\n")
     if limits.cpu_quota:
