@@ -4,9 +4,10 @@
     benchmarks/jobs.py PEER [--runs 5] [--jobs 20]
     benchmarks/jobs.py --grow 1000
 
-PEER is the `podling` command of another release. Both clusters run at once, and get their Jobs in
-turns. A life goes from the creation of a Job that runs `true` until its pod and files are gone.
-The time is that of all of a cluster's processes, with their children and their idle work.
+PEER is the `podling` command of another release. Both clusters get their Jobs at the same time, so
+that a drift of the machine's speed hits both alike. A life goes from the creation of a Job that
+runs `true` until its pod and files are gone. The time is that of all of a cluster's processes, with
+their children and their idle work.
 
 `--grow` keeps the finished Jobs instead, and prints the cost of each further hundred.
 """
@@ -138,24 +139,27 @@ def describe(used: Counter[str], jobs: int) -> str:
     return f"{used.total() / jobs:6.0f} ms each ({parts})"
 
 
+async def lives(side: Side, jobs: int) -> tuple[Counter[str], list[float]]:
+    """Return the CPU time of so many Jobs, and the inodes and kB that each kept on its node."""
+    files, before = side.node_files(), side.cpu()
+    await side.run_jobs(jobs)
+    kept = [(now - then) / jobs for then, now in zip(files, side.node_files(), strict=True)]
+    await side.delete_jobs()
+    return side.cpu() - before, kept
+
+
 async def compare(ours: LocalCluster, peer: LocalCluster, runs: int, jobs: int) -> None:
     async with side_of(ours) as first, side_of(peer) as second:
-        costs: dict[Side, list[Counter[str]]] = {first: [], second: []}
-        kept = {}
-        for side in (first, second) * runs:
-            files, before = side.node_files(), side.cpu()
-            await side.run_jobs(jobs)
-            kept[side] = [(b - a) / jobs for a, b in zip(files, side.node_files(), strict=True)]
-            await side.delete_jobs()
-            costs[side].append(side.cpu() - before)
-    ratios = [one.total() / other.total() for one, other in zip(*costs.values(), strict=True)]
+        pairs = [await asyncio.gather(lives(first, jobs), lives(second, jobs)) for _ in range(runs)]
+    ratios = [one.total() / other.total() for (one, _), (other, _) in pairs]
     print(
         f"a Job's life: {statistics.median(ratios):.2f} of the CPU time of the peer "
         f"(from {min(ratios):.2f} to {max(ratios):.2f})"
     )
-    for name, side in ("ours", first), ("peer", second):
-        cost = describe(sum(costs[side], Counter()), runs * jobs)
-        print(f"    {name} {cost}; {kept[side][0]:.0f} inodes and {kept[side][1]:.0f} kB are kept")
+    for name, results in zip(("ours", "peer"), zip(*pairs, strict=True), strict=True):
+        cost = describe(sum((used for used, _ in results), Counter()), runs * jobs)
+        inodes, size = results[-1][1]
+        print(f"    {name} {cost}; its node keeps {inodes:.0f} inodes and {size:.0f} kB")
 
 
 async def grow(ours: LocalCluster, jobs: int) -> None:
@@ -174,8 +178,8 @@ def main() -> None:
     wanted = parser.add_mutually_exclusive_group(required=True)
     wanted.add_argument("peer", nargs="?", help="the podling command of another release")
     wanted.add_argument("--grow", type=int, help="the number of Jobs to keep, at least 100")
-    parser.add_argument("--runs", type=int, default=5, help="turns of each cluster")
-    parser.add_argument("--jobs", type=int, default=20, help="Jobs in each turn")
+    parser.add_argument("--runs", type=int, default=5, help="batches of Jobs on each cluster")
+    parser.add_argument("--jobs", type=int, default=20, help="Jobs in each batch")
     options = parser.parse_args()
     if not options.peer and options.grow < 100:
         parser.error("--grow must be at least 100")
