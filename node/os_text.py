@@ -4,9 +4,14 @@ Python encodes arguments, variables and paths by the locale. That is right for t
 paths, whose names came from the kernel in the same way, and so the node keeps its locale.
 """
 
-import os
+import sys
 
 
 def of(text: str) -> str:
     """Return what `os.fsencode` turns into the UTF-8 of `text`. In a UTF-8 locale, it is `text`."""
-    return os.fsdecode(text.encode(errors="surrogateescape"))
+    return of_bytes(text.encode(errors="surrogateescape"))
+
+
+def of_bytes(word: bytes) -> str:
+    """Decode bytes as `os.fsdecode` does, so that a process gets the very same ones (PEP 383)."""
+    return word.decode(sys.getfilesystemencoding(), "surrogateescape")

@@ -200,6 +200,11 @@ MOVED = {
     for module in modules.split()
 }
 """Old module path -> current module path."""
+FORWARDING = frozenset(
+    f"podling.testing.{module}"
+    for module in ("clock", "cluster", "clusters", "commands", "operators", "pods")
+)
+"""The public modules that are still files, but whose code has moved."""
 _INSIDE_TOOLS = tuple(f"podling.{package}." for package in _TOOLS.split())
 
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from types import ModuleType
 from typing import Any
 
-from podling.compat.moved_modules import MOVED
+from podling.compat.moved_modules import FORWARDING, MOVED
 
 _CLIENT = (
     "ANY_VERSION", "JSON", "JSON_PATCH", "MERGE_PATCH", "PAGE", "STRATEGIC_MERGE_PATCH", "Client",
@@ -96,17 +96,19 @@ def restore(module_name: str) -> None:
 
 
 def offer_moved_modules(package: str) -> None:
-    """Make the modules that have left a package its attributes, on first use.
+    """Make the modules that have left a package its attributes, on first use."""
+    vars(sys.modules[package])["__getattr__"] = functools.partial(submodule, package)
 
-    Before they moved, importing one module of the package also imported these siblings.
+
+def submodule(package: str, name: str) -> ModuleType:
+    """Import a module whose code has left its package. Raises AttributeError for any other name.
+
+    Before the move, importing one module of the package also made these siblings its attributes.
     """
-
-    def moved(name: str) -> ModuleType:
-        if f"{package}.{name}" not in MOVED:
-            raise AttributeError(f"module {package!r} has no attribute {name!r}")
-        return importlib.import_module(f"{package}.{name}")
-
-    vars(sys.modules[package])["__getattr__"] = moved
+    path = f"{package}.{name}"
+    if path not in MOVED and path not in FORWARDING:
+        raise AttributeError(f"module {package!r} has no attribute {name!r}")
+    return importlib.import_module(path)
 
 
 def accepting(function: Callable[..., Any], renamed: Mapping[str, str]) -> Callable[..., Any]:

@@ -5,9 +5,9 @@ The classes below can be imported from here, to annotate fixtures or to catch er
 module in its own place, so that patching it by one path affects the other.
 """
 
-import importlib
-import importlib.util
 from typing import TYPE_CHECKING
+
+from podling.compat import old_names
 
 if TYPE_CHECKING:
     from podling.tools.harness.cluster import (
@@ -46,7 +46,4 @@ if not TYPE_CHECKING:  # Type checkers would otherwise accept any name.
             from podling.tools.harness import cluster, clusters, operators
 
             return (vars(cluster) | vars(clusters) | vars(operators))[name]
-        is_module_name = name.isidentifier() and not name.startswith("_")
-        if is_module_name and importlib.util.find_spec(f"{__name__}.{name}"):
-            return importlib.import_module(f"{__name__}.{name}")
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return old_names.submodule(__name__, name)

@@ -30,7 +30,7 @@ from pathlib import Path
 from typing import Final
 
 from podling.aiokit import os_errors
-from podling.node import lasting_volumes, real_images, rootless
+from podling.node import lasting_volumes, os_text, real_images, rootless
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images import references, users
 from podling.node.images.descriptors import InvalidImage
@@ -254,9 +254,7 @@ class ContainerImages:
             for mount in config.mounts
             if mount.image.image
         }
-        command, args = (
-            [*map(container_process.text, words)] for words in (config.command, config.args)
-        )
+        command, args = ([*map(os_text.of_bytes, words)] for words in (config.command, config.args))
         name = config.image.image
         if (image := self.find(name, sandbox.level)) and not self.keeps_stand_in(config.image):
             # The kubelet has checked the pod's right to the image that had the name a moment ago.

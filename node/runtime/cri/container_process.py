@@ -1,7 +1,6 @@
 """Turns a container's CRI configuration into the specification of its process. Pure."""
 
 import contextlib
-import os
 import re
 import signal
 from collections.abc import Mapping
@@ -125,12 +124,7 @@ def environment_of(
 
 def variables(config: cri.ContainerConfig) -> dict[str, str]:
     """The container's own environment."""
-    return {entry.key: text(entry.value) for entry in config.envs}
-
-
-def text(word: bytes) -> str:
-    """Decode bytes so that the process gets the very same ones, in any locale (PEP 383)."""
-    return os.fsdecode(word)
+    return {entry.key: os_text.of_bytes(entry.value) for entry in config.envs}
 
 
 def localize_paths(config: cri.ContainerConfig) -> None:
