@@ -15,6 +15,7 @@ import pytest
 
 from podling.aiokit import portable
 from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
 from podling.launcher.cluster_processes import ClusterProcesses
 from tests.ports import free_ports
 from tests.waiting import eventually
@@ -86,6 +87,17 @@ def test_clients_are_refused_without_a_replica_and_a_killed_fork_server_is_repla
     mac.podling("up")
     assert "kept" in mac.podling("kubectl get configmaps")
     assert "needs Linux" in mac.podling("up --nodes 2", fails=True)
+
+
+@pytest.mark.release
+def test_a_cluster_whose_ports_are_taken_moves_to_another_block(mac):
+    mac.podling("up --replicas 1")
+    mac.podling("kubectl create configmap kept")
+    mac.podling("down")
+    port = cluster_file.load(mac.root / "cluster.yaml").api_port
+    with socket.create_server(("127.0.0.1", port)):
+        mac.podling("up --relocate")
+        mac.podling("kubectl get configmap kept")
 
 
 @pytest.mark.ci_root
