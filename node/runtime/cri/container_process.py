@@ -22,8 +22,10 @@ DEFAULT_ENVIRONMENT: Mapping[str, str] = {
 TERMINAL: Mapping[str, str] = {"TERM": "xterm"}
 """The environment variables that are added for a process with a terminal."""
 
-INTERCEPT_GETSOCKNAME = "podling.io/intercept-getsockname"
-"""The annotation by which a pod without a network namespace chooses between two drawbacks."""
+DIRECT_CALLS = "podling.io/direct-calls"
+"""The annotation that names the system calls of a pod that are not intercepted."""
+_MAY_BE_DIRECT = ("getsockname", "recvmsg")
+"""No NetworkPolicy depends on these."""
 
 
 def process_spec(
@@ -59,7 +61,7 @@ def process_spec(
         withheld=linux_capabilities.withheld(security, raw_sockets=raw_sockets),
         address=sandbox.socket_address,
         host_network=sandbox.host_network,
-        intercepts_getsockname=_getsockname_choice(sandbox),
+        direct_calls=_direct_calls(sandbox),
         name_servers=() if sandbox.isolated else tuple(each for each in servers if ":" not in each),
         stdin=record.config.stdin,
         stdin_once=record.config.stdin_once,
@@ -67,12 +69,14 @@ def process_spec(
     )
 
 
-def _getsockname_choice(sandbox: SandboxRecord) -> str:
-    choice: str = sandbox.config.annotations.get(INTERCEPT_GETSOCKNAME, "")
-    if choice not in ("", "true", "false"):
-        text = f'the annotation {INTERCEPT_GETSOCKNAME} must be "true" or "false", not "{choice}"'
-        raise CriError("invalid_argument", text)
-    return choice
+def _direct_calls(sandbox: SandboxRecord) -> tuple[str, ...]:
+    text: str = sandbox.config.annotations.get(DIRECT_CALLS, "")
+    calls = tuple(text.replace(",", " ").split())
+    if calls != ("none",) and not set(calls) <= set(_MAY_BE_DIRECT):
+        allowed = f'{", ".join(_MAY_BE_DIRECT)} or both, or be "none"'
+        message = f'the annotation {DIRECT_CALLS} must name {allowed}, not "{text}"'
+        raise CriError("invalid_argument", message)
+    return calls
 
 
 def exec_spec(

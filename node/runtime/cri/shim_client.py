@@ -108,8 +108,8 @@ class ShimClient:
         """Start a container's process. Raises ShimError or ShimGone, as all calls here do."""
         if "socket_access" not in self.capabilities:  # The shim is of an earlier release.
             spec = replace(spec, name_servers=())
-        if "intercepts_getsockname" not in self.capabilities:
-            spec = replace(spec, intercepts_getsockname="")
+        if "direct_calls" not in self.capabilities:
+            spec = replace(spec, direct_calls=())
         if "copy_on_write" not in self.capabilities:
             spec = replace(spec, binds=tuple(replace(b, copy_on_write=False) for b in spec.binds))
         if spec.host_network and not self._lenient and "guards_low_ports" in self.capabilities:

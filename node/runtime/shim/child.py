@@ -143,8 +143,8 @@ def _set_up_and_exec(
         # Before the user changes: the way to the directory may be closed to the new one.
         os.chdir(plan.spec.cwd)
         if calls is not None:
-            names = seccomp.needs_names(plan.spec.argv, plan.spec.intercepts_getsockname)
-            seccomp.hand_over(calls, creation=plan.lent_sockets, names=names)
+            direct = seccomp.direct_calls(plan.spec.argv, plan.spec.direct_calls)
+            seccomp.hand_over(calls, creation=plan.lent_sockets, direct=direct)
         _reset_signals()
         if os.read(go, 1) != b"g":
             os._exit(EXIT_SETUP)

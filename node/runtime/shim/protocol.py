@@ -28,7 +28,7 @@ VERSION = 7
 
 _OPTIONAL = frozenset(
     {"as_node_user", "name_servers", "guards_low_ports", "copy_on_write", "cgroup_namespace"}
-    | {"intercepts_getsockname"}
+    | {"direct_calls"}
 )
 """Fields that are sent only if set, because an earlier shim of this version does not know them."""
 
@@ -179,8 +179,8 @@ class ProcessSpec:
     """Whether `address` is the node's own, so that localhost stays the machine's."""
     guards_low_ports: bool = False
     """Whether the shim binds a privileged port only for a caller that could do so itself."""
-    intercepts_getsockname: str = ""
-    """Either "true" or "false"; if empty, it depends on the command."""
+    direct_calls: tuple[str, ...] = ()
+    """The system calls not to intercept, or `none`. If it is empty, they depend on the command."""
     name_servers: tuple[str, ...] = ()
     """The IPv4 addresses that get the DNS queries which the process sends to the machine's."""
     stdin: bool = False
@@ -269,6 +269,7 @@ def spec_from_json(values: dict[str, Any]) -> ProcessSpec:
                 "binds": tuple(Bind(**_tuples(bind)) for bind in values.get("binds", ())),
                 "root": Root(**_tuples(values.get("root", {}))),
                 "groups": tuple(values.get("groups", ())),
+                "direct_calls": tuple(values.get("direct_calls", ())),
                 "name_servers": tuple(values.get("name_servers", ())),
                 "withheld": tuple(values.get("withheld", ())),
             }

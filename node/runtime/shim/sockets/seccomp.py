@@ -11,7 +11,7 @@ import fcntl
 import os
 import socket
 import struct
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass
 from typing import Final, NamedTuple
 
@@ -79,21 +79,24 @@ class Call(NamedTuple):
         return self.name.startswith(("send", "recv"))
 
 
-def needs_names(argv: Sequence[str], choice: str) -> bool:
-    """Whether to intercept a command's `getsockname`, unless the pod has made its `choice`.
+def direct_calls(argv: Sequence[str], chosen: Collection[str]) -> frozenset[str]:
+    """Return the calls of a command that are not intercepted, so that no signal interrupts them.
 
-    Node's `cluster` fails without that. But a signal can then interrupt the call, which nginx does
-    not retry, and nginx does not need it.
+    Node's `cluster` needs another answer from `getsockname`. nginx does not, and never retries it.
+    Only the pod can choose `recvmsg`, because musl's resolver needs another answer from that.
     """
-    if choice:
-        return choice == "true"
+    if chosen:
+        return frozenset(chosen) - {"none"}
     names = map(os.path.basename, argv)
-    return next((each for each in names if each != "docker-entrypoint.sh"), "") not in _NGINX
+    program = next((each for each in names if each != "docker-entrypoint.sh"), "")
+    return frozenset({"getsockname"} if program in _NGINX else ())
 
 
-def hand_over(channel: socket.socket, *, creation: bool = False, names: bool = True) -> None:
+def hand_over(
+    channel: socket.socket, *, creation: bool = False, direct: Collection[str] = ()
+) -> None:
     """Install the seccomp filter, and send its listener over a Unix socket. Raises OSError."""
-    listener = watch(creation=creation, names=names)
+    listener = watch(creation=creation, direct=direct)
     with contextlib.suppress(OSError):  # Since Linux 6.6, both sides can stay on one CPU.
         fcntl.ioctl(listener, _SET_FLAGS, _SYNC_WAKE_UP)
     rights = socket.SOL_SOCKET, socket.SCM_RIGHTS, struct.pack("i", listener)
@@ -101,19 +104,18 @@ def hand_over(channel: socket.socket, *, creation: bool = False, names: bool = T
     os.close(listener)
 
 
-def watch(*, creation: bool = False, names: bool = True) -> int:
+def watch(*, creation: bool = False, direct: Collection[str] = ()) -> int:
     """Intercept the socket calls that may have an address, in this process and its children.
 
-    With `creation`, the calls that create IP sockets are intercepted too. Without `names`,
-    `getsockname` is not. Returns the listener descriptor; once its last copy closes, those calls
-    fail with ENOSYS. Without root, or without CAP_SYS_ADMIN, this also sets no_new_privs. Raises
-    OSError.
+    With `creation`, the calls that create IP sockets are intercepted too. Those in `direct` are
+    not. Returns the listener descriptor; once its last copy closes, those calls fail with ENOSYS.
+    Without root, or without CAP_SYS_ADMIN, this also sets no_new_privs. Raises OSError.
     """
     if NUMBERS is None:
         raise OSError(errno.ENOSYS, f"seccomp is not known on {os.uname().machine}")
     if os.geteuid() != 0:
         linux.forbid_new_privileges()
-    program = _program(NUMBERS, creation, names)
+    program = _program(NUMBERS, creation, direct)
     try:
         return _load(NUMBERS.seccomp, program)
     except PermissionError:
@@ -177,7 +179,7 @@ def answer(call: Call, result: int | None) -> None:
             raise
 
 
-def _program(numbers: Numbers, creation: bool, names: bool) -> bytes:
+def _program(numbers: Numbers, creation: bool, direct: Collection[str]) -> bytes:
     """Build the classic BPF filter. Each step is (opcode, jump if true, jump if false, value)."""
     load, equal, leave = 0x20, 0x15, 0x06
     allow, notify = (leave, 0, 0, _ALLOW), (leave, 0, 0, _NOTIFY)
@@ -186,13 +188,12 @@ def _program(numbers: Numbers, creation: bool, names: bool) -> bytes:
     if_ip = [(load, 0, 0, 16), (equal, 2, 0, socket.AF_INET), (equal, 1, 0, socket.AF_INET6), allow]
     conditions = {
         numbers.socket: if_ip if creation else [allow],
-        numbers.getsockname: [] if names else [allow],
         numbers.sendto: if_address,
         numbers.recvfrom: if_address,
         numbers.sendmsg: [(load, 0, 0, 32), (equal, 0, 1, _UNWATCHED), allow],
     }
     steps = [(load, 0, 0, 4), (equal, 1, 0, numbers.audit), allow, (load, 0, 0, 0)]
     for number in sorted(_NAMES.keys() - {numbers.audit, numbers.seccomp}):
-        condition = conditions.get(number, [])
+        condition = [allow] if _NAMES[number] in direct else conditions.get(number, [])
         steps += [(equal, 0, len(condition) + 1, number), *condition, notify]
     return b"".join(struct.pack("=HBBI", *step) for step in (*steps, allow))

@@ -36,7 +36,7 @@ class Redirection:
             "socket_access": self.access,
             "socket_access_reason": self.reason,
             "guards_low_ports": "true",
-            "intercepts_getsockname": "true",
+            "direct_calls": "true",
             "other_users_reason": self.users_reason,
         }
 

@@ -96,11 +96,12 @@ def test_what_is_no_signal_is_refused(text: str) -> None:
         container_process.stop_signal(cri.ContainerConfig(), text)
 
 
-def test_a_pod_chooses_whether_getsockname_is_intercepted() -> None:
-    def chosen(value: str) -> str:
-        pod = cri.PodSandboxConfig(annotations={"podling.io/intercept-getsockname": value})
-        return spec(cri.ContainerConfig(), pod).intercepts_getsockname
+def test_a_pod_chooses_which_calls_are_not_intercepted() -> None:
+    def chosen(value: str) -> tuple[str, ...]:
+        pod = cri.PodSandboxConfig(annotations={"podling.io/direct-calls": value})
+        return spec(cri.ContainerConfig(), pod).direct_calls
 
-    assert chosen("false") == "false"
-    with pytest.raises(CriError, match='must be "true" or "false", not "no"'):
-        chosen("no")
+    assert chosen("getsockname, recvmsg") == ("getsockname", "recvmsg")
+    assert chosen("none") == ("none",)
+    with pytest.raises(CriError, match="must name getsockname, recvmsg or both"):
+        chosen("getsockname,connect")

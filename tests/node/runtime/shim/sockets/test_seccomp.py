@@ -1,4 +1,4 @@
-"""Which commands have their `getsockname` intercepted."""
+"""Which calls of which commands are not intercepted."""
 
 import os
 import signal
@@ -13,28 +13,32 @@ from tests.waiting import until
 NAMER = """
 import os, signal, socket
 server = socket.create_server(("", 0))
+master, worker = socket.socketpair()
+master.send(b"quit")
 os.kill(os.getpid(), signal.SIGSTOP)
 assert server.getsockname()[0] == "127.1.70.2"
+assert worker.recvmsg(9)[0] == b"quit"
 """
 
 
 @pytest.mark.parametrize(
     ("command", "choice", "expected"),
     [
-        ("node nginx", "", True),
-        ("docker-entrypoint.sh node", "", True),
-        ("/usr/sbin/nginx", "", False),
-        ("/docker-entrypoint.sh nginx -g", "", False),
-        ("nginx", "true", True),
-        ("node", "false", False),
+        ("node nginx", "", ""),
+        ("docker-entrypoint.sh node", "", ""),
+        ("/usr/sbin/nginx", "", "getsockname"),
+        ("/docker-entrypoint.sh nginx -g", "", "getsockname"),
+        ("nginx", "none", ""),
+        ("node", "getsockname recvmsg", "getsockname recvmsg"),
     ],
 )
 def test_nginx_is_exempt_unless_the_pod_chooses(command, choice, expected):
-    assert seccomp.needs_names(command.split(), choice) == expected
+    assert seccomp.direct_calls(command.split(), choice.split()) == set(expected.split())
 
 
 async def test_a_call_that_is_not_intercepted_waits_for_nobody(shim, watcher):
-    namer = spec("python3", "-c", NAMER, address="127.1.70.2", intercepts_getsockname="false")
+    direct = "getsockname", "recvmsg"
+    namer = spec("python3", "-c", NAMER, address="127.1.70.2", direct_calls=direct)
     pod = (await watcher.client.start_process("a", namer)).pid
     await until(lambda: process_table.stat(pod).state == "T", "the pod's stop")
     keepers = {shim.process.pid, *process_table.children(shim.process.pid)} - {pod}
