@@ -7,6 +7,7 @@ features the runtime says that a pod lacks, and so which Events the pod gets.
 import contextlib
 import os
 import socket
+import sys
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -118,7 +119,7 @@ def of_report(
 
 def _is_noexec(directory: Path) -> bool:
     existing = next(path for path in (directory, *directory.parents) if path.exists())
-    return bool(os.statvfs(existing).f_flag & os.ST_NOEXEC)
+    return sys.platform == "linux" and bool(os.statvfs(existing).f_flag & os.ST_NOEXEC)
 
 
 def ids_problem() -> str:
