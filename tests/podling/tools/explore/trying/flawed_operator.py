@@ -50,13 +50,16 @@ def keep_pod(site):
     containers = [{"name": "web", "image": site.spec["image"]}]
     if not (pod := read(f"{pods}/{name}")):
         metadata = owned(site, name) | {"labels": labels}
-        sites.request("POST", pods, {"metadata": metadata, "spec": {"containers": containers}})
+        wanted = {"metadata": metadata, "spec": {"containers": containers}}
+        pod = sites.request("POST", pods, wanted)
+        # This loop only writes: on a busy machine, a few slow reads in a row would look like rest.
+        while "no-sidecars" in FLAWS and len(pod["spec"]["containers"]) > 1:
+            sites.request("DELETE", f"{pods}/{name}?gracePeriodSeconds=0")
+            pod = sites.request("POST", pods, wanted)
         return
     images = [each["image"] for each in pod["spec"]["containers"]]
     is_ready = all(each["ready"] for each in pod["status"].get("containerStatuses", ()))
-    is_old = images[0] != site.spec["image"] and (is_ready or "waits" not in FLAWS)
-    # This loop must not wait for the pod: on a busy machine, that pause would look like rest.
-    if is_old or ("no-sidecars" in FLAWS and len(images) > 1):
+    if images[0] != site.spec["image"] and (is_ready or "waits" not in FLAWS):
         sites.request("DELETE", f"{pods}/{name}?gracePeriodSeconds=0")
 
 
