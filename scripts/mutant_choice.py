@@ -27,6 +27,16 @@ CORE = (
     "proxy/dns",
     "proxy/services",
 )
+PERIPHERY = (
+    "controlplane/apiserver",
+    "kube",
+    "node/images",
+    "node/runtime",
+    "podling/admin",
+    "podling/cluster",
+    "podling/launcher",
+)
+"""What every cluster runs around the core. The core's parts of the API server do not count."""
 PRODUCT = ("aiokit", "controlplane", "kube", "node", "podling", "proxy")
 SIMULATIONS = {
     "tests/podling/tools/simulate/store": ("raft", "replica", "store", "wal"),
@@ -42,7 +52,12 @@ def choose(options: argparse.Namespace) -> list[Mutant]:
     if options.again:
         listed = set(re.findall(r"(?m)^\w+ (\S+):\d+: (.*)$", options.again.read_text()))
     named = options.files or sorted({name for name, _ in listed})
-    places = _changed(options.since, named or PRODUCT) if options.since else _named(named or CORE)
+    if options.since:
+        places = _changed(options.since, named or PRODUCT)
+    else:
+        places = _named(named or (PERIPHERY if options.periphery else CORE))
+    if options.periphery:
+        places = ((name, lines) for name, lines in places if package_of(name) in PERIPHERY)
     sources = [Source(name, lines) for name, lines in places if _is_written(name)]
     changes = [(source, change) for source in sources for change in source.changes]
     random.Random(options.seed).shuffle(changes)
@@ -59,13 +74,14 @@ def choose(options: argparse.Namespace) -> list[Mutant]:
 
 
 def package_of(name: str) -> str:
-    return next((each for each in CORE if name.startswith(f"{each}/")), os.path.dirname(name))
+    packages = (package for package in CORE + PERIPHERY if name.startswith(f"{package}/"))
+    return next(packages, os.path.dirname(name))
 
 
 def find_tests(mutants: list[Mutant]) -> list[str]:
     """Return the files that mirror a mutant's package or parent, simulate it, or import it."""
     packages = {package_of(each.source.name) for each in mutants}
-    folders = [f"tests/{package}/" for package in packages if "/" in package]
+    folders = [f"tests/{package}/" for package in packages if "/" in package or package == "kube"]
     folders += [f"tests/{os.path.dirname(package)}/test_" for package in packages]
     for folder, simulated in SIMULATIONS.items():
         if any(f"controlplane/{each}" in packages for each in simulated):

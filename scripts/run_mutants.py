@@ -208,6 +208,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="scripts/mutate")
     parser.add_argument("files", nargs="*")
     parser.add_argument("--since")
+    parser.add_argument("--periphery", action="store_true")
     parser.add_argument("--draw", type=int)
     parser.add_argument("--sample", type=int)
     parser.add_argument("--seed", type=int, default=0)
