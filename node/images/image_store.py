@@ -221,6 +221,7 @@ class ImageStore:
     def recover(self, say: Callable[[str], None]) -> None:
         """Remove what interrupted work has left, and check or remake the layers without a seal."""
         self._remove_unfinished()
+        self._layers.reset_root_modes()
         for entry in self._entries():
             with contextlib.suppress(OSError, InvalidImage), self.fetching():  # See `damaged`.
                 manifest = descriptors.descriptor(entry)

@@ -27,6 +27,8 @@ FOLDER_NAME: Final = 16
 of an overlay mount are limited to 4 KiB.
 """
 SEAL_FORMAT: Final = 1
+ROOT_MODE: Final = 0o755
+"""The mode of each layer's directory, and so of `/` in a container."""
 
 
 class LayerFolders:
@@ -63,7 +65,7 @@ class LayerFolders:
         self._seals.mkdir(mode=0o755, exist_ok=True)
         new = Path(tempfile.mkdtemp(prefix=".new-", dir=self._layers))
         try:
-            new.chmod(0o755)
+            new.chmod(ROOT_MODE)
             unpack(new)
             seal = _seal(new)
             # Earlier releases listed no opaque directories. Their layer may be in use, so mend it.
@@ -84,6 +86,13 @@ class LayerFolders:
             durable_files.write(self._seals / folder.name, seal, 0o644)
         finally:
             file_trees.remove_tree(new)
+
+    def reset_root_modes(self) -> None:
+        """Repair the layers to which earlier releases gave the mode of their archive's `./`."""
+        for folder in self._layers.glob("[!.]*"):
+            with contextlib.suppress(OSError):  # Another process may be removing it.
+                if stat.S_IMODE(folder.stat().st_mode) != ROOT_MODE:
+                    folder.chmod(ROOT_MODE)
 
     def collect(self, kept: Set[Path]) -> None:
         """Remove all other layers. No process may be making one."""

@@ -190,8 +190,8 @@ class _Layer:
         parent, name = self._parent_and_name(entry.name)
         path = os.path.join(parent, name.removeprefix(WHITEOUT))
         if not name:
-            self._folders[self._folder] = entry.mode, entry.mtime
-        elif name == OPAQUE:
+            return  # As in containerd: `./` has the mode of whatever directory was packed.
+        if name == OPAQUE:
             self._hide_below(parent)
         elif not name.startswith(WHITEOUT):
             self._make(path, entry, archive)

@@ -156,3 +156,17 @@ async def test_a_damaged_image_is_not_taken_for_one_that_does_not_exist(
 def test_the_seal_of_format_1_stays_valid(store, shop):
     seal = "1 fb3b3a80fe1c269f4032fc7fd163ea62060d8e23cc915bba28a5edd7338cd9f5\n"
     assert (store.folder / "seals" / shop.layers[0].name).read_text() == seal
+
+
+@pytest.mark.parametrize("mode", [0o700, 0o777])
+async def test_the_root_of_an_image_has_the_usual_mode_whatever_its_archive_says(
+    registry, store, puller, mode
+) -> None:
+    packed = image([layer({"./": None, "./shop": b""}, mode)])
+    (root,) = (await puller.pull(references.parse(registry.push("shop:1", packed)))).layers
+    assert root.stat().st_mode & 0o7777 == 0o755
+
+    root.chmod(mode)  # As earlier releases unpacked it.
+    store.recover(print)
+    assert root.stat().st_mode & 0o7777 == 0o755
+    assert store.damaged() == []
