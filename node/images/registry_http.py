@@ -33,6 +33,7 @@ NO_CONNECTION: Final = (
 )
 
 _REDIRECTS: Final = frozenset({301, 302, 303, 307, 308})
+_NO_SUCH_ROUTE: Final = frozenset({404, 405})
 
 
 class RegistryHttp:
@@ -145,20 +146,32 @@ class RegistryHttp:
     async def _request_token(
         self, challenge: Mapping[str, str], credentials: Credentials
     ) -> aiohttp.ClientResponse:
-        """Request a bearer token by Docker's token protocol; an identity token is used for OAuth
-        2.
-        """
+        """Request a bearer token by Docker's token protocol, or by OAuth 2 where that is needed."""
         realm = URL(challenge["realm"])
-        fields = {name: challenge[name] for name in ("service", "scope") if name in challenge}
-        fields.setdefault("scope", self._scope)
+        service = {"service": challenge["service"]} if "service" in challenge else {}
+        # The challenge's scopes come first, since some token servers read only one.
+        scopes = list(dict.fromkeys([*challenge.get("scope", "").split(), self._scope]))
         # A password goes nowhere in the clear, unless the registry is known to be insecure.
         if not (realm.scheme == "https" or is_local(realm.authority) or self._insecure):
             credentials = Credentials()
         if credentials.identity_token:
-            fields |= {"grant_type": "refresh_token", "client_id": "podling"}
-            fields["refresh_token"] = credentials.identity_token
-            return await self._send("POST", realm, {}, "", data=fields)
-        url = realm.update_query(fields)
+            grant = {"grant_type": "refresh_token", "refresh_token": credentials.identity_token}
+        else:
+            query_url = realm.update_query(service).update_query(scope=scopes)
+            response = await self._get_token(query_url, credentials)
+            if response.status not in _NO_SUCH_ROUTE or not credentials.username:
+                return response
+            response.release()
+            grant = {
+                "grant_type": "password",
+                "username": credentials.username,
+                "password": credentials.password,
+            }
+        form = {**service, **grant, "scope": " ".join(scopes), "client_id": "podling"}
+        return await self._send("POST", realm, {}, "", data=form)
+
+    async def _get_token(self, realm: URL, credentials: Credentials) -> aiohttp.ClientResponse:
+        url = realm
         for _ in range(MAX_REDIRECTS + 1):
             login = credentials.basic if url.origin() == realm.origin() else ""
             response = await self._send("GET", url, {}, login)

@@ -125,6 +125,47 @@ async def test_the_host_of_a_redirect_gets_a_token_of_its_own_and_no_password(
     assert {each.headers.get("Authorization") for each in other.seen} == {None, "Bearer anonymous"}
 
 
+@pytest.mark.parametrize(
+    "named", ["", "repository:base:pull", "repository:base:pull repository:shop:pull"]
+)
+async def test_a_token_covers_the_repository_and_every_scope_of_the_challenge(
+    registry, puller, named
+) -> None:
+    needed = sorted({"repository:shop:pull", *named.split()})
+
+    async def challenge(request):
+        if request.path == "/token":
+            is_enough = sorted(request.query.getall("scope")) == needed
+            return web.json_response({"token": "enough" if is_enough else "too-little"})
+        if request.headers.get("Authorization") == "Bearer enough":
+            return None
+        realm = f'Bearer realm="http://{registry.address}/token",scope="{named}"'
+        return web.Response(status=401, headers={"WWW-Authenticate": realm})
+
+    registry.intercept = challenge
+    assert (await puller.pull(push(registry))).manifest.digest == SHOP.digest
+
+
+@pytest.mark.parametrize("refusal", [404, 405])
+async def test_a_token_server_without_get_is_sent_the_password_by_post(
+    registry, puller, refusal
+) -> None:
+    login = {"grant_type": "password", "username": "ann", "password": "secret", "service": "test"}
+
+    async def only_post(request):
+        if request.path != "/token":
+            return None
+        form = dict(await request.post())
+        if login.items() <= form.items():
+            return web.json_response({"access_token": f"may {form['scope']}"})
+        return web.Response(status=refusal)
+
+    registry.user = "ann:secret"
+    registry.intercept = only_post
+    pulled = await puller.pull(push(registry), Credentials("ann", "secret"))
+    assert pulled.manifest.digest == SHOP.digest
+
+
 async def test_an_identity_token_is_exchanged_for_a_bearer_token(registry, puller) -> None:
     async def exchange(request):
         form = await request.post()
