@@ -9,8 +9,9 @@ Each line is one record. `P` marks a partial line, and `F` the final part of one
 Source: Kubernetes design proposal "CRI: Log management for container stdout and stderr streams".
 """
 
+import math
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import datetime
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +33,7 @@ class LogFilter:
     def __init__(self, options: LogOptions) -> None:
         self._timestamps = options.timestamps
         self._left = options.limit_bytes
-        self._since = b"" if options.since is None else _stamp(options.since)
+        self._since = options.since
         self._line_begins = True
 
     @property
@@ -45,7 +46,7 @@ class LogFilter:
         filtered.
         """
         stamp, tag, text = parse(record)
-        if stamp < self._since:
+        if self._since is not None and _unix_time(stamp) < self._since:
             return b""
         if self._timestamps and self._line_begins:
             text = stamp + b" " + text
@@ -74,7 +75,9 @@ def split(data: bytes) -> tuple[list[bytes], bytes]:
     return records, rest
 
 
-def _stamp(seconds: float) -> bytes:
-    """Format a Unix time as a log timestamp, which can be compared as a string."""
-    moment = datetime.fromtimestamp(seconds, UTC)
-    return f"{moment:%Y-%m-%dT%H:%M:%S}.{moment.microsecond:06d}000Z".encode()
+def _unix_time(stamp: bytes) -> float:
+    """Parse a timestamp, which containerd writes in local time. A malformed one is the oldest."""
+    try:
+        return datetime.fromisoformat(stamp.decode()).timestamp()
+    except ValueError:
+        return -math.inf

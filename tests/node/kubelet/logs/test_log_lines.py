@@ -1,4 +1,5 @@
 import io
+from datetime import datetime
 from itertools import product
 
 import pytest
@@ -30,6 +31,21 @@ def test_timestamps_stand_once_a_line() -> None:
 
 def test_older_lines_are_left_out() -> None:
     assert text(LogOptions(since=1769860801), HELLO, END) == b" line\n"
+
+
+@pytest.mark.parametrize(
+    ("stamp", "is_shown"),
+    [
+        (b"2026-01-31T07:00:02.123456789-05:00", True),
+        (b"2026-01-31T13:00:02.123456789+02:00", False),
+        (b"2026-01-31T12:00:01Z", False),
+        (b"2026-01-31T12:00:01.5Z", True),
+        (b"yesterday\xff", False),
+    ],
+)
+def test_the_age_of_a_line_does_not_depend_on_its_zone_or_digits(stamp, is_shown) -> None:
+    since = datetime.fromisoformat("2026-01-31T12:00:01.5Z").timestamp()
+    assert bool(text(LogOptions(since=since), stamp + b" stdout F hello")) == is_shown
 
 
 def test_a_limit_cuts_even_inside_a_line() -> None:
