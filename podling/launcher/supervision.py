@@ -47,6 +47,7 @@ Wants=network-online.target
 After=network-online.target time-sync.target remote-fs.target
 # Pods may use this machine's exports until they have stopped.
 After=nfs-server.service
+{mounts}
 ConditionPathExists={cluster_file}
 
 [Service]
@@ -139,7 +140,8 @@ def renew(layout: Layout, say: Callable[[str], None]) -> None:
             subprocess.check_call([*systemctl, "daemon-reload"])
         show = [*systemctl, "show", "--property=MainPID,SubState", path.name]
         state = subprocess.check_output(show, text=True).split()
-        if "SubState=running" in state and (is_old or text != before or "MainPID=0" in state):
+        runs_otherwise = text.partition("[Service]")[2] != before.partition("[Service]")[2]
+        if "SubState=running" in state and (is_old or runs_otherwise or "MainPID=0" in state):
             subprocess.check_call([*systemctl, "reload", path.name])
             # The service would stop with a supervisor that is still its main process.
             if subprocess.check_output(show, text=True).split() != state:
@@ -156,6 +158,9 @@ def renewed_unit(layout: Layout, text: str, *, is_old: bool) -> str:
     python = PYTHON.search(text)
     if python is None:
         return text
+    if "\nRequiresMountsFor=" not in text:
+        condition = "\nConditionPathExists="
+        text = text.replace(condition, f"\n{_mounts(layout)}{condition}", 1)
     if "\nExecReload=" not in text:
         text = text.replace("\nExecStop=", f"\n{_keeping(layout)}ExecStop=", 1)
     elif not is_old and os.path.exists(re.sub(r"[\\%$](.)", r"\1", python[2])):
@@ -248,10 +253,18 @@ def unit(layout: Layout, *, user: bool) -> str:
     return UNIT.format(
         podling=_command_line(command(layout)),
         keeping=_keeping(layout),
+        mounts=_mounts(layout),
         cluster_file=str(layout.cluster_file).replace("%", "%%"),
         environment="\n".join(environment),
         target="default.target" if user else "multi-user.target",
     )
+
+
+def _mounts(layout: Layout) -> str:
+    """Return the line that waits for the cluster's disk, which a boot does not do with `nofail`."""
+    # systemd follows no symbolic links here.
+    paths = dict.fromkeys([os.path.abspath(layout.root), os.path.realpath(layout.root)])
+    return f"RequiresMountsFor={' '.join(map(_quoted, paths))}"
 
 
 def _keeping(layout: Layout) -> str:

@@ -65,6 +65,19 @@ def test_a_renewed_unit_keeps_its_variables_and_a_users_edits(tmp_path, monkeypa
     assert supervision.renewed_unit(layout, earlier, is_old=False) == unit
 
 
+def test_the_service_waits_for_the_disk_that_the_cluster_is_on(tmp_path):
+    (tmp_path / "link").symlink_to("/mnt/late disk")
+    unit = supervision.unit(Layout(tmp_path / "link"), user=False)
+    assert f'\nRequiresMountsFor="{tmp_path}/link" "/mnt/late disk"\n' in unit.split("[Service]")[0]
+
+
+def test_the_unit_of_an_earlier_release_comes_to_wait_for_the_disk(tmp_path):
+    layout = Layout(tmp_path)
+    unit = supervision.unit(layout, user=False)
+    earlier = unit[: unit.index("RequiresMountsFor=")] + unit[unit.index("ConditionPathExists=") :]
+    assert supervision.renewed_unit(layout, earlier, is_old=False) == unit
+
+
 def test_a_unit_keeps_another_python_unless_that_is_outdated_or_gone(tmp_path):
     layout = Layout(tmp_path)
     unit = supervision.unit(layout, user=False)
