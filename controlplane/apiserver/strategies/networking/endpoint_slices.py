@@ -109,6 +109,11 @@ class EndpointSliceStrategy(BaseStrategy):
             texts = names.dns_subdomain_errors(address.removesuffix("."))
             if not texts and "." not in address.removesuffix("."):
                 texts = ["should be a domain with at least two segments separated by dots"]
+            if not texts:
+                labels = address.removesuffix(".").split(".")
+                return recent(
+                    error for label in labels for error in values_validation.dns_label(label, path)
+                )
             return [FieldError.invalid(path, address, text) for text in texts]
         parsed = ip_validation.parse_address(address)
         if parsed is not None and type_ != f"IPv{parsed.version}":
