@@ -14,6 +14,7 @@ LEFT_OUT = """
     controlplane/apiserver/rest controlplane/apiserver/server_leases controlplane/apiserver/storage
     controlplane/apiserver/test_every_kind.py controlplane/apiserver/test_heavy_requests.py
     controlplane/apiserver/test_kubectl.py controlplane/apiserver/test_readiness.py
+    controlplane/apiserver/test_recorded_answers.py
     controlplane/apiserver/watch_cache controlplane/controllers controlplane/raft/test_simulation.py
     controlplane/raft/exhaustive controlplane/replica controlplane/store/etcd controlplane/wal
     kube/cel/test_program.py kube/client kube/test_real_api_server.py kube/test_stopped_server.py

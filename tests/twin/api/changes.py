@@ -34,6 +34,21 @@ BY_TYPE: dict[str, list[Any]] = {
     "array": [[]],
 }
 """The first three values are empty, valid and invalid. Only they are tried everywhere."""
+UNUSUAL: dict[str, list[Any]] = {
+    "string": [
+        "b-" + "a" * 61,
+        "1-b.c." + "a" * 247,
+        "B_c.1",
+        "a-1.example.org/B_c.1",
+        "b:\u00e9 c",
+    ],
+    "integer": [100, 65535],
+    "IntOrString": [65535, "15-letters-long"],
+}
+"""Values that use all the freedom of a format, so that a rule that is too strict refuses them.
+
+The strings are a DNS label, a DNS subdomain, a label's value, a label's key, and a path segment.
+"""
 BY_LOOK = {
     r"192\.0\.2\.\d+": ["0.0.0.0", "224.0.0.1", "fe80::1", "2001:db8::1", "192.0.2"],
     r"192\.0\.2\.\d+/\d+": ["192.0.2.1", "0.0.0.0/0", "2001:db8::/64", "192.0.2.0/33"],
@@ -51,6 +66,7 @@ BY_LOOK = {
 }
 """Further strings, by the pattern of the one that they replace."""
 KEYS = ["other", "Bad Key!", "", "example.com/other", "kubernetes.io/other", "a" * 64, ".."]
+KEYS += ["B_c.1", "a-1.example.org/B_c.1"]
 METADATA = [
     ("deletionTimestamp", "2001-02-03T04:05:06Z"),
     ("finalizers", ["other"]),
@@ -174,7 +190,9 @@ class Walker:
         if isinstance(present, list) and present:
             return [[], [*present, present[0]], present[::-1]]
         values = BY_TYPE.get(name) or BY_TYPE.get(schema.get("type", ""), [{}, "other"])
-        return values if present != REMOVED and self._mode == "create" else values[:3]
+        if present == REMOVED or self._mode != "create":
+            values = values[:3]
+        return values if self._mode == "update" else values + UNUSUAL.get(name, [])
 
 
 def _alike(value: Any) -> Iterator[str]:

@@ -7,6 +7,7 @@ EXCUSES = {
     "Upstream reports an internal error": (
         r": 500 '(resource name may not|duplicate nodePort).* / 422"
     ),
+    "Upstream fails to look up a name with a slash": r": 500 'invalid resource name.* / 403",
     "Admission refuses there what validation refuses here": (
         r"(preemptionPolicy|overhead) = .*: 403 .* / 422"
     ),

@@ -27,6 +27,12 @@ class Response(NamedTuple):
     body: Object
     warnings: list[str]
 
+    @property
+    def blamed(self) -> set[str]:
+        """The fields that a refusal lists as its causes."""
+        causes = self.body.get("details", {}).get("causes", ())
+        return {cause["field"] for cause in causes if cause.get("field")}
+
     def outcome(self) -> Object:
         """Return what is compared of the whole response, including the wording of a refusal."""
         body = self.body
@@ -51,6 +57,8 @@ async def send(side: Side, method: str, url: str, body: Any = None, media: str =
 
 def differences(real: Any, ours: Any, ignored: Collection[str] = ()) -> list[str]:
     """Return a line "PATH: REAL / OURS" for each difference outside the `ignored` fields."""
+    if real == ours:
+        return []
     found = unequal(comparable(real, ignored), comparable(ours, ignored))
     return [f"{path}: {first!r} / {second!r}" for path, first, second in found]
 

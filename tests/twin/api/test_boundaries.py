@@ -1,4 +1,7 @@
-"""Validation and defaults agree with kube-apiserver's, field by field."""
+"""Validation and defaults agree with kube-apiserver's, field by field, in a real cluster.
+
+CI replays the recorded answers instead.
+"""
 
 import os
 import re
@@ -10,7 +13,7 @@ from tests.twin import sides
 from tests.twin.api.boundaries import Boundaries, specimens
 from tests.twin.api.excuses import excuse
 
-pytestmark = [pytest.mark.ci_root, *sides.MARKS]
+pytestmark = [pytest.mark.release, *sides.MARKS]
 
 
 async def test_boundary_values_get_the_same_responses() -> None:
