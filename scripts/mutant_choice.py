@@ -6,7 +6,7 @@ import random
 import re
 import subprocess
 import sys
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Container, Iterator
 from pathlib import Path
 
@@ -43,14 +43,27 @@ SIMULATIONS = {
     "tests/podling/tools/simulate/cluster": ("controllers", "scheduler"),
 }
 """The tests that run packages of the control plane without importing them."""
+COMMAND_TESTS = (
+    "tests/podling/cli/",
+    "tests/e2e/test_backups.py",
+    "tests/e2e/test_chaos.py",
+    "tests/e2e/test_cluster_life.py",
+    "tests/e2e/test_default_cluster.py",
+    "tests/e2e/test_first_minutes.py",
+    "tests/e2e/test_identity.py",
+    "tests/e2e/test_images.py",
+    "tests/e2e/test_secrets.py",
+)
+"""The tests that reach the launcher, `podling/cluster` and `podling/admin` through commands."""
 ALL_LINES = range(sys.maxsize)
 
 
 def choose(options: argparse.Namespace) -> list[Mutant]:
     """Return the mutants in the order of their files and lines. Each has the same chance."""
-    listed = set()
-    if options.again:
-        listed = set(re.findall(r"(?m)^\w+ (\S+):\d+: (.*)$", options.again.read_text()))
+    listed: dict[tuple[str, str], set[int]] = defaultdict(set)
+    report = options.again.read_text() if options.again else ""
+    for name, line, description in re.findall(r"(?m)^\w+ (\S+):(\d+): (.*)$", report):
+        listed[name, description].add(int(line))
     named = options.files or sorted({name for name, _ in listed})
     if options.since:
         places = _changed(options.since, named or PRODUCT)
@@ -58,6 +71,9 @@ def choose(options: argparse.Namespace) -> list[Mutant]:
         places = _named(named or (PERIPHERY if options.periphery else CORE))
     if options.periphery:
         places = ((name, lines) for name, lines in places if package_of(name) in PERIPHERY)
+    if options.again:
+        reported = {name for name, _ in listed}
+        places = ((name, lines) for name, lines in places if name in reported)
     sources = [Source(name, lines) for name, lines in places if _is_written(name)]
     changes = [(source, change) for source in sources for change in source.changes]
     random.Random(options.seed).shuffle(changes)
@@ -70,7 +86,19 @@ def choose(options: argparse.Namespace) -> list[Mutant]:
         if mutant and (not options.again or (source.name, mutant.describe()) in listed):
             chosen.append(mutant)
             counts[source] += 1
+    if options.again:
+        chosen = list(_nearest(chosen, listed))
     return sorted(chosen, key=lambda each: (each.source.name, each.line))
+
+
+def _nearest(mutants: list[Mutant], listed: dict[tuple[str, str], set[int]]) -> Iterator[Mutant]:
+    """Of equal mutants in a file, yield those nearest to the listed lines, which may have moved."""
+    equals = defaultdict(list)
+    for mutant in mutants:
+        equals[mutant.source.name, mutant.describe()].append(mutant)
+    for key, candidates in equals.items():
+        for line in listed[key]:
+            yield min(candidates, key=lambda mutant: abs(mutant.line - line))
 
 
 def package_of(name: str) -> str:
@@ -86,17 +114,21 @@ def find_tests(mutants: list[Mutant]) -> list[str]:
     for folder, simulated in SIMULATIONS.items():
         if any(f"controlplane/{each}" in packages for each in simulated):
             folders.append(folder)
+    if not packages.isdisjoint({"podling/admin", "podling/cluster", "podling/launcher"}):
+        folders += COMMAND_TESTS
     modules = {each.source.module_name.rpartition(".") for each in mutants}
     imports = re.compile(
         "|".join(
             rf"from {parent}(\.| import [(\s]*(\w+,\s+)*){name}\b" for parent, _, name in modules
         )
     )
-    files = (file for top in PRODUCT for file in sorted(Path("tests", top).rglob("test_*.py")))
+    tops = (*PRODUCT, "e2e")
+    files = (file for top in tops for file in sorted(Path("tests", top).rglob("test_*.py")))
     return [
         str(file)
         for file in files
-        if str(file).startswith(tuple(folders)) or imports.search(file.read_text())
+        if str(file).startswith(tuple(folders))
+        or (file.parts[1] in PRODUCT and imports.search(file.read_text()))
     ]
 
 

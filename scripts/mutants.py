@@ -149,6 +149,11 @@ class Source:
 
     def watch(self, statements: set[int], reached: set[tuple[str, int]]) -> None:
         """Have these statements add themselves to `reached`. Tracing would slow all code down."""
+        self.module._reach = lambda line: reached.add((self.name, line))
+        self._replace(self.with_probes(statements))
+
+    def with_probes(self, statements: set[int]) -> ast.Module:
+        """Return the program with a call of `_reach` before each of these statements."""
 
         class Probes(ast.NodeTransformer):
             def visit(self, node):
@@ -157,8 +162,7 @@ class Source:
                     return node
                 return [*ast.parse(f"_reach({node.lineno})").body, node]
 
-        self.module._reach = lambda line: reached.add((self.name, line))
-        self._replace(Probes().visit(ast.parse(self.text)))
+        return Probes().visit(ast.parse(self.text))
 
     def plant(self, mutant: Mutant) -> None:
         if mutant.constant:

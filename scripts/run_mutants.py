@@ -9,7 +9,6 @@ import argparse
 import contextlib
 import gc
 import importlib
-import itertools
 import os
 import pickle
 import resource
@@ -25,8 +24,9 @@ from pathlib import Path
 from types import FunctionType
 
 import mutant_choice
+import mutant_processes
 import pytest
-from mutants import Mutant
+from mutants import Mutant, Source
 
 MEMORY_BYTES = 4 << 30
 
@@ -80,6 +80,19 @@ class Mutation:
         self.pid = os.getpid()
         self.output = os.fdopen(os.dup(1), "w", buffering=1)
         self.kills: Counter[int] = Counter()
+        self.statements: dict[Source, set[int]] = defaultdict(set)
+        for mutant in mutants:
+            self.statements[mutant.source] |= mutant.statements
+        self.marks = {
+            source: mutant_processes.Marks(source, statements)
+            for source, statements in self.statements.items()
+            if options.processes
+        }
+
+    def in_processes(self, texts: dict[Source, str]) -> contextlib.AbstractContextManager:
+        if not self.options.processes:
+            return contextlib.nullcontext()
+        return mutant_processes.rewritten(texts)
 
     def say(self, line: str) -> None:
         self.output.write(line + "\n")
@@ -105,7 +118,8 @@ class Mutation:
         self.load_sources()
         tests: list[Test] = []
         while len(tests) < len(self.items):
-            passed, ran = in_fork(partial(self.trace, len(tests)))
+            with self.in_processes({source: marks.text for source, marks in self.marks.items()}):
+                passed, ran = in_fork(partial(self.trace, len(tests)))
             tests += ran
             if not passed:
                 self.say(
@@ -135,13 +149,14 @@ class Mutation:
 
     def trace(self, first: int, note: Callable[[Test], None]) -> None:
         lines: set[tuple[str, int]] = set()
-        for source, mutants in itertools.groupby(self.mutants, lambda each: each.source):
-            source.watch({line for each in mutants for line in each.statements}, lines)
+        for source, statements in self.statements.items():
+            source.watch(statements, lines)
         for index in range(first, len(self.items)):
             lines.clear()
             cpu = time.process_time()
             wall = time.perf_counter()
             self.run(index)
+            lines.update(*(marks.take() for marks in self.marks.values()))
             note(Test(index, lines, time.process_time() - cpu, time.perf_counter() - wall))
 
     def mutate(self, tests: list[Test]) -> None:
@@ -195,7 +210,8 @@ class Mutation:
 
         if not tests:
             return "unreached"
-        passed, started = in_fork(work)
+        with self.in_processes({mutant.source: mutant.text}):
+            passed, started = in_fork(work)
         if not (started or mutant.constant):
             return "invalid"
         if passed:
@@ -215,15 +231,22 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=float("inf"))
     parser.add_argument("--again", type=Path)
     parser.add_argument("--warm", action="store_true")
+    parser.add_argument("--processes", action="store_true")
+    parser.add_argument("--tiers", default="first_tier")
     split = [*sys.argv, "--"].index("--")
     options = parser.parse_intermixed_args(sys.argv[1:split])
+    if options.processes:
+        mutant_processes.check_isolation()
     gc.disable()  # Collections would take a large part of the time for parsing.
     mutants = mutant_choice.choose(options)
     gc.enable()
     gc.collect()
     if not mutants:
         parser.exit(0, "There is nothing to mutate.\n")
-    tests = sys.argv[split + 1 :] or ["--tiers=first_tier", *mutant_choice.find_tests(mutants)]
+    tests = sys.argv[split + 1 :] or [
+        f"--tiers={options.tiers}",
+        *mutant_choice.find_tests(mutants),
+    ]
     quiet = ["-qq", "--timeout=0", "-p", "no:cacheprovider", "-o", "console_output_style=classic"]
     # pytest would rewrite each function that has an `assert`, and `plant` would not find it.
     return pytest.main([*quiet, "--assert=plain", *tests], plugins=[Mutation(options, mutants)])
