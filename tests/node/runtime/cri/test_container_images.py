@@ -60,7 +60,7 @@ async def test_a_container_runs_what_its_image_says(
     assert node.log().endswith("blue\nhello blue\n")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_container_keeps_its_image_and_nothing_is_left_of_it(
     node: Node, registry: TestRegistry, shop: MadeImage
 ) -> None:
@@ -79,14 +79,14 @@ async def test_a_container_keeps_its_image_and_nothing_is_left_of_it(
     assert (await node.status(running)).exit_code == 7
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_an_image_that_is_not_there_is_an_error(node: Node, registry: TestRegistry) -> None:
     with pytest.raises(grpc.aio.AioRpcError, match=r"not found.*podling image map") as caught:
         await pull(node, f"{registry.address}/gone:1")
     assert caught.value.code() is grpc.StatusCode.NOT_FOUND
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_without_a_registry_a_command_runs_on_the_node(node: Node) -> None:
     await pull(node, "127.0.0.1:1/earlier:1")
     name = "127.0.0.1:1/shop:1"
@@ -102,7 +102,7 @@ async def test_without_a_registry_a_command_runs_on_the_node(node: Node) -> None
         await node.run(name="other", image=spec)
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_the_digest_of_an_index_names_an_image_and_moves_no_tag(
     node: Node, registry: TestRegistry, shop: MadeImage
 ) -> None:
@@ -113,7 +113,7 @@ async def test_the_digest_of_an_index_names_an_image_and_moves_no_tag(
     assert await found(node, name) is None
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_no_container_is_created_that_could_not_be_stopped(
     node: Node, registry: TestRegistry
 ) -> None:
@@ -123,7 +123,7 @@ async def test_no_container_is_created_that_could_not_be_stopped(
         await node.create(await node.sandbox(), "sh", image=cri.ImageSpec(image=name))
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_volume_of_the_image_keeps_its_files_and_owner_in_a_read_only_root(
     node: Node, registry: TestRegistry
 ) -> None:
@@ -158,7 +158,7 @@ async def test_a_directory_in_a_volume_of_the_image_can_be_renamed(
     assert (after, content) == (before, "seed")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_command_never_runs_on_the_node_once_the_manifest_was_found(
     node: Node, shop: MadeImage
 ) -> None:

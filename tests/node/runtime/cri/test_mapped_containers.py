@@ -36,7 +36,7 @@ async def test_the_user_of_the_image_applies_unless_the_container_has_one(node: 
     assert await output(node, await node.run(name="b", image=SPEC, linux=linux), *script) == "5:0\n"
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 @pytest.mark.parametrize("level", ["", "process"])
 async def test_a_path_stands_for_its_program_in_the_command_and_in_exec(node: Node, level) -> None:
     paths = {"/manager": [shutil.which("sleep")], "/bin2/say": ["echo", "$(WHO)"], "ask": ["echo"]}
@@ -50,7 +50,7 @@ async def test_a_path_stands_for_its_program_in_the_command_and_in_exec(node: No
     assert await output(node, container, "ask", "/manager") == "/manager\n"
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_scripts_find_the_paths_even_of_a_program_out_of_reach(node: Node, tmp_path) -> None:
     tmp_path.chmod(0o700)
     built = shutil.copy(shutil.which("echo"), tmp_path / "built")

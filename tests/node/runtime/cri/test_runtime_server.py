@@ -50,7 +50,30 @@ async def test_it_says_who_it_is_and_what_it_can_do(node: Node) -> None:
     assert json.loads(status.info["capabilities"])["mount_namespace"] in ("root", "user", "none")
 
 
-@pytest.mark.release
+@pytest.mark.ci
+async def test_statuses_and_lists_repeat_what_the_kubelet_has_asked_for(node: Node) -> None:
+    """After a restart, the kubelet knows its containers only by these fields."""
+    marks = {"labels": {"a": "b"}, "annotations": {"c": "d"}}
+    asked = marks | {
+        "metadata": cri.ContainerMetadata(name="main", attempt=3),
+        "image": cri.ImageSpec(image="example.com/app:1"),
+        "stop_signal": cri.SIGUSR1,
+    }
+    sandbox = await node.sandbox(**marks)
+    status = await node.status(await node.create(sandbox, "true", **asked))
+    assert {field: getattr(status, field) for field in asked} == asked
+    request = cri.PodSandboxStatusRequest(pod_sandbox_id=sandbox)
+    sandbox_status = (await node.cri.PodSandboxStatus(request)).status
+    assert {field: getattr(sandbox_status, field) for field in marks} == marks
+
+    (listed,) = (await node.cri.ListContainers(cri.ListContainersRequest())).containers
+    (listed_sandbox,) = (await node.cri.ListPodSandbox(cri.ListPodSandboxRequest())).items
+    for brief, full in ((listed, status), (listed_sandbox, sandbox_status)):
+        for field in set(brief.DESCRIPTOR.fields_by_name) & set(full.DESCRIPTOR.fields_by_name):
+            assert getattr(brief, field) == getattr(full, field), field
+
+
+@pytest.mark.ci_root
 async def test_a_container_runs_from_creation_to_removal(node: Node) -> None:
     sandbox = await node.sandbox(labels={"app": "web"})
     container = await node.create(
@@ -82,7 +105,7 @@ async def test_a_container_runs_from_creation_to_removal(node: Node) -> None:
     )
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 @pytest.mark.parametrize(
     ("command", "code", "reason"),
     [
@@ -98,7 +121,7 @@ async def test_ends_have_reasons(
     assert (ended.exit_code, ended.reason, ended.message) == (code, reason, "")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_command_that_cannot_run_fails_the_start_and_says_so_later_too(node: Node) -> None:
     container = await node.create(await node.sandbox(), "no-such-program")
     text = 'exec: "no-such-program": executable file not found in \\$PATH'
@@ -112,7 +135,7 @@ async def test_a_command_that_cannot_run_fails_the_start_and_says_so_later_too(n
     )
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_images_are_commands(node: Node) -> None:
     sandbox = await node.sandbox()
     mapped = await node.create(sandbox, image=cri.ImageSpec(image="shop/web:7"))
@@ -138,7 +161,7 @@ async def test_images_are_commands(node: Node) -> None:
     )
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_stopping_is_graceful_then_not_and_may_be_repeated(node: Node) -> None:
     polite = await node.run(
         "sh", "-c", "trap 'exit 9' TERM; echo set; while :; do sleep 0.01; done"
@@ -154,7 +177,7 @@ async def test_stopping_is_graceful_then_not_and_may_be_repeated(node: Node) -> 
     await node.cri.StopContainer(cri.StopContainerRequest(container_id="unknown"))
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_removing_a_sandbox_ends_and_removes_what_runs_in_it(node: Node) -> None:
     container = await node.run("sleep", "60")
     pid = await process_id(node, container)
@@ -166,7 +189,7 @@ async def test_removing_a_sandbox_ends_and_removes_what_runs_in_it(node: Node) -
     await node.cri.RemovePodSandbox(cri.RemovePodSandboxRequest(pod_sandbox_id=sandbox))
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_sandboxes_have_addresses_of_the_range(node: Node) -> None:
     first, second = await node.sandbox("a"), await node.sandbox("b")
 
@@ -185,7 +208,7 @@ async def test_sandboxes_have_addresses_of_the_range(node: Node) -> None:
     )
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_lists_are_filtered(node: Node) -> None:
     one = await node.sandbox("a", labels={"app": "x"})
     two = await node.sandbox("b", labels={"app": "y"})
@@ -204,7 +227,7 @@ async def test_lists_are_filtered(node: Node) -> None:
     assert [item.id for item in (await node.cri.ListPodSandbox(request)).items] == [one]
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_what_exists_is_not_made_twice(node: Node) -> None:
     sandbox = await node.sandbox()
     await refused(node.sandbox(), grpc.StatusCode.ALREADY_EXISTS, f"exists as {sandbox}")
@@ -217,7 +240,7 @@ async def test_what_exists_is_not_made_twice(node: Node) -> None:
     await refused(node.create("nope", "true"), grpc.StatusCode.NOT_FOUND, "sandbox nope not found")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_commands_run_inside(node: Node) -> None:
     container = await node.run("sleep", "60", envs=[cri.KeyValue(key="A", value=b"1")])
 
@@ -236,7 +259,7 @@ async def test_commands_run_inside(node: Node) -> None:
     await refused(exec_sync("true"), grpc.StatusCode.FAILED_PRECONDITION, "not running")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_usage_is_counted(node: Node) -> None:
     container = await node.run("sh", "-c", "dd if=/dev/urandom bs=20M count=1 | sleep 600")
     request = cri.ContainerStatsRequest(container_id=container)
@@ -250,7 +273,7 @@ async def test_usage_is_counted(node: Node) -> None:
     assert listed.stats[0].linux.process.process_count.value >= 1
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_pods_see_their_own_names(node: Node) -> None:
     abilities.require(abilities.PRIVATE_MOUNTS)
     dns = cri.DNSConfig(
@@ -266,7 +289,7 @@ async def test_pods_see_their_own_names(node: Node) -> None:
     )
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_volumes_and_device_files_are_seen(node: Node) -> None:
     abilities.require(abilities.PRIVATE_MOUNTS)
     (node.folder / "secret").mkdir()
@@ -329,7 +352,7 @@ async def test_the_server_restarts_without_touching_a_container(node: Node) -> N
     assert (await node.cri.PodSandboxStatus(request)).status.network.ip == "127.1.65.5"
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_lost_shim_is_said_and_its_containers_are_seen_to_have_ended(
     node: Node,
 ) -> None:
@@ -349,7 +372,7 @@ async def test_a_lost_shim_is_said_and_its_containers_are_seen_to_have_ended(
     assert await ready()
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_processes_without_a_record_are_ended(node: Node) -> None:
     await node.run("sleep", "60.9")
     await node.stop()
@@ -360,7 +383,7 @@ async def test_processes_without_a_record_are_ended(node: Node) -> None:
     await until(lambda: not list(processes.iterdir()), "the process to be ended and forgotten")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_records_that_a_loss_of_power_left_empty_do_not_stop_the_node(node: Node) -> None:
     await node.run("sleep", "60")
     await node.stop()
@@ -372,7 +395,7 @@ async def test_records_that_a_loss_of_power_left_empty_do_not_stop_the_node(node
     await node.run("sleep", "60")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 @pytest.mark.parametrize("name", ["sandbox.json", "container-*.json"])
 async def test_a_damaged_record_is_named(node: Node, name: str) -> None:
     container = await node.run("sleep", "60")
@@ -385,7 +408,7 @@ async def test_a_damaged_record_is_named(node: Node, name: str) -> None:
     assert alive(pid["process"]["pid"])
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_records_with_secrets_are_for_this_user_only(node: Node) -> None:
     await node.run("sleep", "60", envs=[cri.KeyValue(key="PASSWORD", value=b"hush")])
     for path in (node.folder / "cri.sock", *(node.folder / "runtime").rglob("*.json")):
@@ -393,7 +416,7 @@ async def test_records_with_secrets_are_for_this_user_only(node: Node) -> None:
             assert path.stat().st_mode & 0o077 == 0, path
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_containers_run_as_the_user_that_is_asked_for(node: Node) -> None:
     linux = cri.LinuxContainerConfig()
     linux.security_context.run_as_user.value = 12345
@@ -417,7 +440,7 @@ async def test_containers_run_as_the_user_that_is_asked_for(node: Node) -> None:
     await until(lambda: not alive(pid), "the end of another user's process")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_socket_left_by_a_killed_server_is_no_hindrance(node: Node) -> None:
     await node.stop()
     left = socket.socket(socket.AF_UNIX)
@@ -427,7 +450,7 @@ async def test_a_socket_left_by_a_killed_server_is_no_hindrance(node: Node) -> N
     await node.sandbox()
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_the_shim_stops_with_its_containers(node: Node, shim: ShimProcess) -> None:
     container = await node.run("sleep", "60")
     assert shim.end(signal.SIGTERM) == 0

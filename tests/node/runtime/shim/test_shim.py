@@ -42,7 +42,7 @@ async def test_an_end_gives_the_exit_code(
     assert 0 < record.started_at <= record.finished_at
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 @pytest.mark.parametrize(
     ("command", "code", "text"),
     [
@@ -62,14 +62,14 @@ async def test_a_command_that_cannot_run_says_why(
     assert (record.exit_code, record.message, record.ran) == (code, text, False)
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_missing_working_folder_is_a_failed_start(watcher: Watcher) -> None:
     with pytest.raises(ShimError, match="No such file or directory: /no/folder"):
         await watcher.client.start_process("c1", spec("true", cwd="/no/folder"))
     assert (await watcher.ended("c1")).exit_code == 128
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_the_process_gets_a_clean_frame(watcher: Watcher, folder: Path) -> None:
     script = """
 import os, signal, sys
@@ -99,7 +99,7 @@ async def start_with_trap(watcher: Watcher, folder: Path, trap: str, then: str) 
     await until(ready.exists, "the trap is set")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_signal_that_is_handled_ends_it_with_its_own_code(
     watcher: Watcher, folder: Path
 ) -> None:
@@ -108,7 +108,7 @@ async def test_a_signal_that_is_handled_ends_it_with_its_own_code(
     assert (record.exit_code, record.signal) == (3, 0)
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_what_ignores_the_signal_is_killed_after_the_grace(
     watcher: Watcher, folder: Path
 ) -> None:
@@ -121,7 +121,7 @@ async def test_what_ignores_the_signal_is_killed_after_the_grace(
     assert (await long).exit_code == 137
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_the_end_takes_grandchildren_and_daemons_along(
     watcher: Watcher, folder: Path
 ) -> None:
@@ -143,7 +143,7 @@ echo done > {folder}/all; read line < {folder}/fifo
     await until(lambda: not any(alive(pid) for pid in pids), f"the end of {pids}")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_the_end_is_told_when_everything_of_it_is_gone(
     watcher: Watcher, folder: Path
 ) -> None:
@@ -153,7 +153,7 @@ async def test_the_end_is_told_when_everything_of_it_is_gone(
     assert not alive(read_pid(folder / "other"))
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_output_becomes_log_lines_before_the_end_is_told(
     watcher: Watcher, folder: Path
 ) -> None:
@@ -173,7 +173,7 @@ def rotated_log(folder: Path) -> str:
     return text
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_big_log_is_rotated_and_loses_nothing(folder: Path) -> None:
     launched = ShimProcess(folder, log_bytes=40_000)
     assert launched.start()
@@ -202,7 +202,7 @@ done
         launched.close()
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_log_moved_away_is_reopened(watcher: Watcher, folder: Path) -> None:
     path = folder / "0.log"
     script = f"echo one; while ! [ -e {folder}/go ]; do sleep 0.01; done; echo two"
@@ -216,7 +216,7 @@ async def test_a_log_moved_away_is_reopened(watcher: Watcher, folder: Path) -> N
     assert "two" not in (folder / "old.log").read_text()
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_command_beside_gives_its_output_back(watcher: Watcher, folder: Path) -> None:
     await watcher.client.start_process("c1", spec("sleep", "60"))
     result = await watcher.client.exec(
@@ -226,7 +226,7 @@ async def test_a_command_beside_gives_its_output_back(watcher: Watcher, folder: 
     assert not result.timed_out
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_command_beside_is_killed_by_its_time_out(watcher: Watcher) -> None:
     await watcher.client.start_process("c1", spec("sleep", "60"))
     for timeout in (0.2, 2.0, 20.0):  # a busy machine needs longer to begin
@@ -240,7 +240,7 @@ async def test_a_command_beside_is_killed_by_its_time_out(watcher: Watcher) -> N
     await until(lambda: not marked(f"sleep\x0060.5{OWN}"), "the end of the command")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_command_beside_ends_with_its_caller_and_with_its_container(
     watcher: Watcher,
 ) -> None:
@@ -259,7 +259,7 @@ async def test_a_command_beside_ends_with_its_caller_and_with_its_container(
     assert (await other).exit_code == 137
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_chatty_command_is_cut_at_the_limit(watcher: Watcher) -> None:
     await watcher.client.start_process("c1", spec("sleep", "60"))
     result = await watcher.client.exec(
@@ -268,7 +268,7 @@ async def test_a_chatty_command_is_cut_at_the_limit(watcher: Watcher) -> None:
     assert (result.exit_code, len(result.stdout)) == (0, 65536)
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_calls_that_make_no_sense_are_refused(watcher: Watcher) -> None:
     await watcher.client.start_process("c1", spec("sleep", "60"))
     with pytest.raises(ShimError, match="exists already"):
@@ -285,7 +285,7 @@ async def test_calls_that_make_no_sense_are_refused(watcher: Watcher) -> None:
         await watcher.client.exec("c1", ExecSpec(("true",), BESIDE, "/"))
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_second_client_finds_everything(shim: ShimProcess, watcher: Watcher) -> None:
     await watcher.run("gone", "sh", "-c", "exit 5")
     await watcher.client.start_process("here", spec("sleep", "60"))
@@ -298,7 +298,7 @@ async def test_a_second_client_finds_everything(shim: ShimProcess, watcher: Watc
     await other.client.stop()
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_killed_shim_takes_its_containers_along(
     shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
@@ -314,7 +314,7 @@ async def test_a_killed_shim_takes_its_containers_along(
     assert not alive(daemon)
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_new_shim_remembers_what_ended_and_what_was_lost(
     shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
@@ -334,7 +334,7 @@ async def test_a_new_shim_remembers_what_ended_and_what_was_lost(
     assert (await watcher.run("new", "true")).exit_code == 0
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_recycled_process_id_is_never_hit(
     shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
@@ -349,7 +349,7 @@ async def test_a_recycled_process_id_is_never_hit(
     assert alive(os.getpid())
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_stopped_shim_lets_its_containers_finish(
     shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
@@ -361,7 +361,7 @@ async def test_a_stopped_shim_lets_its_containers_finish(
     assert (record["exit_code"], record["message"]) == (0, "")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 @pytest.mark.parametrize("content", ["{", '{"version": 1}', '{"version": 9}', "[]"])
 async def test_a_damaged_state_file_is_named(folder: Path, content: str) -> None:
     launched = ShimProcess(folder)
@@ -375,7 +375,7 @@ async def test_a_damaged_state_file_is_named(folder: Path, content: str) -> None
     assert "Traceback" not in text
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_second_shim_on_the_same_state_is_refused(
     shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
@@ -387,14 +387,14 @@ async def test_a_second_shim_on_the_same_state_is_refused(
     assert alive(record.pid)
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_its_files_are_for_this_user_only(shim: ShimProcess, watcher: Watcher) -> None:
     await watcher.run("c1", "true")
     for path in (shim.socket, *shim.state_dir.rglob("*.json")):
         assert path.stat().st_mode & 0o077 == 0, path
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_without_mounts_a_bind_is_refused_unless_it_changes_nothing(folder: Path) -> None:
     launched = ShimProcess(folder, mounts=False)
     assert launched.start()
@@ -413,7 +413,7 @@ async def test_without_mounts_a_bind_is_refused_unless_it_changes_nothing(folder
         launched.close()
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_many_at_once_all_end_with_everything_they_left(
     shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:

@@ -34,7 +34,7 @@ async def test_what_is_typed_and_printed_until_the_process_ends(node: Node) -> N
     assert sorted(node.log().splitlines()[:2]) == ["got a", "no"]
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_input_outlives_a_client_unless_it_is_for_one(node: Node) -> None:
     container = await node.run("cat", stdin=True)
     for text in (b"one\n", b"two\n"):
@@ -46,7 +46,7 @@ async def test_input_outlives_a_client_unless_it_is_for_one(node: Node) -> None:
     assert (await node.status(container)).state == cri.CONTAINER_RUNNING
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_container_with_a_terminal(node: Node) -> None:
     container = await node.run("sh", stdin=True, stdin_once=True, tty=True)
     at = await url(node, container, stdin=True, stdout=True, tty=True)

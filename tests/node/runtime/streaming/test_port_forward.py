@@ -59,7 +59,7 @@ async def test_web_socket(node: Node, protocol: str | None) -> None:
             await session.hear(3, b"cannot connect to port 1 ")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_spdy(node: Node) -> None:
     sandbox = await node.sandbox()
     async with shouting(node, sandbox) as port:
@@ -78,7 +78,7 @@ async def test_spdy(node: Node) -> None:
     assert client.heard[5].startswith(b"cannot connect to port 1 ")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_no_url_for_a_pod_that_is_stopped(node: Node) -> None:
     sandbox = await node.sandbox()
     await node.cri.StopPodSandbox(cri.StopPodSandboxRequest(pod_sandbox_id=sandbox))
@@ -97,7 +97,7 @@ while True:
 """
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_server_on_loopback_is_reached_through_its_own_pod_only(node: Node) -> None:
     own, other = await node.sandbox("own"), await node.sandbox("other")
     container = await node.create(own, sys.executable, "-c", SERVE_ON_LOOPBACK)

@@ -69,7 +69,7 @@ async def test_a_plugin_follows_and_adjusts_a_container(plugin: Plugin) -> None:
     ]  # fmt: skip
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_refusal_creates_nothing_and_a_crash_stops_nothing(plugin: Plugin) -> None:
     node, sandbox = plugin.node, await plugin.node.sandbox()
     rlimits = nri.ContainerAdjustment.FromString(b"\x3a\x00")
@@ -85,7 +85,7 @@ async def test_a_refusal_creates_nothing_and_a_crash_stops_nothing(plugin: Plugi
     await node.create(sandbox, "true")
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_plugin_changes_resources(plugin: Plugin) -> None:
     node, container = plugin.node, await plugin.node.run("sleep", "60")
 

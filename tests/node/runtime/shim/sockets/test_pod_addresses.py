@@ -94,7 +94,7 @@ def port() -> int:
     return free_ports(1)[0]
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 @pytest.mark.parametrize(
     ("host", "family"), [("", "AF_INET"), ("::", "AF_INET6"), ("localhost", "AF_INET")]
 )
@@ -110,7 +110,7 @@ async def test_pods_that_bind_everything_share_a_port(
     assert ask("127.0.0.1", port) == "", "the machine's own localhost is free"
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_localhost_is_the_pod_s_own_and_others_see_its_address(
     watcher: Watcher, port: int
 ) -> None:
@@ -129,7 +129,7 @@ async def test_localhost_is_the_pod_s_own_and_others_see_its_address(
     assert await said("a", "127.1.70.3") == "b 127.1.70.2"
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_a_sidecar_of_another_user_takes_over_only_the_pod_s_address(
     watcher: Watcher, port: int
 ) -> None:
@@ -168,7 +168,7 @@ async def test_a_guarded_low_port_needs_the_capability(watcher, guards, values, 
     assert ended.exit_code == status
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_errors_are_the_program_s_own(watcher: Watcher, port: int) -> None:
     script = f"""
 import json, os, socket
@@ -185,7 +185,7 @@ except OSError as error:
     assert json.loads(result.stdout) == 98, result.stderr
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 @pytest.mark.parametrize(
     "script",
     [
