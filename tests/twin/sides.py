@@ -56,10 +56,10 @@ class Side:
     def version(self, kind):
         return self.kinds[kind].api_version
 
-    async def request(self, method, url, body=None, media=JSON):
+    async def request(self, method, url, body=None, media=JSON, accept=JSON):
         """Return the whole response. Raises TransportError."""
         path, _, query = url.partition("?")
-        headers = {"Accept": JSON, "Content-Type": media, "User-Agent": "twin"}
+        headers = {"Accept": accept, "Content-Type": media, "User-Agent": "twin"}
         data = b"" if body is None else orjson.dumps(body)
         request = HttpRequest(method, path, dict(parse_qsl(query)), headers, data)
         return await self._transport.request(request, timeout=TIMEOUT)

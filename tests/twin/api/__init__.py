@@ -9,7 +9,7 @@
 
     python -m tests.twin.api.record              after a change to the specimens or the values
     python -m tests.twin.api.replay              prints the differences, and counts the outcomes
-    python -m tests.twin.api.replay --tolerate   accepts the fields that refusals blame now
+    python -m tests.twin.api.replay --tolerate   accepts today's wording and blamed fields
 
 Any other difference needs a line in `excuses`. To see it live, choose specimens by kind and name:
 

@@ -20,7 +20,7 @@ EXCUSES = {
     "Upstream ignores the spec in an update of a signing request": (
         r"update CertificateSigningRequest/.*: 200 .* / 422 .*Required value"
     ),
-    "Kubernetes 1.34 overlooks a second slash": r'matchAttribute = "a/b/c": 201 .* / 422',
+    "Kubernetes 1.34 overlooks a second slash": r'Attribute = "a/b/c": 201 .* / 422',
     "Later versions nominate no node for a bound pod": r": 200 .* / 422 .*already bound to a node",
     "Upstream's dry run does not check the range of node ports": (
         r"Service/.*: 20. .* / 422 .*[nN]odePort: .*(valid range|between)"
@@ -28,7 +28,21 @@ EXCUSES = {
     "Upstream checks no finalizers in a CronJob's status": (
         r"status CronJob/.*finalizers = .*: 200 .* / 422"
     ),
+    "Kubernetes 1.34 takes a negative step": r'validRange\.step = "-1": 20. .* / 422',
+    "Upstream's sum of a pod's limits overflows": r'Pod/limited, .* = "9Ei": 201 .* / 403',
+    # Only Kubernetes refuses these.
+    "Resource names in a pod's status are not compared with its spec": (
+        r"status Pod/.*(allocatedResourcesStatus|requestMappings).*: 422 .*must match .* / 200"
+    ),
+    "An empty alternative of a device or a constraint counts as absent": (
+        r'/gated, spec\.devices.*(allNodes = false|matchAttribute = ""): 422 .* / 20'
+    ),
     # Both sides accept these.
+    "A RuntimeClass removes no redundant tolerations of the pod": (
+        r"create Pod/classified, spec\.tolerations.*: spec\.tolerations: "
+    ),
+    "A fileKeyRef gets no `optional: false`": r"fileKeyRef\.optional: False / '<absent>'",
+    "Podling rounds a requested capacity to thousandths": r"capacity\.requests\.memory: '100u'",
     "Autoscalers show no generation in 1.34, not even one that the client has set": (
         r"create HorizontalPodAutoscaler/.*: metadata\.generation"
     ),

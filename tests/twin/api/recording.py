@@ -4,7 +4,7 @@ import functools
 import lzma
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, NamedTuple, Self
+from typing import Any, NamedTuple
 
 import orjson
 
@@ -13,6 +13,17 @@ from tests.twin.api.changes import REMOVED, Change
 from tests.twin.api.responses import Response, comparable, unnamed
 
 FILE = Path(__file__).with_name("recorded") / "answers.jsonl.xz"
+GATES = ",".join(
+    f"{name}=true"
+    for name in (
+        "ContainerRestartRules", "ContainerStopSignals", "DRAConsumableCapacity",
+        "DRADeviceBindingConditions", "DRADeviceTaints", "DRAExtendedResource",
+        "DRAPartitionableDevices", "EnvFiles", "HostnameOverride", "HPAConfigurableTolerance",
+        "HPAScaleToZero", "ImageVolume", "MaxUnavailableStatefulSet",
+        "MutableCSINodeAllocatableCount", "ResourceHealthStatus", "StrictIPCIDRValidation",
+    )
+)  # fmt: skip
+"""The feature gates of both servers for the specimens that are marked `gated`."""
 
 
 class Case(NamedTuple):
@@ -25,20 +36,15 @@ class Case(NamedTuple):
     status: int
     blamed: list[str]
     """The fields that a refusal lists as its causes."""
-    message: str
-    """The start of a refusal that is no failed validation."""
+    texts: list[str]
+    """The errors or warnings."""
     effects: list[Any]
     """The paths and values in which an accepted object differs from the unchanged specimen's.
 
     The first case of each mode changes nothing, and has the whole object here.
     """
-
-    @classmethod
-    def of(cls, mode: str, specimen: str, change: Change, answer: Response, usual: Object) -> Self:
-        is_accepted = answer.status < 300
-        message = "" if is_accepted or answer.status == 422 else answer.body["message"][:40]
-        effects = list(_differences(usual, answer.body, [])) if is_accepted else []
-        return cls(mode, specimen, *change, answer.status, sorted(answer.blamed), message, effects)
+    cells: list[str]
+    """The cells in which the object's row differs from the unchanged specimen's."""
 
     @property
     def change(self) -> Change:
@@ -52,7 +58,7 @@ class Case(NamedTuple):
         """Rebuild the response from the `usual` result, which is that of the unchanged specimen."""
         if not self.is_accepted:
             causes = [{"field": field} for field in self.blamed]
-            body = {"message": self.message or " ".join(self.blamed), "details": {"causes": causes}}
+            body = {"message": ", ".join(self.texts), "details": {"causes": causes}}
             return Response(self.status, body, [])
         body = usual
         for path, value in self.effects:
@@ -61,6 +67,10 @@ class Case(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.mode} {self.specimen}, {self.change}"
+
+
+def gates_of(specimen: Object) -> str:
+    return GATES if "gated" in specimen else ""
 
 
 def lasting(answer: Response, sent: Object) -> Response:
@@ -93,14 +103,15 @@ def load() -> Recording:
     return Recording(heading["version"], heading["specimens"], cases)
 
 
-def _differences(old: Any, new: Any, path: list[str | int]) -> Iterator[list[Any]]:
+def effects(old: Any, new: Any, path: list[str | int]) -> Iterator[list[Any]]:
+    """Yield the paths and values that turn `old` into `new`."""
     if old == new:
         return
     if isinstance(old, dict) and isinstance(new, dict):
         for key in old | new:
-            yield from _differences(old.get(key, REMOVED), new.get(key, REMOVED), [*path, key])
+            yield from effects(old.get(key, REMOVED), new.get(key, REMOVED), [*path, key])
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
         for index, item in enumerate(new):
-            yield from _differences(old[index], item, [*path, index])
+            yield from effects(old[index], item, [*path, index])
     else:
         yield [path, new]

@@ -2,8 +2,9 @@
 
     python -m tests.twin.api.replay [--tolerate]
 
-This replays all of them, and counts the outcomes. Refusals must blame the same fields as the real
-ones, apart from the tolerated cases. `--tolerate` makes those the ones that differ now.
+This replays all of them, and counts the outcomes. Besides verdicts and results, it compares the
+blamed fields, the errors, the warnings and the rows of `kubectl get`. Podling must keep what it has
+in common with Kubernetes there, and may come closer. `--tolerate` accepts what differs now.
 """
 
 import asyncio
@@ -28,7 +29,7 @@ from podling.kube.objects.meta import Object
 from podling.tools.simulate.api_server import ADMIN, STANDALONE
 from tests.lean_api import LeanApiServer
 from tests.twin import sides
-from tests.twin.api import recording
+from tests.twin.api import recording, texts
 from tests.twin.api.boundaries import judge
 from tests.twin.api.excuses import excuse
 from tests.twin.api.recording import Case
@@ -36,7 +37,8 @@ from tests.twin.api.responses import Response
 from tests.twin.api.stages import Stage, stages
 
 TOLERATED = recording.FILE.with_name("tolerated.json.xz")
-"""The cases in which Podling is known to blame other fields, each with those that it leaves out."""
+"""By case, the real texts that Podling lacks, and whether it blames further fields."""
+NO_OTHER_FIELD = "blames no other field"
 
 
 class Replay:
@@ -44,15 +46,16 @@ class Replay:
         self.outcomes: Counter[str] = Counter()
         self.problems: list[str] = []
         """A line "CASE: KUBERNETES / PODLING" for each difference that has no excuse."""
-        self.blaming_otherwise: dict[str, list[str]] = {}
+        self.lacking: dict[str, list[str]] = {}
         """What `TOLERATED` would have to say."""
 
     async def examine(self, specimen: str, cases: list[Case]) -> None:
         """Try cases of one specimen on a new server. They include each mode's unchanged case."""
         cases = sorted(cases, key=lambda case: bool(case.path))
         recorded = recording.load()
-        async with _server(recorded.version) as side:
-            async for stage in stages(side, recorded.specimens[specimen], is_real=False):
+        given = recorded.specimens[specimen]
+        async with _server(versions.parse(recorded.version, recording.gates_of(given))) as side:
+            async for stage in stages(side, given, is_real=False):
                 await self._walk(stage, *(case for case in cases if case.mode == stage.mode))
 
     async def _walk(self, stage: Stage, unchanged: Case, *cases: Case) -> None:
@@ -75,15 +78,22 @@ class Replay:
         self.outcomes[outcome] += 1
         lines = (f"{case}: {difference}" for difference in differences if difference not in known)
         self.problems += filterfalse(excuse, lines)
-        if real.status == ours.status and real.blamed != ours.blamed:
-            self._check_blame(str(case), real, ours)
+        if real.status == ours.status:
+            self._compare_texts(case, ours, await stage.row(sent) if case.cells else [])
         return differences
 
-    def _check_blame(self, case: str, real: Response, ours: Response) -> None:
-        left_out = real.blamed - ours.blamed
-        self.blaming_otherwise[case] = sorted(left_out.union(self.blaming_otherwise.get(case, ())))
-        if case not in _tolerated() or not left_out.issubset(_tolerated()[case]):
-            self.problems.append(f"{case}: blames {sorted(real.blamed)} / {sorted(ours.blamed)}")
+    def _compare_texts(self, case: Case, ours: Response, row: list[str]) -> None:
+        said = texts.of_answer(ours) + row
+        lacking = {*case.texts, *case.cells}.difference(said)
+        lacking |= {f"blames {field}" for field in case.blamed if field not in ours.blamed}
+        if not ours.blamed.issubset(case.blamed):
+            lacking.add(NO_OTHER_FIELD)
+        if not lacking:
+            return
+        name = str(case)
+        self.lacking[name] = sorted(lacking.union(self.lacking.get(name, ())))
+        if lost := lacking.difference(_tolerated().get(name, ())):
+            self.problems.append(f"{name}: says {sorted(lost)} / {said}")
 
 
 @functools.cache
@@ -92,11 +102,11 @@ def _tolerated() -> dict[str, list[str]]:
 
 
 @contextlib.asynccontextmanager
-async def _server(version: str) -> AsyncIterator[sides.Side]:
+async def _server(version: versions.Version) -> AsyncIterator[sides.Side]:
     """Run an API server with the settings that the real one had."""
     config = replace(
         STANDALONE,
-        kubernetes=versions.parse(version),
+        kubernetes=version,
         service_range="127.9.0.0/18",
         disabled_plugins=frozenset({"ServiceAccount", "TaintNodesByCondition"}),
     )
@@ -119,7 +129,7 @@ async def main(*, tolerate: bool) -> int:
     for outcome, count in replay.outcomes.most_common():
         print(f"{count:5} {outcome}")
     if tolerate:
-        text = orjson.dumps(replay.blaming_otherwise, option=orjson.OPT_INDENT_2)
+        text = orjson.dumps(replay.lacking, option=orjson.OPT_INDENT_2)
         TOLERATED.write_bytes(lzma.compress(text))
     return 1 if replay.problems else 0
 

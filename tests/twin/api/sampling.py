@@ -5,6 +5,7 @@ most unusual value of its field, and one that is too lax first accepts the most 
 """
 
 import functools
+import re
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Sequence
 from typing import Any
@@ -19,7 +20,10 @@ UPDATE_DEPTH = 4
 
 @functools.cache
 def telling_cases() -> dict[str, list[Case]]:
-    """Return, by specimen, one case for each way in which each field of a kind is answered."""
+    """Return, by specimen, one case for each way in which each field of a kind is answered.
+
+    Further cases are added until each error, warning and cell has appeared once.
+    """
     recorded = recording.load().cases
     everything = [case for cases in recorded.values() for case in cases]
     ordinariness = _shares_accepted(everything)
@@ -34,7 +38,24 @@ def telling_cases() -> dict[str, list[Case]]:
         else:
             case = max(cases, key=lambda case: ordinariness[repr(case.value)])
         chosen[case.specimen].append(case)
+    shown = {rule for cases in chosen.values() for case in cases for rule in _rules(case)}
+    for case in everything:
+        if not shown.issuperset(rules := _rules(case)):
+            shown.update(rules)
+            chosen[case.specimen].append(case)
     return chosen
+
+
+def _rules(case: Case) -> list[Hashable]:
+    """Return the errors, warnings and cells of an answer, without the values that they quote."""
+    kind = case.specimen.partition("/")[0]
+    said = [(kind, _without_values(text)) for text in case.texts]
+    return [*said, *((kind, case.mode, _without_values(cell)[:24]) for cell in case.cells)]
+
+
+@functools.cache
+def _without_values(text: str) -> str:
+    return re.sub(r'\{.*|"[^"]*"?|\[[^]]*\]?|-?\d[\w.]*', "", text)
 
 
 def _shares_accepted(cases: list[Case]) -> dict[str, float]:

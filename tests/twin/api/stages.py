@@ -1,17 +1,22 @@
 """Takes a specimen through its life on one server, and stops wherever variants can be tried."""
 
+import contextlib
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
+
+import orjson
 
 from podling.kube.client.transport import TransportError
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from tests.twin.api import texts
 from tests.twin.api.changes import Change, Walker
 from tests.twin.api.responses import MERGE, Response, send
 from tests.twin.sides import TIMEOUT, Side
 from tests.waiting import until
 
+TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 HUNG_UP = 599
 """Stands for a status code. A few invalid objects make kube-apiserver panic, which is a refusal."""
 WRITTEN_LAST = {"APIService": "ServiceNotFound", "CustomResourceDefinition": "InitialNamesAccepted"}
@@ -43,10 +48,21 @@ class Stage:
         walker = Walker(document["components"]["schemas"], self.specimen, self.mode)
         return list(walker.changes(self.original))
 
+    @property
+    def _dry_request(self) -> tuple[str, str]:
+        return "POST" if self.mode == "create" else "PUT", f"{self.url}?dryRun=All"
+
+    async def row(self, valid: Object) -> list[str]:
+        """Return what `kubectl get -o wide` would show of an object, if the server can say."""
+        with contextlib.suppress(TransportError):
+            response = await self.side.request(*self._dry_request, valid, accept=TABLE)
+            if response.status < 300:
+                return texts.of_table(orjson.loads(response.body))
+        return []
+
     async def dry_run(self, body: Object) -> Response:
-        method = "POST" if self.mode == "create" else "PUT"
         try:
-            return await send(self.side, method, f"{self.url}?dryRun=All", body)
+            return await send(self.side, *self._dry_request, body)
         except TransportError:
             return Response(HUNG_UP, {"message": "the server hung up"}, [])
 
@@ -55,13 +71,19 @@ async def stages(side: Side, given: Object, *, is_real: bool) -> AsyncIterator[S
     """Stop before the specimen is created, after each subresource is written, and at the end."""
     kind = side.kinds[given["kind"]]
     specimen = {"apiVersion": kind.api_version, **given}
+    specimen.pop("gated", None)
     subresources = dict(specimen.pop("subresources", {}))
     if "status" in specimen:
         subresources["status"] = {"status": specimen.pop("status")}
     group, _, version = specimen["apiVersion"].rpartition("/")
     namespace = f"{kind.kind.lower()}-{meta.name(specimen).partition('.')[0]}"
     url = Kind(group, version, kind.kind, kind.plural, kind.namespaced).path(namespace)
-    await side.must("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
+    labels = specimen.pop("namespaceLabels", {})
+    await side.create({"kind": "Namespace", "metadata": {"name": namespace, "labels": labels}})
+    for neighbor in specimen.pop("beside", ()):
+        await side.create(neighbor, namespace)
+    # Admission reads caches, and a list waits until they are current.
+    await side.must("GET", url)
     yield Stage(side, "create", url, specimen)
 
     await side.must("POST", url, specimen)

@@ -20,7 +20,7 @@ async def test_boundary_values_get_the_same_responses() -> None:
     async with sides.both_sides(controllers=False) as both:
         boundaries = Boundaries(both, share=1 if sides.EVERYTHING else 0.03)
         for name, specimen in specimens().items():
-            if re.search(os.environ.get("SPECIMENS", ""), name):
+            if re.search(os.environ.get("SPECIMENS", ""), name) and "gated" not in specimen:
                 await boundaries.examine(specimen)
 
     for reason, count in Counter(excuse(case[0]) for case in boundaries.differing).items():
