@@ -1,32 +1,52 @@
+"""A field selector finds an object by the value that a client sees in the field of that name."""
+
 import pytest
 
-from podling.controlplane.apiserver.resources import selectable_fields
-from podling.kube import kinds
-from podling.kube.kinds import Kind
-from podling.kube.objects.label_selectors import SelectorError
-from podling.kube.objects.meta import Object
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.ids import random_uuid
+from podling.controlplane.apiserver.strategies.validation.rules import value_at
+from tests.lean_api import LeanApiServer
+from tests.twin.api.boundaries import specimens
+from tests.twin.api.stages import stages
+from tests.twin.sides import Side
 
-
-def test_a_field_that_cannot_be_selected_by_is_refused() -> None:
-    fields = selectable_fields.of(kinds.POD)
-    assert fields.parse("spec.nodeName=a").requirements
-    with pytest.raises(SelectorError, match=r"field label not supported: spec\.color"):
-        fields.parse("spec.color=red")
-
-
-@pytest.mark.parametrize(
-    ("kind", "obj", "field", "expected"),
-    [
-        (kinds.POD, {"metadata": {"name": "a"}}, "metadata.name", "a"),
-        (kinds.POD, {"spec": {"hostNetwork": True}}, "spec.hostNetwork", "true"),
-        (kinds.POD, {}, "spec.nodeName", ""),
-        (kinds.NODE, {}, "spec.unschedulable", "false"),
-        (kinds.REPLICA_SET, {"status": {"replicas": 3}}, "status.replicas", "3"),
-        (kinds.EVENT, {"source": {"component": "a"}, "reportingComponent": "b"}, "source", "a"),
-        (kinds.EVENT, {"source": {}, "reportingComponent": "b"}, "source", "b"),
+SPECIMENS = specimens()
+REFERENCE = {"uid": "u1", "apiVersion": "v1", "resourceVersion": "7", "fieldPath": "spec"}
+PARTS = ("kind", "namespace", "name", *REFERENCE)
+SELECTABLE = {
+    "CertificateSigningRequest/rich": ["spec.signerName"],
+    "Event/new": ["reason", "reportingComponent"],
+    "Event/old": ["type", "source", *(f"involvedObject.{part}" for part in PARTS)],
+    "Event/grouped": [
+        "type", "reason", "reportingController", *(f"regarding.{part}" for part in PARTS),
     ],
-)
-def test_an_objects_fields_are_texts_with_their_defaults(
-    kind: Kind, obj: Object, field: str, expected: str
-) -> None:
-    assert selectable_fields.of(kind).values(obj)[field] == expected
+    "Job/complete": ["status.successful"],
+    "Namespace/rich": ["status.phase"],
+    "Node/bare": ["spec.unschedulable"],
+    "Pod/annotated": ["status.nominatedNodeName"],
+    "Pod/containers": ["spec.nodeName", "spec.restartPolicy", "status.phase", "status.podIP"],
+    "Pod/files": ["spec.schedulerName", "spec.serviceAccountName"],
+    "Pod/security": ["spec.hostNetwork"],
+    "ReplicaSet/rich": ["status.replicas"],
+    "ReplicationController/rich": ["status.replicas"],
+    "ResourceSlice/local": ["spec.nodeName", "spec.driver"],
+    "Secret/tls": ["type", "metadata.namespace"],
+    "Service/plain": ["spec.type", "spec.clusterIP"],
+}  # fmt: skip
+SHOWN_AS = {"source": "source.component", "status.successful": "status.succeeded"}
+
+
+@pytest.mark.parametrize("name", SELECTABLE)
+async def test_an_object_matches_its_own_values_and_no_others(name):
+    specimen = dict(SPECIMENS[name])
+    for reference in specimen.keys() & {"involvedObject", "regarding"}:
+        specimen[reference] = specimen[reference] | REFERENCE
+    async with LeanApiServer(system_wall_clock, random_uuid) as server:
+        side = await Side.of(server)
+        creation, *_, stored = [stage async for stage in stages(side, specimen, is_real=False)]
+        url = f"{creation.url}?fieldSelector=metadata.name={name.partition('/')[2]}"
+        for field in SELECTABLE[name]:
+            value = value_at(stored.original, SHOWN_AS.get(field, field))
+            text = "true" if value is True else value
+            assert (await side.must("GET", f"{url},{field}={text}"))["items"], field
+            assert not (await side.must("GET", f"{url},{field}!={text}"))["items"], field

@@ -296,6 +296,17 @@ def test_a_snapshot_names_the_members_as_of_its_index() -> None:
     assert node.configuration == proposed
 
 
+def test_a_snapshot_leaves_out_a_member_whose_entry_is_committed_but_not_applied() -> None:
+    node = leader()
+    node.propose_configuration(THREE, voters(1, 2, 3, 4), 1)
+    settle(node)
+    for follower in (2, 3):
+        node.step(AppendResponse(follower, 1, node.term, node.raft.log.last_index))
+
+    assert node.raft.log.committed > node.raft.log.applied
+    assert node.snapshot_point().configuration == THREE
+
+
 def test_a_member_that_has_not_learned_who_the_members_are_takes_no_snapshot() -> None:
     node = member(Configuration())
     node.step(AppendRequest(2, 1, 1, 0, 0, (Entry(1, 1, EntryKind.NOOP, b""),), 1))

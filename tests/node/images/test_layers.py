@@ -11,6 +11,7 @@ import pytest
 from podling.node.images import descriptors, layers
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.overlay import Overlay
+from tests import abilities
 from tests.node.images.made_images import Entry, layer, link
 
 
@@ -218,3 +219,16 @@ def test_user_attributes_and_the_times_of_links_are_kept(tmp_path: Path) -> None
 def test_a_fifo_is_made(tmp_path: Path) -> None:
     (folder,) = unpack(tmp_path, {"pipe": link("pipe", "", tarfile.FIFOTYPE)})
     assert (folder / "pipe").is_fifo()
+
+
+@pytest.mark.also_as_root
+@abilities.needs(abilities.CHOWN)
+def test_owners_are_kept_also_for_a_directory_that_a_higher_layer_implies(tmp_path: Path) -> None:
+    data = tarfile.TarInfo("data")
+    data.type = tarfile.DIRTYPE
+    data.mode = 0o750
+    data.uid = 101
+    data.gid = 102
+    for folder in unpack(tmp_path, {"data": data}, {"data/seed": b""}):
+        status = (folder / "data").stat()
+        assert (status.st_uid, status.st_gid, stat.S_IMODE(status.st_mode)) == (101, 102, 0o750)

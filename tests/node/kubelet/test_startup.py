@@ -15,6 +15,7 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet import hollow
 from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
 from podling.node.kubelet.server.node_api import NodeApiConfig
+from podling.tools.simulate.api_link import ApiLink
 from tests.node.kubelet.builders import pod
 from tests.node.kubelet.node_harness import condition
 from tests.node.kubelet.virtual_node import (
@@ -289,3 +290,24 @@ async def test_a_restarted_kubelet_gives_the_next_container_the_sandbox_s_name_s
     await node.start()
     first, second = (each.sandbox_config for each in node.wire.requests("CreateContainer"))
     assert first == second
+
+
+class LateServices(ApiLink):
+    """A connection on which Services take ten seconds to arrive."""
+
+    async def request(self, request, *, timeout):
+        await asyncio.sleep(10 if request.path.endswith("/services") else 0)
+        return await super().request(request, timeout=timeout)
+
+    async def stream(self, request, *, timeout):
+        await asyncio.sleep(10 if request.path.endswith("/services") else 0)
+        return await super().stream(request, timeout=timeout)
+
+
+@on_virtual_node
+async def test_a_pod_waits_for_the_list_of_services_that_its_variables_come_from(node):
+    await node.create(kinds.SERVICE, "db", spec={"ports": [{"port": 5432}]})
+    node.api = LateServices(node.api)
+    await node.run(pod(), seconds=30)
+    (created,) = node.wire.requests("CreateContainer")
+    assert "DB_SERVICE_HOST" in {variable.key for variable in created.config.envs}

@@ -194,3 +194,11 @@ def test_the_last_binding_of_a_user_goes_without_those_of_the_groups() -> None:
     authorizer = RbacAuthorizer(made)
     assert not authorizer.authorize(attributes_of(user("ann"), "list pods web/")).allowed
     assert authorizer.authorize(attributes_of(user("bob", "team"), "list pods web/")).allowed
+
+
+@pytest.mark.parametrize(("home", "is_allowed"), [("ci", True), ("web", False)])
+def test_a_role_binding_grants_to_the_account_of_the_namespace_that_it_names(home, is_allowed):
+    guest = binding("guest", "ClusterRole/reader", "ServiceAccount/ci/app", namespace="web")
+    authorizer = RbacAuthorizer(index(role("reader", READ_PODS), guest))
+    request = attributes_of(user(f"system:serviceaccount:{home}:app"), "list pods web/")
+    assert authorizer.authorize(request).allowed == is_allowed

@@ -109,6 +109,20 @@ def test_it_forks_a_fork_server_with_the_callers_environment_and_descriptors(
     os.close(read)
 
 
+def test_a_cluster_inherits_no_variable_from_the_one_that_left_the_server(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("COLOUR", "green")
+    with running(tmp_path) as (address, _), socket.socket() as listener, open(os.devnull) as tether:
+        monkeypatch.delenv("COLOUR")
+        lock = process_lock.take(tmp_path / "forkserver.lock")
+        descriptors = Descriptors(listener.fileno(), lock, tether.fileno())
+        warm_client.request_fork(address, tmp_path, descriptors)
+        os.close(lock)
+        wait_for((tmp_path / "reported").exists, 30, lambda: "the fork server")
+    assert json.loads((tmp_path / "reported").read_text())["colour"] is None
+
+
 @pytest.mark.parametrize(
     ("program", "sent", "said"),
     [
