@@ -162,6 +162,9 @@ class ServiceAddresses:
         if wanted:
             await self._check_range(wanted, new)
         if dry_run:
+            # As upstream, the placeholder is the address of the network, which no Service gets.
+            spec["clusterIP"] = wanted or str(self._range.network.network_address)
+            spec["clusterIPs"] = [spec["clusterIP"]]
             return Nothing()
         address = wanted or await self._allocate_any(new)
         mine = not wanted or await self._allocate_requested(wanted, new)

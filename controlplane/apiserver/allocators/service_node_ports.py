@@ -1,5 +1,7 @@
 """Gives the ports of NodePort and LoadBalancer Services a node port each."""
 
+from collections.abc import Iterable
+
 from podling.controlplane.apiserver.allocators.node_ports import NodePorts, PortTaken
 from podling.controlplane.apiserver.registry.write_hooks import Nothing, Reservation
 from podling.controlplane.apiserver.strategies.networking.service_validation import (
@@ -41,6 +43,12 @@ def _unallocated(service: Object) -> list[list[tuple[Object, str]]]:
     return list(places.values())
 
 
+def _assign(missing: list[list[tuple[Object, str]]], numbers: Iterable[int]) -> None:
+    for places, number in zip(missing, numbers, strict=False):
+        for holder, field in places:
+            holder[field] = number
+
+
 class ServiceNodePorts:
     """The `WriteHook` that allocates and frees the node ports of a Service."""
 
@@ -59,18 +67,18 @@ class ServiceNodePorts:
                     "provided port is not in the valid range. "
                     f"The range of valid ports is {valid[0]}-{valid[-1]}",
                 )
-        if dry_run:
-            if wanted and (taken := wanted & await self._ports.used()):
-                raise _invalid(new, min(taken), _ALLOCATED)
-            return Nothing()
         missing = _unallocated(new)
+        if dry_run:
+            used = await self._ports.used() if wanted or missing else set()
+            if taken := wanted & used:
+                raise _invalid(new, min(taken), _ALLOCATED)
+            _assign(missing, (port for port in valid if port not in used and port not in wanted))
+            return Nothing()
         try:
             drawn = await self._ports.take(wanted, len(missing))
         except PortTaken as error:
             raise _invalid(new, error.port, _ALLOCATED) from error
-        for places, number in zip(missing, drawn, strict=True):
-            for holder, field in places:
-                holder[field] = number
+        _assign(missing, drawn)
         return _Taken(self._ports, wanted | set(drawn), had - requested)
 
     async def released(self, old: Object) -> None:
