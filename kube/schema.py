@@ -172,12 +172,13 @@ def report_gated(findings: Findings) -> None:
     findings.errors = [
         error
         for error in findings.errors
-        if error.reason == TYPE_INVALID or gated.isdisjoint(_prefixes(error.field))
+        if error.reason == TYPE_INVALID or gated.isdisjoint(path_prefixes(error.field))
     ]
     findings.dropped = _dropped_texts(findings.gated)
 
 
-def _prefixes(path: str) -> list[str]:
+def path_prefixes(path: str) -> list[str]:
+    """Return the path of a field, and those of all that contain it."""
     return [path, *(path[:index] for index, character in enumerate(path) if character in ".[")]
 
 

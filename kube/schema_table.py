@@ -7,7 +7,7 @@ differ on purpose: `list_type` with `list_map_keys` for server-side apply, `patc
 
 import pkgutil
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import IntEnum
 from functools import cache
 from typing import Any
@@ -164,7 +164,14 @@ def zero_values(name: str) -> Mapping[str, Any]:
 def finder(types: Mapping[str, AnyOpenApi]) -> Find:
     """Return a lookup function like `find` that also knows these types."""
     known = {**openapi_types(), **types}
-    return cache(lambda name: _type(known, name) if name in types else find(name))
+    return cache(lambda name: _custom_type(known, name) if name in types else find(name))
+
+
+def _custom_type(types: Mapping[str, AnyOpenApi], name: str) -> Type:
+    """A custom resource is no Go struct, so none of its fields exists unless it is set."""
+    declared = _type(types, name)
+    fields = {key: replace(one, always=False) for key, one in declared.fields.items()}
+    return replace(declared, fields=fields)
 
 
 def _type(types: Mapping[str, AnyOpenApi], name: str) -> Type:

@@ -50,7 +50,8 @@ from podling.controlplane.apiserver.flow_control.fairness import Fairness
 from podling.controlplane.apiserver.metrics import ApiMetrics
 from podling.controlplane.apiserver.policy_status import PolicyStatus
 from podling.controlplane.apiserver.readiness import Readiness
-from podling.controlplane.apiserver.registry.registry import Registry, RegistryDependencies
+from podling.controlplane.apiserver.registry.dependencies import RegistryDependencies
+from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.registry.write_hooks import Hooks, InForce
 from podling.controlplane.apiserver.resources.built_in import built_in
 from podling.controlplane.apiserver.resources.catalogue import Catalogue

@@ -2,7 +2,7 @@
 
 from podling.controlplane.apiserver.access_control import PermissionObserver
 from podling.controlplane.apiserver.hook import Hook
-from podling.controlplane.apiserver.registry.registry import WriteObserver
+from podling.controlplane.apiserver.registry.dependencies import WriteObserver
 from podling.controlplane.apiserver.rest.controls import ControlPaths
 from podling.controlplane.apiserver.rest.request_handler import Interceptor, SecretObserver
 from podling.controlplane.apiserver.rest.responses import ResponseObserver

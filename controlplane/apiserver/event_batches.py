@@ -14,7 +14,8 @@ from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.admission.attributes import CREATE
 from podling.controlplane.apiserver.admission.refusal import Refusal
 from podling.controlplane.apiserver.registry import object_meta
-from podling.controlplane.apiserver.registry.registry import LeaseFor, Registry
+from podling.controlplane.apiserver.registry.dependencies import LeaseFor
+from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.request import routes
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage import encoded

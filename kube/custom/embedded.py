@@ -68,6 +68,9 @@ def _kind_errors(text: str) -> list[str]:
 
 def _metadata_violations(metadata: Any, path: str) -> Iterator[FieldError]:
     findings = schema.check(OBJECT_META, copy.deepcopy(metadata))
+    if findings.type_errors:
+        yield FieldError.type_invalid(path, metadata, findings.type_errors[0].message)
+        return
     if findings.errors:
         for error in findings.errors:
             yield replace(error, field=join(path, error.field) if error.field else path)

@@ -20,25 +20,27 @@ _META_FIELDS = frozenset({"apiVersion", "kind", "metadata"})
 class _Walk(NamedTuple):
     unknown: list[str]
     """Paths of the unknown fields found so far."""
+    in_metadata: list[str]
+    """Those in the metadata of embedded resources, which upstream reports last."""
     keep_nulls: bool = False
 
 
 def prune(node: Structural, obj: Object, *, keep_nulls: bool = False) -> list[str]:
-    """Drop unknown fields in place, and return their paths, sorted.
+    """Drop unknown fields in place, and return their paths in upstream's order.
 
     The root's apiVersion, kind and metadata are left alone. `keep_nulls` is for server-side apply,
     where a null is a value.
     """
-    walk = _Walk([], keep_nulls)
+    walk = _Walk([], [], keep_nulls)
     _prune_object(node, obj, None, walk, is_resource=True)
-    return sorted(walk.unknown)
+    return sorted(walk.unknown) + sorted(walk.in_metadata)
 
 
 def prune_value(node: Structural, value: Any) -> list[str]:
     """Like `prune`, for a value that is not a whole resource, such as a default."""
-    walk = _Walk([])
+    walk = _Walk([], [])
     _prune(node, value, None, walk)
-    return sorted(walk.unknown)
+    return sorted(walk.unknown + walk.in_metadata)
 
 
 def _prune(node: Structural | None, value: Any, path: Path, walk: _Walk) -> None:
@@ -107,7 +109,7 @@ def _prune_metadata(metadata: Any, path: Path, walk: _Walk) -> None:
     """Prune the metadata of an embedded resource to the fields of ObjectMeta."""
     if type(metadata) is dict:
         before = dotted(path)
-        walk.unknown.extend(
+        walk.in_metadata.extend(
             f"{before}.{one}" for one in schema.check(OBJECT_META, metadata).unknown
         )
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from podling.kube.cel import rule_paths
-from podling.kube.custom import structural_rules
+from podling.kube.custom import formats, structural_rules
 from podling.kube.custom.structural import OpenApi
 from podling.kube.objects.field_errors import FieldError
 
@@ -41,6 +41,15 @@ class _Place:
 def violations(schema: OpenApi, path: str) -> list[FieldError]:
     """Return the errors in a CRD version's schema."""
     return list(_schema(schema, _Place(path), is_root=True))
+
+
+def unknown_formats(schema: OpenApi, place: _Place | None = None) -> Iterator[str]:
+    """Yield the formats in a valid schema that are accepted, but check nothing."""
+    name = schema.get("format")
+    if name and not formats.is_supported(schema.get("type", ""), name):
+        yield name
+    for inner, below in _inner(schema, place or _Place(""), place is None):
+        yield from unknown_formats(inner, below)
 
 
 def _schema(schema: OpenApi, place: _Place, *, is_root: bool = False) -> Iterator[FieldError]:

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+from podling.kube.custom import go_format
 from podling.kube.objects import meta
 from podling.kube.objects.field_errors import FieldError
 from podling.kube.objects.meta import Object
@@ -89,16 +90,20 @@ def _read(obj: Object, path: str, kind: type) -> Any:
         if value is None:
             return None
         if not isinstance(value, dict):
-            raise ScaleError(f"{path} accessor error: {value!r} is no object")
+            raise _wrong_type(path, value, "map[string]interface{}")
         if step not in value:
             return None
         value = value[step]
     if type(value) is not kind:
-        wanted = "int64" if kind is int else "string"
-        raise ScaleError(
-            f"{path} accessor error: {value!r} is of the type {_go(value)}, expected {wanted}"
-        )
+        raise _wrong_type(path, value, "int64" if kind is int else "string")
     return value
+
+
+def _wrong_type(path: str, value: Any, wanted: str) -> ScaleError:
+    shown = value if isinstance(value, str) else go_format.value(value)
+    return ScaleError(
+        f"{path} accessor error: {shown} is of the type {_go(value)}, expected {wanted}"
+    )
 
 
 def _go(value: Any) -> str:

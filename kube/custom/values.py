@@ -233,8 +233,21 @@ def _check_part(node: Structural, value: Any, old: Any, path: Path, outcome: _Ou
     """Check a field or item, and discard its errors if it is unchanged."""
     before = len(outcome.errors)
     _check(node, value, old, path, outcome)
-    if len(outcome.errors) > before and old is not _ABSENT and _same(value, old):
+    if len(outcome.errors) > before and _is_unchanged(node, value, old):
         del outcome.errors[before:]
+
+
+def _is_unchanged(node: Structural | None, value: Any, old: Any) -> bool:
+    """Whether a value equals the old one, apart from the order of the items in `map` lists."""
+    if _same(value, old):
+        return True
+    if node is None or type(value) is not type(old):
+        return False
+    if type(value) is dict and value.keys() == old.keys():
+        return all(_is_unchanged(node.child(name), value[name], old[name]) for name in value)
+    if type(value) is list and len(value) == len(old):
+        return all(_is_unchanged(node.items, item, _counterpart(node, item, old)) for item in value)
+    return False
 
 
 def _counterpart(node: Structural, item: Any, old: Any) -> Any:

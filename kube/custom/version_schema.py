@@ -80,7 +80,7 @@ class VersionSchema:
                 replace(error, field=f"metadata.{error.field}".rstrip("."))
                 for error in of_metadata.errors
             ]
-            findings.unknown += [f"metadata.{path}" for path in of_metadata.unknown]
+            findings.unknown[:0] = [f"metadata.{path}" for path in of_metadata.unknown]
         return findings
 
     def restore(self, obj: Object) -> None:

@@ -9,6 +9,7 @@ them, so the bodies of such requests are parsed a second time, by a parser that 
 
 import contextlib
 import json
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import orjson
@@ -18,7 +19,7 @@ MAX_DEPTH = 200
 MAX_VALUES = 130_000
 """Most values allowed in a body, counting every type and every depth."""
 MAX_DUPLICATES = 100
-"""Most duplicate keys that are reported."""
+"""Most keys that are reported of a body with duplicates."""
 _NESTED = (dict, list)
 
 
@@ -44,7 +45,7 @@ def loads(body: bytes, *, find_duplicates: bool = True) -> tuple[Any, list[str]]
     if is_too_deep(value, body):
         raise JsonError(f"error decoding JSON: nested more than {MAX_DEPTH} levels deep")
     if find_duplicates and _may_have_duplicates(body, orjson.dumps(value)):
-        return value, _duplicates(body)
+        return value, flaws_in_order(body)
     return value, []
 
 
@@ -116,24 +117,27 @@ def _have_same_booleans(left: Any, right: Any) -> bool:
     return isinstance(left, bool) == isinstance(right, bool)
 
 
-def _duplicates(body: bytes) -> list[str]:
-    found: dict[str, None] = {}
-    _walk(json.loads(body, object_pairs_hook=_Pairs, parse_int=str, parse_float=str), "", found)
-    return [f'duplicate field "{path}"' for path in list(found)[:MAX_DUPLICATES]]
+def flaws_in_order(body: bytes, unknown: Iterable[str] = ()) -> list[str]:
+    """Return the messages for duplicate keys and the `unknown` paths, in the order of the text."""
+    pairs = json.loads(body, object_pairs_hook=_Pairs, parse_int=str, parse_float=str)
+    return list(dict.fromkeys(_flaws(pairs, "", set(unknown))))[:MAX_DUPLICATES]
 
 
-def _walk(value: Any, path: str, found: dict[str, None]) -> None:
+def _flaws(value: Any, path: str, unknown: set[str]) -> Iterator[str]:
     if isinstance(value, _Pairs):
         seen: set[str] = set()
         for key, inner in value:
             where = f"{path}.{key}" if path else key
+            if where in unknown:
+                yield f'unknown field "{where}"'
+                continue
             if key in seen:
-                found[where] = None
+                yield f'duplicate field "{where}"'
             seen.add(key)
-            _walk(inner, where, found)
+            yield from _flaws(inner, where, unknown)
     elif isinstance(value, list):
         for index, inner in enumerate(value):
-            _walk(inner, f"{path}[{index}]", found)
+            yield from _flaws(inner, f"{path}[{index}]", unknown)
 
 
 def strict_error(unknown: list[str], duplicates: list[str]) -> str:

@@ -102,12 +102,24 @@ def given(old: Object | None, new: Object, subresource: str) -> list[Object]:
         return live
 
 
+def first_mistake(entries: Iterable[Object]) -> str:
+    """Return why `given` ignores these entries, or "" if it does not."""
+    try:
+        for entry in entries:
+            _parse(entry)
+    except (ValueError, RecursionError) as error:
+        return str(error)
+    return ""
+
+
 def _parse(entry: Any) -> tuple[tuple[str, ...], Object]:
     """Return (identity, normalized entry) for an entry written by a client. Raises ValueError."""
     if type(entry) is not dict or entry.get("operation") not in (APPLY, UPDATE):
         raise ValueError("operation must be `Apply` or `Update`")
-    if not entry.get("apiVersion") or entry.get("fieldsType") != "FieldsV1":
-        raise ValueError("apiVersion and fieldsType must be given")
+    if not entry.get("apiVersion"):
+        raise ValueError("apiVersion must not be empty")
+    if entry.get("fieldsType") != "FieldsV1":
+        raise ValueError("fieldsType must be FieldsV1")
     writer = Writer(
         entry.get("manager") or "",
         entry["operation"],

@@ -37,6 +37,8 @@ class Document:
     body: bytes
     etag: str
     """The value of the ETag header, including its quotes."""
+    cache_control: str = ""
+    """The value of the Cache-Control header, if clients may keep the document."""
 
 
 class Discovery:

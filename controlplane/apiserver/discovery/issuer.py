@@ -10,6 +10,7 @@ from podling.controlplane.apiserver.discovery.discovery import Document
 
 CONFIGURATION = "/.well-known/openid-configuration"
 KEYS = "/openid/v1/jwks"
+FOR_AN_HOUR = "public, max-age=3600"
 
 
 class IssuerDocuments:
@@ -41,4 +42,4 @@ class IssuerDocuments:
 
 def _document(content: Mapping[str, Any], content_type: str) -> Document:
     body = orjson.dumps(content)
-    return Document(content_type, body, f'"{hashlib.sha256(body).hexdigest()}"')
+    return Document(content_type, body, f'"{hashlib.sha256(body).hexdigest()}"', FOR_AN_HOUR)

@@ -30,18 +30,29 @@ _KEPT = (
 )
 
 
+def check_type(kind: Kind, obj: Object) -> None:
+    """Raise errors.BadRequest if the body names another kind or API version."""
+    api_version = obj.get("apiVersion") or kind.api_version
+    kind_name = obj.get("kind") or kind.kind
+    if kind_name != kind.kind:
+        raise errors.BadRequest(
+            f"the API version and kind in the data ({api_version}, {kind_name}) do not match the "
+            f"expected ones ({kind.api_version}, {kind.kind})"
+        )
+    if api_version != kind.api_version:
+        raise errors.BadRequest(
+            f"the API version in the data ({api_version}) does not match the expected API version "
+            f"({kind.api_version})"
+        )
+
+
 def check_identity(kind: Kind, obj: Object, namespace: str, name: str = "") -> None:
     """Check that the body's kind, namespace and name match the URL. Raises errors.BadRequest.
 
     The body may omit kind and namespace, and its name is used if the URL has none. The namespace is
     removed from a cluster-scoped object.
     """
-    api_version, kind_name = obj.get("apiVersion"), obj.get("kind")
-    if (api_version or kind.api_version, kind_name or kind.kind) != (kind.api_version, kind.kind):
-        raise errors.BadRequest(
-            f"the API version and kind in the data ({api_version}, {kind_name}) do not match the "
-            f"expected ones ({kind.api_version}, {kind.kind})"
-        )
+    check_type(kind, obj)
     obj["apiVersion"], obj["kind"] = kind.api_version, kind.kind
     metadata = _metadata(obj)
     given = metadata.get("namespace") or ""
@@ -107,7 +118,9 @@ def check_version(kind: Kind, new: Object, old: Object, *, is_optional: bool) ->
         missing = FieldError.invalid(
             "metadata.resourceVersion", 0, "must be specified for an update"
         )
-        raise errors.Invalid(kind=kind, name=meta.name(old), errors=[missing])
+        raise errors.Invalid(
+            kind=None, name=meta.name(old), errors=[missing], kind_name=kind.resource
+        )
 
 
 def check_uid(kind: Kind, new: Object, old: Object) -> None:
@@ -169,7 +182,7 @@ def check_no_uid(kind: Kind, obj: Object) -> None:
         raise errors.Conflict(kind=kind, name=meta.name(obj), message=text)
 
 
-def deduplicate_owners(obj: Object) -> list[str]:
+def deduplicate_owners(obj: Object, *, is_mutated: bool = False) -> list[str]:
     """Drop exact duplicates among the owner references; returns the warnings for the client."""
     owners = obj["metadata"].get("ownerReferences") or ()
     if len(owners) < 2:
@@ -183,8 +196,12 @@ def deduplicate_owners(obj: Object) -> list[str]:
     if not dropped:
         return []
     obj["metadata"]["ownerReferences"] = list(unique.values())
-    text = ".metadata.ownerReferences contains duplicate entries; duplicate UID(s) observed: "
-    return [text + ", ".join(dropped)]
+    when = " after mutating admission happens" if is_mutated else ""
+    return [
+        f".metadata.ownerReferences contains duplicate entries{when}; API server dedups owner "
+        "references in 1.20+, and may reject such requests as early as 1.24; please fix your "
+        f"requests; duplicate UID(s) observed: {', '.join(dropped)}"
+    ]
 
 
 def finalizer_errors(new: Object, old: Object) -> list[FieldError]:

@@ -4,6 +4,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
+from podling.controlplane.apiserver.request.field_validation import Source
 from podling.controlplane.apiserver.request.negotiation import PatchType
 from podling.kube.encoding import strict_json
 from podling.kube.kinds import Kind
@@ -12,25 +13,40 @@ from podling.kube.objects.meta import Object
 from podling.kube.patches import json_patch, manager_entries, merge_patch, strategic_merge
 from podling.kube.patches.managed_fields import with_entries
 
-#: Server-side apply is handled separately, because it needs more than the old object.
-SUPPORTED = (PatchType.JSON_PATCH, PatchType.MERGE, PatchType.STRATEGIC_MERGE)
-
 
 class Patch(NamedTuple):
     """The body of a PATCH."""
 
     patch_type: PatchType
     value: Any
-    duplicates: list[str]
-    """Paths of fields that occur more than once."""
+    source: Source
 
 
 def decode(patch_type: PatchType, body: bytes) -> Patch:
-    """Parse the body of a PATCH. Raises errors.BadRequest."""
+    """Parse the body of a PATCH. Raises ApiError."""
     try:
-        return Patch(patch_type, *strict_json.loads(body))
+        value, flaws = strict_json.loads(body)
     except ValueError as error:
         raise errors.BadRequest(f"the patch cannot be read: {error}") from error
+    if patch_type is PatchType.JSON_PATCH and isinstance(value, list):
+        if len(value) > json_patch.MAX_OPERATIONS:
+            text = (
+                "Request entity too large: The allowed maximum operations in a JSON patch is "
+                f"{json_patch.MAX_OPERATIONS}, got {len(value)}"
+            )
+            raise errors.ApiError(text, code=413, reason=errors.RequestEntityTooLarge.REASON)
+        if (unknown := _unknown_members(value)) or flaws:
+            flaws = [f"json patch {text}" for text in strict_json.flaws_in_order(body, unknown)]
+    return Patch(patch_type, value, Source(flaws))
+
+
+def _unknown_members(operations: list[Any]) -> list[str]:
+    return [
+        f"[{index}].{name}"
+        for index, operation in enumerate(operations)
+        if isinstance(operation, dict)
+        for name in operation.keys() - {"op", "path", "from", "value"}
+    ]
 
 
 def apply(kind: Kind, patch: Patch, doc: Object, type_name: str) -> Object:

@@ -16,40 +16,30 @@ see begins with the store instead, so that the webhook is not asked twice or abo
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from random import Random
 
 import orjson
 
-from podling.aiokit.clock import WallClock
-from podling.aiokit.ids import IdSource
 from podling.controlplane.apiserver.admission.attributes import CREATE, DELETE, UPDATE, Admission
-from podling.controlplane.apiserver.admission.chain import AdmissionChain
-from podling.controlplane.apiserver.admission.plugins.resource_quota import ResourceQuota
-from podling.controlplane.apiserver.heavy_work import HeavyWork, weigh
-from podling.controlplane.apiserver.hook import Hook
+from podling.controlplane.apiserver.heavy_work import weigh
 from podling.controlplane.apiserver.registry import (
     deletion,
-    exclusive_attachments,
     object_meta,
     write_steps,
 )
 from podling.controlplane.apiserver.registry.call import Call
-from podling.controlplane.apiserver.registry.write_hooks import NoHook, WriteHook
+from podling.controlplane.apiserver.registry.dependencies import RegistryDependencies
+from podling.controlplane.apiserver.registry.store_writes import StoreWrites
 from podling.controlplane.apiserver.request.options import DeleteOptions, WriteOptions
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.interface import (
     KeyValue,
-    OutcomeUnknown,
-    Put,
-    Storage,
     WriteResult,
 )
 from podling.controlplane.apiserver.users import User
-from podling.kube.kinds import Kind
 from podling.kube.objects import errors, generated_names, meta
 from podling.kube.objects.meta import Object
 from podling.kube.patches import managed_fields
@@ -63,22 +53,11 @@ SELF = "kube-apiserver"
 NAME_ATTEMPTS = 8
 """The most names that are generated for one object with `generateName`."""
 
-_NO_HOOK = NoHook()
-
-#: Returns the store lease whose expiry deletes a written object of this kind; 0 for none.
-LeaseFor = Callable[[Kind], Awaitable[int]]
-
-#: Looks up an object in the watch cache, possibly stale and without its lease; None if absent.
-CacheLookup = Callable[[Resource, str, str], KeyValue | None]
-
 #: Computes the new object from the old one, which it may modify.
 Change = Callable[[Object], Object]
 
 #: Prepares and validates a new object in place, given the old one. Raises ApiError.
 Settle = Callable[[Object, Object], None]
-
-#: Is told the revision and the call of each write.
-WriteObserver = Callable[[int, Call], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,27 +69,6 @@ class Deleted:
     period.
     """
     gone: bool
-
-
-@dataclass(frozen=True, slots=True)
-class RegistryDependencies:
-    """The parts of the API server that the registry uses."""
-
-    storage: Storage
-    admission: AdmissionChain
-    quota: ResourceQuota
-    hooks: Mapping[Kind, WriteHook]
-    lease_for: LeaseFor
-    cached: CacheLookup
-    clock: WallClock
-    ids: IdSource
-    rng: Random
-    heavy: HeavyWork
-    values_max: int
-    """The most JSON values that a stored object may have."""
-    observer: Hook[WriteObserver]
-    marked_seconds: float = 0.0
-    """The pause between marking an object and removing it, so that caches see the mark."""
 
 
 class Registry:
@@ -129,6 +87,7 @@ class Registry:
     def __init__(self, parts: RegistryDependencies) -> None:
         self._dependencies = parts
         self._storage = parts.storage
+        self._writes = StoreWrites(parts)
         self._heavy = parts.heavy
         self._admission = parts.admission
         self._observer = parts.observer
@@ -160,6 +119,9 @@ class Registry:
     async def create(self, resource: Resource, namespace: str, obj: Object, call: Call) -> Object:
         """Store a new object. `obj` is modified, so the caller must not reuse it."""
         object_meta.check_identity(resource.kind, obj, namespace)
+        if resource.versions is not None and "create" not in resource.verbs:
+            text = "create not allowed while custom resource definition is terminating"
+            raise errors.Forbidden(kind=resource.kind, name=meta.name(obj), message=text)
         if meta.name(obj) or not obj["metadata"].get("generateName"):
             return await self._create(resource, namespace, obj, call)
         template = orjson.dumps(obj)
@@ -188,6 +150,7 @@ class Registry:
             # A webhook may have changed the name, or fields that only the server may set.
             object_meta.check_identity(resource.kind, obj, namespace)
             object_meta.init_metadata(obj, uid=uid, now=call.now, dry_run=call.options.dry_run)
+            call.warn(object_meta.deduplicate_owners(obj, is_mutated=True))
             name = admission.name
             call.weight = max(call.weight, admission.weight)
         if not name:
@@ -195,7 +158,7 @@ class Registry:
         await self._heavy.run(call.weight, write_steps.finish_create, resource, obj, call)
         await self._admission.validate(admission)
         await call.announce_change()
-        result = await self._store(resource, obj, admission, call)
+        result = await self._writes.store(resource, obj, admission, call)
         if not result.succeeded:
             raise _name_taken(resource, name, result.current)
         if not call.options.dry_run:
@@ -308,6 +271,7 @@ class Registry:
         await self._admission.mutate(admission)
         if admission.is_mutated:
             object_meta.check_mutated(resource.kind, new, old)
+            call.warn(object_meta.deduplicate_owners(new, is_mutated=True))
             call.weight = max(call.weight, admission.weight)
             if settle is not None:
                 settle(new, old)
@@ -329,8 +293,10 @@ class Registry:
     ) -> WriteResult:
         """Store the new state, or remove a terminating object whose last finalizer is now gone."""
         if admission.old is not None and deletion.is_finished(resource.kind, new):
-            return await self._remove(resource, kv, admission.old, dry_run=call.options.dry_run)
-        return await self._store(resource, new, admission, call, kv)
+            return await self._writes.remove(
+                resource, kv, admission.old, dry_run=call.options.dry_run
+            )
+        return await self._writes.store(resource, new, admission, call, kv)
 
     async def delete(
         self, resource: Resource, namespace: str, name: str, options: DeleteOptions, call: Call
@@ -357,9 +323,9 @@ class Registry:
                 plan = deletion.Mark(old)  # Any write brings a custom resource up to date.
             await call.announce_change()
             if isinstance(plan, deletion.Remove):
-                result = await self._remove(resource, kv, old, dry_run=options.dry_run)
+                result = await self._writes.remove(resource, kv, old, dry_run=options.dry_run)
             else:
-                result = await self._mark(resource, kv, plan.marked, dry_run=options.dry_run)
+                result = await self._writes.mark(resource, kv, plan.marked, dry_run=options.dry_run)
             if result.succeeded:
                 self._observe(result, kv, call)
                 if isinstance(plan, deletion.Remove):
@@ -383,7 +349,7 @@ class Registry:
             return Deleted(marked, gone=False)
         if self._dependencies.marked_seconds and not dry_run:
             await asyncio.sleep(self._dependencies.marked_seconds)
-        result = await self._remove(resource, kv, marked, dry_run=dry_run)
+        result = await self._writes.remove(resource, kv, marked, dry_run=dry_run)
         if not result.succeeded:
             return Deleted(marked, gone=result.current is None)
         self._observe(result, kv, call)
@@ -406,80 +372,6 @@ class Registry:
         if not meta.is_deleting(obj):
             resource.strategy.prepare_delete(obj, call.context())
         return deletion.plan_deletion(resource.kind, obj, options, grace=grace, now=call.now)
-
-    async def _mark(
-        self, resource: Resource, kv: KeyValue, obj: Object, *, dry_run: bool
-    ) -> WriteResult:
-        weight = weigh(kv.value, waits=resource.waits)
-        value = await self._heavy.run(weight, write_steps.dump, resource, obj, kv)
-        if dry_run or value is None:
-            return WriteResult(True, kv.mod_revision, None)
-        return await self._storage.put(
-            kv.key, value, expected_revision=kv.mod_revision, lease=kv.lease
-        )
-
-    async def _remove(
-        self, resource: Resource, kv: KeyValue, old: Object, *, dry_run: bool
-    ) -> WriteResult:
-        if dry_run:
-            return WriteResult(True, kv.mod_revision, None)
-        result = await self._storage.delete(kv.key, expected_revision=kv.mod_revision)
-        if result.succeeded:
-            await self._hook(resource).released(old)
-        return result
-
-    async def _store(
-        self,
-        resource: Resource,
-        obj: Object,
-        admission: Admission,
-        call: Call,
-        kv: KeyValue | None = None,
-    ) -> WriteResult:
-        """Allocate, charge quota and store `obj` by compare-and-swap against `kv` (None to
-        create).
-        """
-        old = admission.old
-        quota = self._dependencies.quota
-        dry_run = call.options.dry_run
-        reservation = await self._hook(resource).reserve(obj, old, dry_run=dry_run)
-        key = resource.storage_key(meta.namespace(obj), meta.name(obj))
-        expected = kv.mod_revision if kv else 0
-        try:
-            weight = write_steps.coding_weight(resource, call.weight)
-            value = await self._heavy.run(
-                weight, write_steps.dump, resource, obj, kv, self._dependencies.values_max
-            )
-            if dry_run or value is None:
-                # The value is None if conversion to the stored version leaves no change.
-                # Nothing is written, so a read takes the place of the compare-and-swap.
-                await quota.check(admission)
-                current = (await self._storage.get(key)).kv
-                same = (current.mod_revision if current else 0) == expected
-                return WriteResult(same, expected, None if same else current)
-            lease = await self._dependencies.lease_for(resource.kind)
-            # A patient write may wait briefly, to share a disk sync with others.
-            patient = old is not None and resource.strategy.can_wait(obj, old)
-            put = Put(key, value, expected, lease)
-            if old is None and exclusive_attachments.applies(resource, obj):
-                result = await exclusive_attachments.create(self._storage, resource, obj, put)
-            else:
-                result = await quota.put(admission, put, patient=patient)
-        except OutcomeUnknown:
-            # The object may exist, so it keeps its addresses. `ClaimRepair` frees them if not.
-            raise
-        except Exception:
-            if not dry_run:
-                await reservation.rollback()
-            raise
-        if result.succeeded:
-            await reservation.commit()
-        else:
-            await reservation.rollback()
-        return result
-
-    def _hook(self, resource: Resource) -> WriteHook:
-        return self._dependencies.hooks.get(resource.kind, _NO_HOOK)
 
 
 def _is_settled(resource: Resource, kv: KeyValue, obj: Object) -> bool:

@@ -81,7 +81,7 @@ def finish_update(
     object_meta.keep_managers(new, entries)
     _reject_or_warn(kind, meta.name(old), wrong, call)
     if subresource not in STATUS_WRITES:  # warnings are for the author of the spec
-        call.warn(strategy.warnings(new))
+        call.warn(strategy.update_warnings(new, old))
 
 
 def _reject_or_warn(kind: Kind, name: str, found: list[FieldError], call: Call) -> None:
@@ -90,8 +90,8 @@ def _reject_or_warn(kind: Kind, name: str, found: list[FieldError], call: Call) 
         # What controllers copy from a stored object must stay in force after an upgrade.
         found = [error for error in found if not error.is_recent]
     if found:
+        call.warn([error.message for error in found if error.reason == TOLERATED])
         _raise_invalid(kind, name, [error for error in found if error.reason != TOLERATED])
-        call.warn([error.message for error in found])
 
 
 def manage(
@@ -109,6 +109,8 @@ def manage(
     # An apply and a write to /scale have worked out their ownership already.
     if call.has_managers or subresource == "binding":
         return new
+    if "metadata.managedFields" in call.emptied:  # Unlike an absent list, this clears the entries.
+        new["metadata"]["managedFields"] = []
     now = timestamps.format_time(call.now)
     reset = resource.reset().get(subresource, EMPTY)
     if call.version is not None:

@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 import orjson
 
 from podling.controlplane.apiserver.request import negotiation
+from podling.controlplane.apiserver.request.field_validation import Source
 from podling.kube import protobuf
 from podling.kube.encoding import strict_json, strict_yaml
 from podling.kube.objects import errors
@@ -21,8 +22,7 @@ class Decoded(NamedTuple):
     """A decoded body, with the duplicate fields that a parser would silently ignore."""
 
     obj: Object
-    duplicates: Sequence[str]
-    """The warnings or errors for fields that occur more than once."""
+    source: Source
     weight: int
     """An upper bound on the number of JSON values in the body."""
 
@@ -46,7 +46,9 @@ def decode(content_type: str, body: bytes, *, find_duplicates: bool = True) -> D
     written = body if media_type == negotiation.JSON else orjson.dumps(value)
     if media_type == negotiation.PROTOBUF and strict_json.has_more_values(written):
         raise errors.BadRequest(f"the body has more than {strict_json.MAX_VALUES} values")
-    return Decoded(value, duplicates, strict_json.weigh(written))
+    text = body if media_type == negotiation.JSON else b""
+    source = Source(duplicates, is_yaml=media_type == negotiation.YAML, json=text)
+    return Decoded(value, source, strict_json.weigh(written))
 
 
 def decode_optional(content_type: str, body: bytes) -> Object:

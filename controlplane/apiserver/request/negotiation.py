@@ -179,7 +179,7 @@ def _match(clause: _Clause, shapes: frozenset[Shape], offered: Iterable[str]) ->
             if shape in _WITHOUT_PROTOBUF and media_type == PROTOBUF:
                 return None
             if shape is Shape.PLAIN:
-                return Accepted(media_type)
+                return None if group or version else Accepted(media_type)
             shape_group, versions = _SHAPE_VERSIONS[shape]
             if group == shape_group and version in versions:
                 return Accepted(media_type, shape, version)

@@ -11,6 +11,7 @@ from typing import Any
 from msgspec import Struct
 
 from podling.aiokit import durations
+from podling.controlplane.apiserver.request import continue_tokens
 from podling.controlplane.apiserver.request.routes import is_true
 from podling.kube.objects import errors
 from podling.kube.objects.errors import FieldError
@@ -50,6 +51,8 @@ class DeleteOptions:
     """Delete only the object with this uid."""
     resource_version: str = ""
     """Delete the object only if it has this resourceVersion."""
+    forbids_orphans: bool = False
+    """The deprecated `orphanDependents` is false, for which an unfinished deletion answers 202."""
 
     def as_object(self) -> Object:
         """Return the grace period as a DeleteOptions object, the form that strategies read."""
@@ -98,7 +101,7 @@ def write_options(query: Mapping[str, str], kind_name: str) -> WriteOptions:
     validation = query.get("fieldValidation") or WARN
     if validation not in (STRICT, WARN, IGNORE):
         wrong.append(
-            FieldError.not_supported("fieldValidation", validation, (IGNORE, STRICT, WARN))
+            FieldError.not_supported("fieldValidation", validation, ("", IGNORE, STRICT, WARN))
         )
     manager = query.get("fieldManager", "")
     if len(manager.encode()) > FIELD_MANAGER_LENGTH_MAX:
@@ -134,6 +137,7 @@ def delete_options(query: Mapping[str, str], body: Object) -> DeleteOptions:
         propagation_policy=_propagation(given, wrong),
         uid=str(preconditions.get("uid") or ""),
         resource_version=str(preconditions.get("resourceVersion") or ""),
+        forbids_orphans=given.get("orphanDependents") is False,
     )
     _raise(wrong, "DeleteOptions")
     return options
@@ -155,8 +159,20 @@ def list_options(query: Mapping[str, str]) -> ListOptions:
     )
     version = options.resource_version
     if version and not (version.isascii() and version.isdigit()):
-        _raise([FieldError.invalid("resourceVersion", version, "must be a number")], "ListOptions")
+        if not is_true(query.get("watch")):
+            check_list(options)  # Upstream reports the other options first.
+        wrong = FieldError.invalid("resourceVersion", version, "must be a number")
+        raise errors.BadRequest(f"invalid resource version: {wrong}")
     return options
+
+
+def check_get(query: Mapping[str, str]) -> None:
+    """Validate the options of a get. Raises errors.BadRequest."""
+    if "export" in query and is_true(query["export"]):
+        text = "the export parameter, deprecated since v1.14, is no longer supported"
+        raise errors.BadRequest(text)
+    if version := query.get("resourceVersion"):
+        list_options({"resourceVersion": version})
 
 
 def timeout(query: Mapping[str, str], longest: float) -> float:
@@ -183,7 +199,7 @@ def check_list(options: ListOptions) -> None:
         if options.continue_token:
             wrong.append(_match_forbidden(_MATCH_AND_CONTINUE))
         if match not in (EXACT, NOT_OLDER_THAN):
-            wrong.append(FieldError.not_supported(_MATCH, match, (EXACT, NOT_OLDER_THAN)))
+            wrong.append(FieldError.not_supported(_MATCH, match, (EXACT, NOT_OLDER_THAN, "")))
         if match == EXACT and version == "0":
             wrong.append(_match_forbidden(f'{_MATCH} "exact" is forbidden for resourceVersion "0"'))
     if options.send_initial_events is not None:
@@ -192,6 +208,7 @@ def check_list(options: ListOptions) -> None:
         )
     _raise(wrong, "ListOptions")
     if options.continue_token and version not in ("", "0"):
+        continue_tokens.decode(options.continue_token, b"")  # A bad token is reported first.
         raise errors.BadRequest("specifying resource version is not allowed when using continue")
 
 
@@ -248,7 +265,9 @@ def _propagation(given: Mapping[str, Any], wrong: list[FieldError]) -> str:
         return ""
     if policy not in (ORPHAN, BACKGROUND, FOREGROUND):
         wrong.append(
-            FieldError.not_supported("propagationPolicy", policy, (BACKGROUND, FOREGROUND, ORPHAN))
+            FieldError.not_supported(
+                "propagationPolicy", policy, (FOREGROUND, BACKGROUND, ORPHAN, "nil")
+            )
         )
     return str(policy)
 
@@ -257,7 +276,7 @@ def _dry_run(value: Any, wrong: list[FieldError]) -> bool:
     if value in (None, ""):
         return False
     if value != "All":
-        wrong.append(FieldError.not_supported("dryRun", value, ("All",)))
+        wrong.append(FieldError.not_supported("dryRun", [value], ("All",)))
     return True
 
 

@@ -31,6 +31,7 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import conditions
 from podling.kube.objects.field_selectors import SelectableFields
 from podling.kube.objects.meta import Object
+from podling.kube.objects.versions import priority
 from podling.kube.patches.field_sets import field_set
 from podling.kube.schema import Findings
 
@@ -77,6 +78,7 @@ def _resource(crd: Object, version: Mapping[str, Any], versions: CustomVersions)
             accepted.get("singular", ""),
             tuple(accepted.get("shortNames") or ()),
             tuple(accepted.get("categories") or ()),
+            accepted.get("listKind", ""),
         ),
         verbs=_verbs(crd),
         storage_prefix=storage_prefix(kind.group, kind.plural),
@@ -91,15 +93,24 @@ def _resource(crd: Object, version: Mapping[str, Any], versions: CustomVersions)
         versions=versions,
         scaling=_scaling(kind, crd) if parts.get("scale") else BuiltInScaling(),
         patch_types=PATCH_TYPES,
-        deprecation=_deprecation(kind, version),
+        deprecation=_deprecation(kind, version, crd),
         spec_hash=hash(orjson.dumps([spec, accepted], option=orjson.OPT_SORT_KEYS)),
     )
 
 
-def _deprecation(kind: Kind, version: Mapping[str, Any]) -> str:
+def _deprecation(kind: Kind, version: Mapping[str, Any], crd: Object) -> str:
     if not version.get("deprecated"):
         return ""
-    return version.get("deprecationWarning") or f"{kind.api_version} {kind.kind} is deprecated"
+    current = [
+        other["name"]
+        for other in definition.versions(crd)
+        if other.get("served") and not other.get("deprecated")
+    ]
+    best = min([kind.version, *current], key=priority)
+    text = f"{kind.api_version} {kind.kind} is deprecated"
+    if best != kind.version:
+        text += f"; use {kind.group}/{best} {kind.kind}"
+    return version.get("deprecationWarning") or text
 
 
 def _verbs(crd: Object) -> tuple[str, ...]:

@@ -52,6 +52,8 @@ class Names:
     short: tuple[str, ...] = ()
     categories: tuple[str, ...] = ()
     """The categories that include the resource, such as `all` for `kubectl get all`."""
+    list_kind: str = ""
+    """The kind of a list, if a CRD names it."""
 
 
 #: Validates (new object, old object or None on create), both in their stored form.

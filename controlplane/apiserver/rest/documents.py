@@ -76,6 +76,8 @@ def _response(document: Document, request: ApiRequest) -> ApiResponse:
         return ApiResponse(301, content_type=document.content_type, headers={"Location": there})
     if requested_hash:
         headers["Cache-Control"] = FOR_EVER
+    elif document.cache_control:
+        headers["Cache-Control"] = document.cache_control
     if request.header("if-none-match") == document.etag:
         return ApiResponse(304, content_type=document.content_type, headers=headers)
     return ApiResponse(200, document.body, content_type=document.content_type, headers=headers)

@@ -1,11 +1,12 @@
 """Implements the API verbs: decodes a request, calls the registry, and renders the result."""
 
-from collections.abc import Callable, Sequence
+import dataclasses
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
 import orjson
-from msgspec import Struct
+from msgspec import Struct, field
 from msgspec.structs import replace
 
 from podling.aiokit.clock import WallClock
@@ -18,6 +19,7 @@ from podling.controlplane.apiserver.registry.patching import Patch
 from podling.controlplane.apiserver.registry.registry import Change, Deleted, Registry
 from podling.controlplane.apiserver.request import bodies, negotiation, routes, warning_headers
 from podling.controlplane.apiserver.request.bodies import Decoded
+from podling.controlplane.apiserver.request.field_validation import Source
 from podling.controlplane.apiserver.request.messages import (
     ApiRequest,
     ApiResponse,
@@ -27,6 +29,7 @@ from podling.controlplane.apiserver.request.negotiation import PatchType
 from podling.controlplane.apiserver.request.options import (
     DeleteOptions,
     WriteOptions,
+    check_get,
     delete_options,
     list_options,
     write_options,
@@ -36,16 +39,16 @@ from podling.controlplane.apiserver.request.structure import (
     Check,
     Undecodable,
     accept,
-    ignoring_spec,
 )
 from podling.controlplane.apiserver.resources.record import Resource
-from podling.controlplane.apiserver.rest import list_responses, rendering
+from podling.controlplane.apiserver.rest import incoming, list_responses, rendering
 from podling.controlplane.apiserver.rest.converted_watch import (
     ConvertedWatch,
     StoredFrames,
     judge_for,
 )
 from podling.controlplane.apiserver.rest.rendering import Form
+from podling.controlplane.apiserver.tables.table import check_include
 from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
 from podling.controlplane.apiserver.watch_cache.watch_streams import WatchStreams
 from podling.controlplane.apiserver.watch_cache.watchers import Caller
@@ -61,8 +64,6 @@ from podling.kube.patches.field_sets import EMPTY
 from podling.kube.patches.granular import Schema
 
 PATCH_OPTIONS = "PatchOptions.meta.k8s.io"
-SHOWN_MAX = 1000
-"""The most bytes of a patch that an error message quotes."""
 
 
 class ObjectRequest(Struct, frozen=True):
@@ -72,6 +73,8 @@ class ObjectRequest(Struct, frozen=True):
     route: Route
     resource: Resource
     form: Form
+    warnings: list[str] = field(default_factory=list)
+    """What its write has warned of so far, which is also sent with a refusal."""
 
     @property
     def kind(self) -> Kind:
@@ -94,6 +97,9 @@ class ObjectRequest(Struct, frozen=True):
     def applies(self) -> bool:
         """Whether the request is a server-side apply."""
         return negotiation.media_type(self.http.header("content-type")) == PatchType.APPLY
+
+    def checked(self, obj: Object, call: Call, source: Source) -> Object:
+        return incoming.checked(self.resource, self.route, obj, call, source)
 
 
 class RestObjects:
@@ -124,6 +130,8 @@ class RestObjects:
         """
         accepted = rendering.negotiate(http.header("accept"), route, resource)
         include = http.query.get("includeObject", "")
+        if include and accepted.shape is negotiation.Shape.TABLE:
+            check_include(include)
         return ObjectRequest(http, route, resource, Form(resource, accepted, include, self._clock))
 
     @property
@@ -149,19 +157,20 @@ class RestObjects:
     async def _read(self, request: ObjectRequest) -> bytes:
         """Read an object from the store, or from the cache if the request has a resourceVersion."""
         stored, version = request.resource.stored, request.http.query.get("resourceVersion", "")
+        check_get(request.http.query)
         if past := request.http.as_of:
             return (await self._lists.one_at(stored, request.namespace, request.name, past)).value
         if not version:
             kv = await self._registry.get(stored, request.namespace, request.name)
             return self._lists.shown(stored, kv)
-        list_options({"resourceVersion": version})
         entry = await self._lists.one(stored, request.namespace, request.name, int(version))
         return entry.value
 
     async def list(self, request: ObjectRequest) -> ApiResponse:
-        page = await self._lists.page(
-            request.resource, request.namespace, list_options(request.http.query)
-        )
+        options = list_options(request.http.query)
+        if options.resource_version == "0" and not options.continue_token:
+            options = dataclasses.replace(options, limit=0)  # Upstream has no pages of any age.
+        page = await self._lists.page(request.resource, request.namespace, options)
         weight = list_responses.piece_weight(request.form, page)
         if not request.form.is_stored:
             await self._heavy.turn().step()
@@ -208,9 +217,7 @@ class RestObjects:
         obj, change = decoded.obj, partial(_accept_again, request, call)
         # What is invalid or dropped in a new object may be fine here: the stored one decides.
         with suppress(errors.Invalid):
-            obj = await self._heavy.run(
-                call.weight, _accept, request, obj, call, decoded.duplicates
-            )
+            obj = await self._heavy.run(call.weight, request.checked, obj, call, decoded.source)
             if not call.warnings:
                 object_meta.check_identity(request.hub.kind, obj, request.namespace, request.name)
                 change = partial(_replace_with, orjson.dumps(obj))
@@ -292,7 +299,7 @@ class RestObjects:
                 live, _loads(body), resource.schema, options.field_manager, now, options.force,
                 subresource, reset,
             )  # fmt: skip
-            return _accept(request, merged, call, ())
+            return request.checked(merged, call, Source())
 
         return change
 
@@ -310,7 +317,7 @@ class RestObjects:
         weight = bodies.weigh(negotiation.YAML, body)
         decoded = await self._heavy.run(weight, bodies.decode, negotiation.YAML, body)
         call.weight, configuration = max(call.weight, decoded.weight), decoded.obj
-        _check_kind(kind, configuration)
+        object_meta.check_type(kind, configuration)
         validation = call.options.field_validation
         # Fields that no manager could own are refused, whatever `fieldValidation` says.
         named = {"apiVersion": kind.api_version, "kind": kind.kind}
@@ -318,7 +325,7 @@ class RestObjects:
         call.warn(
             accept(
                 kind, check, configuration, validation=validation,
-                duplicates=decoded.duplicates, partial=True,
+                source=decoded.source, partial=True,
             )
         )  # fmt: skip
         configuration |= named
@@ -336,12 +343,9 @@ class RestObjects:
         def change(old: Object) -> Object:
             new = patching.apply(resource.kind, patch, resource.from_hub(old), name)
             try:
-                return _accept(request, new, call, patch.duplicates)
+                return request.checked(new, call, patch.source)
             except Undecodable as error:
-                # The patch could be read; what it makes of the object is not valid.
-                shown = request.http.body[:SHOWN_MAX].decode(errors="replace")
-                wrong = FieldError.invalid("patch", shown, error.detail)
-                raise errors.Invalid(kind=None, name="", errors=[wrong]) from error
+                raise error.of_patch(request.http.body) from error
 
         return change
 
@@ -349,8 +353,7 @@ class RestObjects:
         """Decode the body of a PATCH that is not a server-side apply."""
         http = request.http
         patch_type = negotiation.patch_type(
-            http.header("content-type"),
-            [each for each in request.resource.patch_types if each in patching.SUPPORTED],
+            http.header("content-type"), request.resource.patch_types
         )
         if call.options.force:
             wrong = FieldError.forbidden("force", "may not be specified for non-apply patch")
@@ -370,7 +373,8 @@ class RestObjects:
         if deleted.gone and not request.resource.returns_deleted_object:
             headers = warning_headers.encode(call.warnings)
             return json_response(_success(request.kind, deleted), headers=headers)
-        return await self.written(request, deleted.obj, call)
+        status = 202 if options.forbids_orphans and not deleted.gone else 200
+        return await self.written(request, deleted.obj, call, status=status)
 
     async def delete_collection(self, request: ObjectRequest) -> ApiResponse:
         """Delete the objects that a list would return, and respond with that list."""
@@ -398,6 +402,7 @@ class RestObjects:
         options = write_options(request.http.query, options_kind)
         call = self._registry.call(request.http.user, options, request.http.header("user-agent"))
         call.origin = request.http, request.route
+        call.warnings = request.warnings
         call.weight = WAITS if request.resource.waits else 0
         if request.resource.conversion is not None:
             call.version = request.resource
@@ -407,7 +412,7 @@ class RestObjects:
         """Decode and check the request's object, and convert it for the registry."""
         decoded = await self.decoded(request, call)
         return await self._heavy.run(
-            call.weight, _accept, request, decoded.obj, call, decoded.duplicates
+            call.weight, request.checked, decoded.obj, call, decoded.source
         )
 
     async def decoded(self, request: ObjectRequest, call: Call) -> Decoded:
@@ -433,27 +438,10 @@ class RestObjects:
         return delete_options(request.http.query, given)
 
 
-def _accept(request: ObjectRequest, obj: Object, call: Call, duplicates: Sequence[str]) -> Object:
-    """Check an object's structure and convert it for the registry. Raises ApiError."""
-    resource, kind = request.resource, request.kind
-    _check_kind(kind, obj)
-    check: Check = partial(resource.structure.check, merged=call.has_managers)
-    if request.route.subresource == "status":
-        check = partial(ignoring_spec, check)
-    kv, validation = call.replaces, call.options.field_validation
-    stored = None if kv is None else lambda: resource.from_hub(request.hub.load(kv))
-    warnings = accept(
-        kind, check, obj, validation=validation, duplicates=duplicates, stored=stored,
-        emptied=call.emptied,
-    )  # fmt: skip
-    call.warn(warnings)
-    return resource.to_hub(obj)
-
-
 def _accept_again(request: ObjectRequest, call: Call, old: Object | None) -> Object:
     """Check the body of a PUT again, this time tolerating the errors of the stored object."""
     decoded = bodies.decode(request.http.header("content-type"), request.http.body)
-    obj = _accept(request, decoded.obj, call, decoded.duplicates)
+    obj = request.checked(decoded.obj, call, decoded.source)
     object_meta.check_identity(request.hub.kind, obj, request.namespace, request.name)
     return obj
 
@@ -465,16 +453,6 @@ def _replace_with(body: bytes, old: Object | None) -> Object:
 def _loads(body: bytes) -> Object:
     obj: Object = orjson.loads(body)
     return obj
-
-
-def _check_kind(kind: Kind, obj: Object) -> None:
-    """Reject a body of another kind, before its fields cause more confusing errors."""
-    given = (obj.get("apiVersion") or kind.api_version, obj.get("kind") or kind.kind)
-    if given != (kind.api_version, kind.kind):
-        raise errors.BadRequest(
-            f"the API version and kind in the data ({given[0]}, {given[1]}) do not match the "
-            f"expected ones ({kind.api_version}, {kind.kind})"
-        )
 
 
 def _respond(value: bytes, *, status: int = 200, warnings: list[str] | None = None) -> ApiResponse:

@@ -36,7 +36,7 @@ from podling.controlplane.apiserver.watch_cache.watchers import WatchFormat
 from podling.kube import kinds
 from podling.kube.encoding import kept_json, protobuf_encoder, watch_frames, yaml_writer
 from podling.kube.kinds import Kind
-from podling.kube.objects.errors import ApiError
+from podling.kube.objects.errors import ApiError, NotAcceptable
 from podling.kube.objects.meta import Object
 
 PIECE = 128 << 10
@@ -93,9 +93,16 @@ def negotiate(accept: str, route: Route, resource: Resource) -> Accepted:
         media_types = (JSON,) if resource.waits else (JSON, PROTOBUF)
     elif route.verb == "deletecollection" and not _has_message(resource.kind):
         media_types = (JSON, YAML)  # It answers with whole objects.
-    return negotiation.negotiate(
-        accept, shapes, media_types, has_message=_has_message(resource.kind)
-    )
+    has_message = _has_message(resource.kind)
+    try:
+        return negotiation.negotiate(accept, shapes, media_types, has_message=has_message)
+    except NotAcceptable:
+        if route.verb != "watch":
+            raise
+        # Upstream first says whether it has the format at all, and then whether it can stream it.
+        negotiation.negotiate(accept, shapes, negotiation.OBJECT_TYPES, has_message=has_message)
+        streams = [f"{media_type};stream=watch" for media_type in media_types]
+        raise NotAcceptable(accepted=streams) from None
 
 
 @lru_cache(maxsize=1024)
@@ -149,7 +156,7 @@ def render_list(form: Form, page: Page) -> Iterator[bytes]:
             pieces = _table_rows(form, values)
         case Shape.PLAIN:
             kind = form.resource.kind
-            empty = _list_head(kind.list_kind, kind.api_version, metadata)
+            empty = _plain_head(form.resource, metadata)
             shown_values = values if form.is_stored else _converted(form, values)
             pieces = _plain_items(kind, shown_values)
         case _:
@@ -162,9 +169,16 @@ def render_values(form: Form, revision: int, values: Iterable[bytes]) -> Iterato
     """Yield a plain list of objects as JSON, in chunks."""
     metadata: Object = {"resourceVersion": str(revision)}
     kind, is_stored = form.resource.kind, not form.resource.converts
-    empty = _list_head(kind.list_kind, kind.api_version, metadata)
+    empty = _plain_head(form.resource, metadata)
     shown = values if is_stored else _converted(form, values)
     return _filled_json(empty, _plain_items(kind, shown))
+
+
+def _plain_head(resource: Resource, metadata: Object) -> Object:
+    if resource.versions is not None:  # Upstream writes even an empty token for custom kinds.
+        metadata = {"continue": "", **metadata}
+    kind = resource.kind
+    return _list_head(resource.names.list_kind or kind.list_kind, kind.api_version, metadata)
 
 
 def _filled_json(empty: Object, pieces: Iterable[bytes]) -> Iterator[bytes]:

@@ -7,7 +7,7 @@ Every error becomes a `Status`. The frontend has already authenticated the calle
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -312,16 +312,19 @@ class RequestHandler:
         if body is not None and route.verb not in READING:
             http = replace(http, body=await body.read())
         request = self._objects.request(http, route, resource)
-        if not resource.is_stored:
-            response = await self._unstored[resource.kind](request)
-        elif not route.subresource:
-            response = await self._verbs[route.verb](request)
-        else:
-            if route.verb == "get" and route.subresource in streams.SUBRESOURCES:
-                # A WebSocket begins with a GET, and is allowed to those only who may also POST.
-                await self.authorize(http, replace(route, verb="create"))
-            part = resource.subresources[route.subresource]
-            response = await self._subresources.handle(request, part)
+        try:
+            if not resource.is_stored:
+                response = await self._unstored[resource.kind](request)
+            elif not route.subresource:
+                response = await self._verbs[route.verb](request)
+            else:
+                if route.verb == "get" and route.subresource in streams.SUBRESOURCES:
+                    # A WebSocket begins with a GET, and is allowed to those only who may also POST.
+                    await self.authorize(http, replace(route, verb="create"))
+                part = resource.subresources[route.subresource]
+                response = await self._subresources.handle(request, part)
+        except ApiError as error:
+            return error_response(error, filter(None, [resource.deprecation, *request.warnings]))
         if resource.deprecation:
             texts = [resource.deprecation, *warning_headers.decode(response.headers)]
             headers = {**response.headers, **warning_headers.encode(texts)}
@@ -346,11 +349,12 @@ def _as_api_error(request: ApiRequest, error: Exception) -> ApiError:
     return errors.InternalError(f"{type(error).__name__}, see the log of this server")
 
 
-def error_response(error: ApiError) -> ApiResponse:
+def error_response(error: ApiError, warnings: Iterable[str] = ()) -> ApiResponse:
     """Return an error as a Status response, with Retry-After if it has one."""
     headers = {"Retry-After": str(error.retry_after)} if error.retry_after else {}
     if isinstance(error, Refusal):
-        headers |= warning_headers.encode(error.warnings)
+        warnings = dict.fromkeys([*warnings, *error.warnings])
+    headers |= warning_headers.encode(list(warnings))
     return json_response(error.to_status(), error.code, headers)
 
 

@@ -2,7 +2,7 @@
 
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
-from podling.controlplane.apiserver.resources.record import Resource
+from podling.controlplane.apiserver.resources.record import ALL_VERBS, Resource
 from podling.kube.objects import errors
 
 
@@ -21,7 +21,7 @@ def find(catalogue: Catalogue, route: Route) -> Resource | None:
 def require(resource: Resource | None, route: Route) -> Resource:
     """The resource, if it exists and has the verb.
 
-    Raises errors.NotFound or errors.MethodNotAllowed with a generic text.
+    Raises errors.NotFound or errors.MethodNotAllowed.
     """
     if resource is None:
         raise errors.NotFound()
@@ -32,12 +32,20 @@ def require(resource: Resource | None, route: Route) -> Resource:
         # What is behind `/proxy` answers every method. Below `/watch/` the verb hides the method.
         proxied = route.subresource == "proxy" and route.verb != "watch"
         if route.verb not in part.verbs and not proxied:
-            raise errors.MethodNotAllowed(verb=route.verb)
+            raise _not_allowed(resource, route)
         return resource
+    is_custom = resource.versions is not None
     everywhere = resource.kind.namespaced and not route.namespace
-    if route.verb not in resource.verbs or (
-        (route.verb in ("create", "deletecollection") and everywhere)
-        or (route.verb == "create" and route.name)
-    ):
-        raise errors.MethodNotAllowed(verb=route.verb)
+    if everywhere and route.verb in ("create", "deletecollection"):
+        raise errors.NotFound() if is_custom else _not_allowed(resource, route)
+    # The registry explains why a terminating CRD takes no new object.
+    verbs = ALL_VERBS if is_custom else resource.verbs
+    if route.verb not in verbs or (route.verb == "create" and route.name):
+        raise _not_allowed(resource, route)
     return resource
+
+
+def _not_allowed(resource: Resource, route: Route) -> errors.MethodNotAllowed:
+    """Upstream names only custom kinds in this error."""
+    named = None if resource.versions is None else resource.kind
+    return errors.MethodNotAllowed(verb=route.verb, kind=named)

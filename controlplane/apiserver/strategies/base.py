@@ -106,6 +106,9 @@ class BaseStrategy:
     def warnings(self, obj: Object) -> list[str]:
         return []
 
+    def update_warnings(self, new: Object, old: Object) -> list[str]:
+        return self.warnings(new)
+
     def _set_generation(self, obj: Object, generation: int) -> None:
         if self.has_generation:
             obj["metadata"]["generation"] = generation

@@ -127,3 +127,6 @@ class Strategy(Protocol):
 
     def warnings(self, obj: Object) -> list[str]:
         """Return warnings about a valid but questionable object, for `Warning` headers."""
+
+    def update_warnings(self, new: Object, old: Object) -> list[str]:
+        """Like `warnings`, for an update."""

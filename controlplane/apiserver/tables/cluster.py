@@ -98,12 +98,12 @@ NODES = Printer(
 NAMESPACES = Printer(
     columns=(NAME, text("Status", "Active, or being deleted."), AGE), cells=_namespace
 )
-CONFIG_MAPS = Printer(columns=(NAME, number("Data", "Count of entries."), AGE), cells=_config_map)
+CONFIG_MAPS = Printer(columns=(NAME, text("Data", "Count of entries."), AGE), cells=_config_map)
 SECRETS = Printer(
     columns=(
         NAME,
         text("Type", "What the secret is for."),
-        number("Data", "Count of entries."),
+        text("Data", "Count of entries."),
         AGE,
     ),
     cells=_secret,

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from podling.controlplane.apiserver.tables.columns import NAME, Printer
-from podling.kube.objects import meta
+from podling.kube.objects import errors, meta
 from podling.kube.objects.meta import Object
 
 #: Values of the `includeObject` parameter; the default is Metadata.
@@ -15,6 +15,14 @@ INCLUDE_METADATA = "Metadata"
 INCLUDE_OBJECT = "Object"
 
 META_API_VERSION = "meta.k8s.io/v1"
+
+
+def check_include(include_object: str) -> None:
+    """Raise errors.BadRequest for an unknown value of `includeObject`."""
+    if include_object not in (INCLUDE_NONE, INCLUDE_METADATA, INCLUDE_OBJECT):
+        text = "must be 'Metadata', 'Object', 'None', or empty"
+        wrong = errors.FieldError.invalid("includeObject", include_object, text)
+        raise errors.BadRequest(f"Unable to convert to Table as requested: {wrong}")
 
 
 def table(
@@ -56,7 +64,9 @@ def row(printer: Printer, obj: Object, include_object: str, now: float, api_vers
         shown["conditions"] = conditions
     if include_object == INCLUDE_OBJECT:
         shown["object"] = obj
-    elif include_object != INCLUDE_NONE:
+    elif include_object == INCLUDE_NONE:
+        shown["object"] = None
+    else:
         shown["object"] = partial_object(obj, api_version)
     return shown
 

@@ -10,7 +10,7 @@ from typing import Final
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.hook import Hook
 from podling.controlplane.apiserver.registry.call import Call
-from podling.controlplane.apiserver.registry.registry import WriteObserver
+from podling.controlplane.apiserver.registry.dependencies import WriteObserver
 from podling.controlplane.apiserver.request.messages import Sink
 from podling.controls.traces import subscriptions
 from podling.controls.traces.subscriptions import Subscriptions, Wish, line

@@ -68,7 +68,7 @@ PATCHES: dict[str, tuple[str, Any, int]] = {
         200,
     ),
     "more operations than allowed": (
-        "json-patch", [{"op": "test", "path": "/data/a"} for n in range(10_001)], 422,
+        "json-patch", [{"op": "test", "path": "/data/a"} for n in range(10_001)], 413,
     ),
     "copies of copies": (
         "json-patch",

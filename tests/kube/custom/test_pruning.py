@@ -69,7 +69,7 @@ def _object(**properties: Any) -> dict[str, Any]:
                 }
             },
             {"inner": {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": {}}},
-            ["inner.metadata.colour", "inner.spec.b", "inner.status"],
+            ["inner.spec.b", "inner.status", "inner.metadata.colour"],
             id="resources inside have metadata",
         ),
         pytest.param(

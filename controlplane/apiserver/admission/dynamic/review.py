@@ -197,7 +197,7 @@ class Review:
         written = manager_entries.of(new)
         entries = manager_entries.given(before, new, "") if written else []
         if entries is manager_entries.of(before) and written != entries:
-            admission.warn([INVALID_MANAGERS])
+            admission.warn([f"{INVALID_MANAGERS}: {manager_entries.first_mistake(written)}"])
         return managed_fields.with_entries(new, entries)
 
     def should_run(self, key: str) -> bool:

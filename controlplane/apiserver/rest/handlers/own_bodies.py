@@ -6,6 +6,7 @@ from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.request.structure import accept
 from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjects
 from podling.kube import schema
+from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta
 from podling.kube.objects.meta import Object
 
@@ -20,11 +21,11 @@ async def own_body(objects: RestObjects, request: ObjectRequest, call: Call) -> 
     type_name = schema.type_named(subresource.api_version, subresource.kind)
     assert type_name is not None, subresource
     found = accept(
-        request.kind,
+        Kind(subresource.group, subresource.version, given, request.kind.plural, namespaced=True),
         partial(schema.check, type_name),
         decoded.obj,
         validation=call.options.field_validation,
-        duplicates=decoded.duplicates,
+        source=decoded.source,
     )
     call.warn(found)
     return decoded.obj

@@ -9,7 +9,7 @@ from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.registry.registry import Change, Registry
 from podling.controlplane.apiserver.request import warning_headers
 from podling.controlplane.apiserver.request.messages import ApiResponse
-from podling.controlplane.apiserver.request.structure import accept
+from podling.controlplane.apiserver.request.structure import Undecodable, accept
 from podling.controlplane.apiserver.rest import rendering
 from podling.controlplane.apiserver.rest.handlers.own_bodies import check_names, own_body
 from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjects
@@ -56,7 +56,8 @@ class RestScales:
             check_names(request, after)
             if path and (after.get("spec") or {}).get("replicas") == UNSET:
                 raise errors.BadRequest(f'the spec replicas field "{path}" cannot be empty')
-            if wrong := scale.validate_scale(after):
+            # A custom resource validates the count itself.
+            if request.hub.versions is None and (wrong := scale.validate_scale(after)):
                 raise errors.Invalid(
                     kind=None, name=request.name, errors=wrong, kind_name="Scale.autoscaling"
                 )
@@ -98,14 +99,13 @@ class RestScales:
 
         def change(old: Object) -> Object:
             new = patching.apply(request.kind, patch, old, SCHEMA.type_name)
-            found = accept(
-                request.kind,
-                check,
-                new,
-                validation=call.options.field_validation,
-                duplicates=patch.duplicates,
-            )
-            call.warn(found)
+            validation = call.options.field_validation
+            try:
+                call.warn(
+                    accept(scale.SCALE, check, new, validation=validation, source=patch.source)
+                )
+            except Undecodable as error:
+                raise error.of_patch(request.http.body) from error
             return new
 
         return change

@@ -38,6 +38,8 @@ PARTS = ("status", "ephemeralcontainers", "resize")
 
 Handler = Callable[[ObjectRequest], Awaitable[ApiResponse]]
 
+EVICTION_VERSIONS = ("policy/v1", "policy/v1beta1")
+
 
 class RestSubresources:
     """Handles subresource requests. Every method raises ApiError or StorageError."""
@@ -162,6 +164,8 @@ class RestSubresources:
     async def _evict(self, request: ObjectRequest) -> ApiResponse:
         call = self._objects.call(request, "CreateOptions")
         body = await own_body(self._objects, request, call)
+        if (version := body.get("apiVersion", "policy/v1")) not in EVICTION_VERSIONS:
+            raise errors.BadRequest(f'no kind "Eviction" is registered for version "{version}"')
         if "All" in ((body.get("deleteOptions") or {}).get("dryRun") or ()):
             call.options = WriteOptions(dry_run=True)
         await self._review(request, body, call)

@@ -7,7 +7,7 @@ from podling.controlplane.apiserver.strategies.base import new_errors
 from podling.controlplane.apiserver.strategies.generic import GenericStrategy
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.kube.cel.definitions import rule_definition_errors
-from podling.kube.custom import definition, establishment
+from podling.kube.custom import definition, establishment, schema_rules
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import FieldError
@@ -44,6 +44,17 @@ class CustomResourceDefinitionStrategy(GenericStrategy):
         return super().validate_status(new, old) + [
             error for error in errors if error.field.startswith("status")
         ]
+
+    def warnings(self, obj: Object) -> list[str]:
+        return [
+            f'unrecognized format "{name}"'
+            for version in definition.versions(obj)
+            for name in schema_rules.unknown_formats(definition.schema_of(version) or {})
+        ]
+
+    def update_warnings(self, new: Object, old: Object) -> list[str]:
+        known = set(self.warnings(old))
+        return [text for text in self.warnings(new) if text not in known]
 
     def prepare_delete(self, obj: Object, context: WriteContext) -> None:
         """Add the finalizer and Terminating condition, so the CRD stays until its objects are

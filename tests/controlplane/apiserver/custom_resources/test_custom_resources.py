@@ -92,7 +92,10 @@ async def test_clients_of_a_deprecated_version_are_warned(api: Api) -> None:
     await define(api, definition(version(), old, older))
     for name, text in (
         ("v1", []),
-        ("v1beta1", ["stable.example.com/v1beta1 Crontab is deprecated"]),
+        (
+            "v1beta1",
+            ["stable.example.com/v1beta1 Crontab is deprecated; use stable.example.com/v1 Crontab"],
+        ),
         ("v1alpha1", ["use v1"]),
     ):
         listed = await api.get(CRONTABS.replace("v1", name))

@@ -87,7 +87,7 @@ async def test_pods_are_selected_by_node(api: Api) -> None:
         ("limit=many", 400, "limit"),
         ("timeout=soon", 400, "invalid timeout"),
         ("timeout=1ms&resourceVersion=999999", 504, "within 0.001 s"),
-        ("resourceVersion=abc", 422, "resourceVersion"),
+        ("resourceVersion=abc", 400, "resourceVersion"),
         ("resourceVersionMatch=Exact", 422, "resourceVersionMatch is forbidden unless"),
         ("resourceVersionMatch=Exact&resourceVersion=0", 422, '"exact" is forbidden'),
         ("resourceVersionMatch=Sometimes&resourceVersion=1", 422, "Sometimes"),

@@ -62,7 +62,7 @@ async def test_others_scale_in_the_same_way(api: Api, kind: Kind) -> None:
     ("body", "status"),
     [
         ({"spec": {"replicas": -1}}, 422),
-        ({"spec": {"replicas": "three"}}, 400),
+        ({"spec": {"replicas": "three"}}, 422),
         (b"{", 400),
         (b"[]", 400),
     ],
