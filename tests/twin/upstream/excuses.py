@@ -1,0 +1,70 @@
+"""The differences from the recorded answers that fail no test.
+
+Each reason has a pattern for the line `STEP -> PATH: KUBERNETES / PODLING`.
+"""
+
+import re
+
+WORDING = {
+    "Each parser explains a malformed text in its own words": (
+        r"body\.message: .*(max depth|strconv\.Parse|continue key is not valid|found '=')"
+        r"|causes\[\]: 'patch: unrecognized type"
+    ),
+    "Upstream names its Go types": (r"body\.message: '(invalid object type|.* is registered for )"),
+    "Upstream does not say why a JSON patch fails": (
+        r"^json .* -> body\.(message: 'the server rejected|details\.(kind|name): '<absent>')"
+    ),
+    "Upstream answers an unknown path in plain text": (
+        r"body: '404 page not found|type: 'text/plain' / 'application/json'"
+    ),
+    "Upstream shows an invalid struct or list as Go has it": (
+        r'causes\[\]: .(\S+): Invalid value: (\[?\{"[A-Z].*[]}]|null): (.*). / .\1: .*: \3.$'
+    ),
+    "Supported values are sorted here, and a strategy's error names its type": (
+        r"causes\[\]: 'spec\.(restartPolicy|strategy): Unsupported value"
+    ),
+}
+"""Both sides refuse these with the same code."""
+
+LATER_VERSIONS = {
+    "A failed rule shows the value instead of its type": (
+        r'(causes|warnings)\[\]: .(\S+): Invalid value: "\w+": (.*). / .\2: Invalid value: .*\3.$'
+    ),
+    "Other formats than those of strings are checked, and those of names are known": (
+        r"type: (integer|number|boolean|string, format: k8s).* -> warnings: .*unrecognized format"
+    ),
+}
+"""Podling follows Kubernetes 1.37 here, also where it acts as the recorded version."""
+
+BEHAVIOR = {
+    "Upstream reports a client's mistake as an internal error": r"code: 500 .* / 4\d\d ",
+    "Removing the last finalizer returns the revision of the deletion": (
+        r"finalizers: null.* -> body\.metadata\.resourceVersion"
+    ),
+    "A patch with another UID is a conflict, on which nodes of earlier releases rely": (
+        r"code: 422 .*metadata\.uid.* / 409 "
+    ),
+    "Checks of the authorizer cost nothing, so that stored policies keep admitting": (
+        r"code: .*authorizer.*(cost limit exceeded|cost budget).* / 20"
+    ),
+    "Wrong types in embedded metadata are found by validation": (
+        r"code: 400 .*\.metadata: Invalid value.* / 422 "
+    ),
+    "Webhooks see no managers in a Scale or a Binding": (
+        r"/(scale|binding) .* -> reviews\[\]\.\w+\.metadata\.managedFields: .* / '<absent>'"
+    ),
+    "Webhooks learn the name of each object of a deleted collection": (
+        r"^delete .* -> reviews\[\]\.name: '<absent>'"
+    ),
+    "Either name for partial metadata serves for an object and for a list": (
+        r"^get .*as=Partial.* -> code: .* is (not )?a list.* / 200"
+    ),
+    "Upstream cannot track the managers of a set of objects": (
+        r"set: \[\{.* -> body\.metadata\.managedFields: '<absent>'"
+    ),
+}
+
+
+def is_excused(line):
+    patterns = (WORDING | LATER_VERSIONS | BEHAVIOR).values()
+    return any(re.search(pattern, line, re.DOTALL) for pattern in patterns)
