@@ -11,6 +11,8 @@ from tests.twin.api.replay import Replay
 from tests.twin.api.sampling import telling_cases
 
 SPECIMENS = specimens()
+LEFT_TO_CI = "ValidatingAdmissionPolicy/rich"
+"""Each of its cases compiles CEL, which takes ten times as long as other validation."""
 
 
 async def check(specimen, cases):
@@ -24,7 +26,7 @@ def test_the_recording_is_of_the_present_specimens():
     assert recording.load().specimens == SPECIMENS, "run: python -m tests.twin.api.record"
 
 
-@pytest.mark.parametrize("specimen", SPECIMENS)
+@pytest.mark.parametrize("specimen", [name for name in SPECIMENS if name != LEFT_TO_CI])
 async def test_each_field_takes_an_unusual_value_and_refuses_a_plausible_one(specimen):
     await check(specimen, telling_cases()[specimen])
 

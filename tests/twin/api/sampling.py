@@ -49,13 +49,13 @@ def telling_cases() -> dict[str, list[Case]]:
 def _rules(case: Case) -> list[Hashable]:
     """Return the errors, warnings and cells of an answer, without the values that they quote."""
     kind = case.specimen.partition("/")[0]
-    said = [(kind, _without_values(text)) for text in case.texts]
+    said = [_without_values(text) for text in case.texts]
     return [*said, *((kind, case.mode, _without_values(cell)[:24]) for cell in case.cells)]
 
 
 @functools.cache
 def _without_values(text: str) -> str:
-    return re.sub(r'\{.*|"[^"]*"?|\[[^]]*\]?|-?\d[\w.]*', "", text)
+    return re.sub(r'[\w.]*template\.|\{.*|"[^"]*"?|\[[^]]*\]?|-?\d[\w.]*', "", text)
 
 
 def _shares_accepted(cases: list[Case]) -> dict[str, float]:
@@ -65,13 +65,22 @@ def _shares_accepted(cases: list[Case]) -> dict[str, float]:
 
 
 def _lesson(case: Case) -> Hashable:
-    """Return what the cases have in common of which one is enough."""
+    """Return what the cases have in common of which one is enough.
+
+    All kinds share most rules for metadata, and templates share most of those for pods.
+    """
     if not case.path:
         return case.mode, case.specimen
     kind = case.specimen.partition("/")[0]
+    field = _field(case.path)
+    if re.match(r"metadata\.(?!name$|generation|finalizers$)", field):
+        kind = "any"
     if case.mode == "update":  # Formats are tried at creation. What counts here is what may change.
-        return case.mode, kind, _field(case.path[:UPDATE_DEPTH]), case.status
-    return case.mode, kind, _field(case.path), _sort_of(case.value), case.is_accepted
+        return case.mode, kind, _field(case.path[:UPDATE_DEPTH]), case.is_accepted
+    if in_template := re.search(r"\btemplate\.(spec\.(?!restartPolicy|activeDeadline).*)", field):
+        kind = "Pod"
+        field = in_template[1]
+    return case.mode, kind, field, _sort_of(case.value), case.is_accepted
 
 
 def _sort_of(value: Any) -> str:
