@@ -202,6 +202,12 @@ def test_pods_outlive_the_supervisor(lan: Lan, machine: SystemdMachine) -> None:
     assert machine(f"ps -o ppid= $({supervisor})").split() == machine(main).split()
     assert ".control" not in machine(f"grep ^0: /proc/$({supervisor})/cgroup")
 
+    # A unit that only does not wait for its disk is mended without a new supervisor.
+    pid = machine(f"sed -i /^RequiresMounts/d {unit} && {systemctl} daemon-reload && {supervisor}")
+    assert f"updating {unit}" in machine("podling up")
+    assert machine(supervisor) == pid
+    assert ".podling" in machine(f"{systemctl} show -p RequiresMountsFor podling")
+
     assert machine("cat diaries/web").split() == ["started"]
     assert machine(f"{systemctl} stop podling; cat diaries/web").split() == ["started", "stopped"]
     assert machine.run(f"{systemctl} is-active podling").stdout == "inactive\n"
