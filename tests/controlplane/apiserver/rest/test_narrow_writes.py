@@ -1,4 +1,4 @@
-"""A subresource changes its own fields of a pod, and keeps what others have written."""
+"""A write to a part of an object keeps what others have written."""
 
 import pytest
 
@@ -29,3 +29,17 @@ async def test_the_rest_of_the_spec_and_the_status_stays(api, subresource):
     changed = {path for path, _, _ in unequal(before, after) if not path.startswith("metadata")}
     assert changed == {"status.conditions", *own_fields}
     assert before["status"]["conditions"][0] in after["status"]["conditions"]
+
+
+async def test_an_apply_keeps_the_repeated_variables_of_another_manager(api):
+    url = "/api/v1/namespaces/default/podtemplates"
+    repeated = [{"name": "PATH", "value": "/a"}, {"name": "PATH", "value": "$(PATH):/b"}]
+    added = [{"name": "MODE", "value": "fast"}]
+
+    def template(variables):
+        spec = {"containers": [{"name": "main", "image": "web", "env": variables}]}
+        return NAMED | {"apiVersion": "v1", "kind": "PodTemplate", "template": {"spec": spec}}
+
+    await api.create(url, template(repeated))
+    applied = (await api.apply(f"{url}/web", template(added))).json
+    assert applied["template"]["spec"]["containers"][0]["env"] == repeated + added

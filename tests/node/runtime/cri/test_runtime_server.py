@@ -456,3 +456,9 @@ async def test_the_shim_stops_with_its_containers(node: Node, shim: ShimProcess)
     assert shim.end(signal.SIGTERM) == 0
     assert shim.start()
     assert (await node.ended(container)).exit_code == 143
+
+
+@pytest.mark.ci
+async def test_an_id_may_be_abbreviated_as_crictl_prints_it(node: Node) -> None:
+    container = await node.create(await node.sandbox(), "true")
+    assert (await node.status(container[:13])).id == container

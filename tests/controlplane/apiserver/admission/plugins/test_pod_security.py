@@ -15,6 +15,7 @@ from podling.controlplane.apiserver.request import audit_annotations, warning_he
 from podling.controlplane.apiserver.users import User
 from tests.controlplane.apiserver.api import ADMIN, CONFIG, PODS, Api, Reply, running_api
 from tests.manifests import pod
+from tests.twin.api.boundaries import specimens
 
 NAMESPACES = "/api/v1/namespaces"
 HOST_PID = 'violate PodSecurity "baseline:latest": host namespaces (hostPID=true)'
@@ -150,3 +151,12 @@ async def test_defaults_apply_to_all_but_the_exempt() -> None:
         api.user = User("root", ADMIN.groups)
         assert await annotations(api, bad) == {"exempt": "user"}
         assert len((await api.get("/api/v1/pods")).json["items"]) == 3
+
+
+async def test_a_restricted_pod_may_have_the_usual_volumes_but_not_the_hosts_or_nfs(api) -> None:
+    await label(api, enforce="restricted")
+    specs = {name: specimen.get("spec") for name, specimen in specimens().items()}
+    for volume in specs["Pod/volumes"]["volumes"] + specs["Pod/files"]["volumes"]:
+        spec = specs["Pod/restricted"] | {"serviceAccountName": "web", "volumes": [volume]}
+        reply = await api.post(PODS, {"metadata": {"name": volume["name"]}, "spec": spec})
+        assert reply.status == (403 if volume.keys() & {"hostPath", "nfs"} else 201), volume
