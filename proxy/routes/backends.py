@@ -57,7 +57,7 @@ class Backends:
             each
             for endpoint_slice in self._slices.by_index(_BY_SERVICE, target.service)
             for each in routing_table.read_slice(endpoint_slice, headless=True)
-            if each.port == (port.get("name") or "")
+            if each.serves(port.get("name") or "", "TCP")
         ]
         ready = sorted({one for each in found for one in each.ready if self._is_safe(one)})
         draining = sorted({one for each in found for one in each.draining if self._is_safe(one)})

@@ -182,6 +182,11 @@ class PortEndpoints(NamedTuple):
     draining: Mapping[Endpoint, str]
     hints: Mapping[Endpoint, Hints]
     """The topology hints of the endpoints that have any."""
+    protocol: str = "TCP"
+
+    def serves(self, name: str, protocol: str) -> bool:
+        """Whether these are endpoints of the Service's port with this name and protocol."""
+        return self.port == name and self.protocol == protocol
 
 
 #: The endpoints of each Service, by its key.
@@ -251,6 +256,7 @@ def read_slice(endpoint_slice: Object, *, headless: bool = False) -> list[PortEn
             _with_nodes(filter(_is_ready, endpoints), port["port"]),
             _with_nodes(filter(_is_draining, endpoints), port["port"]),
             _with_hints(endpoints, port["port"]),
+            port.get("protocol") or "TCP",
         )
         for port in endpoint_slice.get("ports") or ()
         if 0 < (port.get("port") or 0) < 1 << 16
@@ -334,7 +340,9 @@ class _Routes:
         self._node = node
         self._nodes = nodes
         self._location = nodes.get(node.name, Location())
-        behind = [found for found in slices.get(service.key, ()) if found.port == port.name]
+        behind = [
+            one for one in slices.get(service.key, ()) if one.serves(port.name, port.protocol)
+        ]
         self._ready = {one: where for found in behind for one, where in found.ready.items()}
         self._draining = {one: where for found in behind for one, where in found.draining.items()}
         self._hints = {one: hints for found in behind for one, hints in found.hints.items()}

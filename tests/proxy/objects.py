@@ -26,7 +26,11 @@ def endpoint(address: str, *, hostname: str = "", **conditions: bool) -> Object:
 
 
 def endpoint_slice(
-    endpoints: Sequence[Object], name: str = "web", port: int = 8080, port_name: str = "http"
+    endpoints: Sequence[Object],
+    name: str = "web",
+    port: int = 8080,
+    port_name: str = "http",
+    protocol: str = "TCP",
 ) -> Object:
     return {
         "metadata": {
@@ -36,7 +40,7 @@ def endpoint_slice(
         },
         "addressType": "IPv4",
         "endpoints": list(endpoints),
-        "ports": [{"name": port_name, "port": port, "protocol": "TCP"}],
+        "ports": [{"name": port_name, "port": port, "protocol": protocol}],
     }
 
 

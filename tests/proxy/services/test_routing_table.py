@@ -46,7 +46,9 @@ def balanced(policy: str) -> tuple[Object, Object]:
     made = service(ports=ports, externalIPs=["10.0.0.2"], externalTrafficPolicy=policy)
     ingress = [{"ip": "10.0.0.3"}, {"ip": "10.0.0.4", "ipMode": "Proxy"}, {"hostname": "lb"}]
     pods = [endpoint(f"127.23.65.{n}") | {"nodeName": name} for n, name in enumerate("ab", 2)]
-    return made | {"status": {"loadBalancer": {"ingress": ingress}}}, endpoint_slice(pods)
+    return made | {"status": {"loadBalancer": {"ingress": ingress}}}, endpoint_slice(
+        pods, protocol="UDP"
+    )
 
 
 @pytest.mark.parametrize(("policy", "outside"), [("Cluster", (2, False)), ("Local", (1, True))])
@@ -261,7 +263,7 @@ def test_a_pod_follows_its_hints_at_an_external_ip(node, policy):
 @pytest.mark.parametrize("conditions", [{"ready": True}, {"ready": False, "terminating": True}])
 def test_an_unsafe_endpoint_is_taken_from_the_routes_of_all_clients(conditions):
     pods = [endpoint(at, **conditions) | {"nodeName": "a"} for at in ("127.0.0.1", ON_A.address)]
-    table = build([balanced("Local")[0]], [endpoint_slice(pods)])
+    table = build([balanced("Local")[0]], [endpoint_slice(pods, protocol="UDP")])
     for route in without_unsafe(table, NODE).values():
         assert route.endpoints == route.for_client("192.0.2.1").endpoints == (ON_A,)
         assert route.problem.endswith("is not used: it is a loopback or link-local address")
@@ -312,3 +314,9 @@ def test_one_service_with_a_local_policy_or_with_hints_needs_the_locations_of_no
     hinted = endpoint("127.23.65.2") | {"hints": {"forZones": [{"name": "east"}]}}
     slices = map(routing_table.read_slice, [endpoint_slice([]), endpoint_slice([hinted])])
     assert routing_table.needs_nodes([], routing_table.by_service(slices), NODE)
+
+
+def test_a_port_of_the_same_name_but_another_protocol_is_not_routed_to() -> None:
+    other = endpoint_slice([endpoint("127.23.66.2")], protocol="UDP")
+    route = build([service()], [other, endpoint_slice([endpoint("127.23.65.2")])])[WEB]
+    assert route.ready == (Endpoint("127.23.65.2", 8080),)
