@@ -19,14 +19,16 @@ def client(request: Request, peer: Peer, trusted: Networks) -> Peer:
     if not _is_in(peer.address, trusted):
         return peer
     address = peer.address
+    hops = 0
     # Each proxy appends to the list, so whatever precedes an untrusted address may be forged.
     for entry in reversed(_entries(request, b"x-forwarded-for")[-HOPS_MAX:]):
         address = _address(entry)
+        hops += 1
         if not _is_in(address, trusted):
             break
-    host = _last(request, b"x-forwarded-host")
-    default = _DEFAULT_PORTS.get(_last(request, b"x-forwarded-proto").lower(), 0)
-    port = _port(_last(request, b"x-forwarded-port"))
+    host = _outermost(request, b"x-forwarded-host", hops)
+    default = _DEFAULT_PORTS.get(_outermost(request, b"x-forwarded-proto", hops).lower(), 0)
+    port = _port(_outermost(request, b"x-forwarded-port", hops))
     if default and not port:
         port = _port((host or request.authority).rpartition(b":")[2]) or default
     tls = default == _DEFAULT_PORTS[b"https"] if default else peer.tls
@@ -43,8 +45,9 @@ def _entries(request: Request, name: bytes) -> list[bytes]:
     return [each.strip() for each in value.split(b",")] if value else []
 
 
-def _last(request: Request, name: bytes) -> bytes:
-    return next(reversed(_entries(request, name)), b"")
+def _outermost(request: Request, name: bytes, hops: int) -> bytes:
+    """Return the earliest entry that one of so many trusted proxies can have written."""
+    return next(iter(_entries(request, name)[-max(hops, 1) :]), b"")
 
 
 def _address(entry: bytes) -> str:

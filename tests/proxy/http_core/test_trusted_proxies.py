@@ -37,6 +37,13 @@ async def seen(rig, headers):
         (claims(For="[2001:DB8::1]:55, ::ffff:10.0.0.2"), "2001:db8::1 http shop 81"),
         (claims(For="10.0.0.1, unknown"), "0.0.0.0 http shop 81"),
         (claims(Proto="http, HTTPS"), f"{HOST} https shop 443"),
+        (
+            claims(For="192.0.2.1, 10.0.0.2", Proto="https,http", Host="forged, outer, inner"),
+            "192.0.2.1 https outer 443",
+        ),
+        (claims(For="192.0.2.1, 10.0.0.2", Proto="https", Port="8,9"), "192.0.2.1 https shop 8"),
+        (claims(For="10.0.0.2, 192.0.2.1", Proto="https,http"), "192.0.2.1 http shop 80"),
+        (claims(For="10.0.0.2", Host="forged, outer"), "10.0.0.2 http outer 81"),
         (claims(Proto="wss", Host="outer:8443"), f"{HOST} https outer:8443 8443"),
         (claims(Proto="http") | {"Host": "shop:82"}, f"{HOST} http shop:82 82"),
         (claims(Proto="http", Port="83"), f"{HOST} http shop 83"),
