@@ -158,7 +158,7 @@ class VolumeBinder:
         other.
 
         Raises VolumesNotBoundError if it never will be. A provisioner that cannot create the volume
-        for that node removes the selected node from the claim.
+        for that node removes or changes the claim's selected node.
         """
         name, found = meta.name(claim), self._claims.get(meta.key(claim))
         if found is None or meta.uid(found) != meta.uid(claim):
@@ -171,7 +171,11 @@ class VolumeBinder:
             raise VolumesNotBoundError(f'ClaimRef got reset for pv "{meta.name(chosen)}"')
         is_current = int(meta.resource_version(found)) >= int(meta.resource_version(claim))
         wanted = volumes.SELECTED_NODE in meta.annotations(claim)
-        if is_current and wanted and volumes.SELECTED_NODE not in meta.annotations(found):
+        if (
+            is_current
+            and wanted
+            and meta.annotations(found).get(volumes.SELECTED_NODE) != node.name
+        ):
             raise VolumesNotBoundError(f'provisioning failed for PVC "{name}"')
         return False
 

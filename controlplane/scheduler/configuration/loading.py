@@ -55,8 +55,11 @@ class SchedulerConfig:
     """Warnings about the configuration file, to show to its author."""
 
 
-def load(text: str) -> SchedulerConfig:
-    """Parse a KubeSchedulerConfiguration in YAML or JSON. Raises ConfigurationError."""
+def load(text: str, *, is_stored: bool = False) -> SchedulerConfig:
+    """Parse a KubeSchedulerConfiguration in YAML or JSON. Raises ConfigurationError.
+
+    A stored one may have duplicate default constraints, which earlier releases accepted.
+    """
     try:
         document = config_files.parse(text, unique=True)
     except config_files.FileError as error:
@@ -67,7 +70,7 @@ def load(text: str) -> SchedulerConfig:
     file = convert(fields, KubeSchedulerConfiguration, "")
     if file.extenders:
         raise ConfigurationError("extenders", "scheduler extenders are not supported")
-    names = [profile.scheduler_name for profile in _profiles(file, Listers())]
+    names = [profile.scheduler_name for profile in _profiles(file, Listers(), is_new=not is_stored)]
     check_unique(names, "profiles", "schedulerName")
     if DEFAULT_SCHEDULER not in names:
         warnings.append(f"profiles: none is {DEFAULT_SCHEDULER}, so pods need a schedulerName")
@@ -83,7 +86,9 @@ def _pending(file: KubeSchedulerConfiguration) -> PendingConfig:
     return PendingConfig(first, cap)
 
 
-def _profiles(file: KubeSchedulerConfiguration, listers: Listers) -> list[Profile]:
+def _profiles(
+    file: KubeSchedulerConfiguration, listers: Listers, *, is_new: bool = False
+) -> list[Profile]:
     profiles = []
     for index, entry in enumerate(file.profiles or (ProfileEntry(),)):
         path = f"profiles[{index}]"
@@ -103,11 +108,11 @@ def _profiles(file: KubeSchedulerConfiguration, listers: Listers) -> list[Profil
             preempts="DefaultPreemption" in at["postFilter"],
             percentage_of_nodes_to_score=file.percentage_of_nodes_to_score if own is None else own,
         )
-        profiles.append(_with_args(profile, entry, f"{path}.pluginConfig"))
+        profiles.append(_with_args(profile, entry, f"{path}.pluginConfig", is_new=is_new))
     return profiles
 
 
-def _with_args(profile: Profile, entry: ProfileEntry, path: str) -> Profile:
+def _with_args(profile: Profile, entry: ProfileEntry, path: str, *, is_new: bool) -> Profile:
     check_unique([each.name for each in entry.plugin_config], path, "name")
     for index, each in enumerate(entry.plugin_config):
         extension_points.check_known(each.name, f"{path}[{index}].name")
@@ -115,5 +120,7 @@ def _with_args(profile: Profile, entry: ProfileEntry, path: str) -> Profile:
         args = convert(each.args, plugin_args.ARGS.get(each.name, plugin_args.Args), where)
         if args.kind not in ("", f"{each.name}Args"):
             raise ConfigurationError(f"{where}.kind", f"must be {each.name}Args")
+        if is_new and isinstance(args, plugin_args.PodTopologySpreadArgs):
+            args.check_unique(where)
         profile = args.apply(profile, where)
     return profile

@@ -174,6 +174,15 @@ class PodTopologySpreadArgs(Args, frozen=True):
     defaulting_type: Literal["System", "List"] = "System"
     default_constraints: tuple[Constraint, ...] = ()
 
+    def check_unique(self, path: str) -> None:
+        pairs = [
+            f"{one.topology_key}, {one.when_unsatisfiable}" for one in self.default_constraints
+        ]
+        for index, pair in enumerate(pairs):
+            if pair in pairs[:index]:
+                problem = f'Duplicate value: "{{{pair}}}"'
+                raise ConfigurationError(f"{path}.defaultConstraints[{index}]", problem)
+
     def apply(self, profile: Profile, path: str) -> Profile:
         if self.defaulting_type == "List":
             listed = msgspec.to_builtins(self.default_constraints)

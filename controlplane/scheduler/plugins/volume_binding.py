@@ -209,9 +209,10 @@ def _can_provision(wanted: UnboundClaim, node: NodeFacts) -> bool:
     return not topologies or any(
         all(
             node.labels.get(expression["key"]) in expression["values"]
-            for expression in term.get("matchLabelExpressions") or ()
+            for expression in term["matchLabelExpressions"]
         )
         for term in topologies
+        if term.get("matchLabelExpressions")
     )
 
 

@@ -24,7 +24,7 @@ def managers_config(layout: Layout, cluster: Cluster) -> ManagersConfig:
     profiles = cluster.scheduler_config
     return ManagersConfig(
         _controller_config(layout, cluster),
-        load(profiles) if profiles else SchedulerConfig(),
+        load(profiles, is_stored=True) if profiles else SchedulerConfig(),
         while_leading=partial(_traffic_controllers, layout, cluster),
         always=lambda routes: [_in_every_replica(cluster, routes)],
     )

@@ -138,3 +138,11 @@ def test_anything_new_may_help_a_pod_and_so_may_the_end_of_a_limit(binding):
         assert binding.changes == [ClaimChange("default/data" if obj["kind"] == CLAIM else "")]
         erase(binding, obj["kind"])
         assert binding.changes == ([ClaimChange("")] if obj is limits else [])
+
+
+def test_the_wait_ends_when_the_claim_selects_another_node(binding):
+    binding.create(PROVISIONING, a.claim("x"), a.pod(volumes=mounts("x")))
+    binding.pre_bind(p=binding.reserve())
+    binding.patch(CLAIM, metadata={"annotations": {"volume.kubernetes.io/selected-node": "node-b"}})
+    assert binding.outcomes == {"p": 'provisioning failed for PVC "x"'}
+    assert nodes_for(binding, "x") == "b"

@@ -328,3 +328,18 @@ def test_the_arguments_of_several_plugins_all_apply() -> None:
     )
     assert (found.volume_bind_timeout, found.preemption_candidates) == (7, (100, 3))
     assert weights(found) == weights(a_profile())
+
+
+def test_duplicate_default_constraints_are_refused_unless_a_cluster_has_stored_them() -> None:
+    def file(*actions: str) -> str:
+        listed = [
+            {"maxSkew": 1, "topologyKey": "disk", "whenUnsatisfiable": one} for one in actions
+        ]
+        fields = args("PodTopologySpread", f"defaultingType: List, defaultConstraints: {listed}")
+        return f"{HEAD}profiles: [{{{fields}}}]"
+
+    assert load(file("DoNotSchedule", "ScheduleAnyway")).profiles(Listers())
+    twice = file("DoNotSchedule", "DoNotSchedule")
+    with pytest.raises(ConfigurationError, match=r"defaultConstraints\[1\]: Duplicate value"):
+        load(twice)
+    assert load(twice, is_stored=True).profiles(Listers())

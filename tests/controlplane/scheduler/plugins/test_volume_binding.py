@@ -107,7 +107,7 @@ def test_a_class_provisions_only_in_its_topologies() -> None:
     def term(**labels: str) -> Object:
         return {"matchLabelExpressions": [{"key": k, "values": [v]} for k, v in labels.items()]}
 
-    limited = DELAYED | {"allowedTopologies": [term(zone="a", rack="1"), term(zone="b")]}
+    limited = DELAYED | {"allowedTopologies": [term(zone="a", rack="1"), term(zone="b"), term()]}
     wanted = volume_binding.PodVolumes(
         unbound=(volume_binding.UnboundClaim(a_claim(), limited, ()),)
     )
