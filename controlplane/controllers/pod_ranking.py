@@ -3,7 +3,7 @@
 In order of weight: not bound to a node; Pending before Unknown before Running; not ready; the
 lowest `controller.kubernetes.io/pod-deletion-cost`; on a node with many pods of the same workload;
 ready for the shortest time (by powers of two, so that a second's difference decides nothing among
-old pods); most restarts; youngest.
+old pods); most restarts of containers, then of sidecars; youngest.
 Source: the Kubernetes document "ReplicaSet: scaling down".
 """
 
@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from podling.kube.objects import meta, pod_state, timestamps
+from podling.kube.objects import meta, pod_resources, pod_state, timestamps
 from podling.kube.objects.meta import Object
 
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
@@ -39,6 +39,7 @@ def progress(pod: Object) -> tuple[Any, ...]:
         *_stage(pod),
         -(pod_state.ready_since(pod) or 0),
         -pod_state.restarts(pod),
+        -_sidecar_restarts(pod),
         -_created(pod),
     )
 
@@ -56,9 +57,18 @@ def _rank(pod: Object, crowd: Counter[str], now: float) -> tuple[Any, ...]:
         -crowd[node],
         0.0 if since is None else _magnitude(now - since),
         -pod_state.restarts(pod),
+        -_sidecar_restarts(pod),
         _magnitude(now - _created(pod)),
         meta.uid(pod),
     )
+
+
+def _sidecar_restarts(pod: Object) -> int:
+    containers = pod["spec"].get("initContainers") or ()
+    sidecars = {one["name"] for one in containers if pod_resources.is_sidecar(one)}
+    statuses = (pod.get("status") or {}).get("initContainerStatuses") or ()
+    counts = (one.get("restartCount", 0) for one in statuses if one.get("name") in sidecars)
+    return max(counts, default=0)
 
 
 def _magnitude(seconds: float) -> int:

@@ -40,3 +40,18 @@ def test_a_job_compares_unready_pods_by_their_exact_age():
     undated = pod(ready=False, metadata={"creationTimestamp": None})
     pods = [pod(ready=False, created=2), pod(ready=False, created=1), undated]
     assert progress(pods[0]) < progress(pods[1]) < progress(pods[2])
+
+
+def test_restarts_of_sidecars_count_after_those_of_containers():
+    def restarted(name, container=0, sidecar=0, setup=0):
+        inits = [{"name": "sidecar", "restartPolicy": "Always"}, {"name": "setup"}]
+        made = pod(name, uid=name, initContainers=inits)
+        made["status"]["containerStatuses"] = [{"restartCount": container}]
+        made["status"]["initContainerStatuses"] = [
+            {"name": "sidecar", "restartCount": sidecar},
+            {"name": "setup", "restartCount": setup},
+        ]
+        return made
+
+    pods = [restarted("a", setup=9), restarted("b", sidecar=5), restarted("c", container=1)]
+    assert rank_for_deletion(pods, (), 3, NOW) == sorted(pods, key=progress) == pods[::-1]
