@@ -60,6 +60,8 @@ class ServedKinds:
         self._observers: dict[Observer, dict[Kind, Subscriptions]] = {}
         self.stale: list[str] = []
         """The group versions whose aggregated servers were unavailable at the last discovery."""
+        self.has_discovered = False
+        """Whether discovery has been read. Until then, aggregated servers' kinds are unknown."""
         self._changed: asyncio.Queue[str] = asyncio.Queue()
         """The names of the CRDs that have changed."""
         self._definitions = Subscriptions()
@@ -138,6 +140,7 @@ class ServedKinds:
         self.stale = found.stale
         watchable = (one.kind for one in found.kinds if one.verbs >= NEEDED_VERBS)
         await self._announce(self._replace(watchable))
+        self.has_discovered = True
 
     async def _announce(self, new: Iterable[Kind]) -> None:
         for kind in new:

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
+from podling.controlplane.controllers.housekeeping.orphaning_owners import OrphaningOwners
 from podling.controlplane.controllers.housekeeping.owner_graph import (
     FOREGROUND,
     ORPHAN,
@@ -51,6 +52,8 @@ def plan_dependent(
 ) -> GarbagePlan:
     """Decide whether to delete an object or trim its owner references, given its owners' states."""
     states = {state for _, state in owners}
+    if Owner.ORPHANING in states:
+        return GarbagePlan(keep=tuple(one for one, state in owners if state is not Owner.ORPHANING))
     if node.deleting or not owners or Owner.UNRESOLVED in states or states == {Owner.SOLID}:
         return GarbagePlan()
     if Owner.SOLID in states:
@@ -77,6 +80,7 @@ class GarbageCollector(KeyController):
         self._served = served
         self._graph = OwnerGraph()
         self._owners = OwnerLookup(context, self._graph, served)
+        self._orphaning = OrphaningOwners(context.client, self._graph, served)
         self._sync_deadline = 0.0
 
     async def _subscribe(self) -> None:
@@ -91,7 +95,10 @@ class GarbageCollector(KeyController):
 
     def observe(self, kind: Kind, informer: Informer, key: str) -> None:
         """Update the owner graph for a changed object, and enqueue the UIDs that it affects."""
-        for uid in sorted(self._graph.observe(kind, key, informer.view(key))):
+        obj = informer.view(key)
+        if obj is not None and not meta.is_deleting(obj):
+            self._orphaning.discard(meta.uid(obj))
+        for uid in sorted(self._graph.observe(kind, key, obj)):
             self._reconciler.enqueue(uid)
 
     async def _reconcile(self, uid: str) -> Result:
@@ -99,6 +106,8 @@ class GarbageCollector(KeyController):
         if node is None:
             return DONE
         is_orphaning = node.deleting and ORPHAN in node.finalizers
+        if is_orphaning and not self._served.has_discovered:
+            await self._served.refresh()
         if (is_orphaning or node.is_deleting_dependents) and self._may_miss_dependents():
             return RequeueAfter(SYNC_CHECK_SECONDS, repeats=True)
         try:
@@ -113,7 +122,7 @@ class GarbageCollector(KeyController):
         return DONE
 
     def _may_miss_dependents(self) -> bool:
-        """Whether the graph is still being filled. An orphan that it lacks would be deleted."""
+        """Whether the graph is still being filled."""
         is_new = asyncio.get_running_loop().time() < self._sync_deadline
         return is_new and not self._served.is_synced
 
@@ -121,7 +130,7 @@ class GarbageCollector(KeyController):
         obj = self._read(node)
         if obj is None:
             return DONE
-        owners = [(one, await self._owners.state(one, obj)) for one in meta.owner_references(obj)]
+        owners = [(one, await self._state(one, obj)) for one in meta.owner_references(obj)]
         has_dependents = any(True for _ in self._graph.dependents(node.uid))
         plan = plan_dependent(node, owners, has_dependents=has_dependents)
         if plan.keep is not None:
@@ -138,6 +147,12 @@ class GarbageCollector(KeyController):
         # An owner may come and go before its kind is discovered, and then no event will show it.
         unresolved = any(state is Owner.UNRESOLVED for _, state in owners)
         return RequeueAfter(PERIOD, repeats=True) if unresolved else DONE
+
+    async def _state(self, reference: Object, dependent: Object) -> Owner:
+        state = await self._owners.state(reference, dependent)
+        if state is Owner.ABSENT and await self._orphaning.includes(reference.get("uid", "")):
+            return Owner.ORPHANING
+        return state
 
     def _may_close_cycle(self, node: Node, owners: Sequence[tuple[Object, Owner]]) -> bool:
         """Whether both an owner and a dependent of the object are deleted in the foreground.
@@ -159,6 +174,7 @@ class GarbageCollector(KeyController):
             await self._drop_finalizer(node, FOREGROUND)
 
     async def _orphan_dependents(self, node: Node) -> None:
+        await self._orphaning.add(node.uid)
         # Upstream releases all at once, so a StatefulSet never counts its pods while they leave.
         for dependent in sorted(self._graph.dependents(node.uid), key=lambda one: one.kind == POD):
             obj = self._read(dependent)

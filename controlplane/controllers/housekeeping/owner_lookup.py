@@ -41,6 +41,7 @@ class Owner(Enum):
 
     SOLID = "there, and staying"
     ABSENT = "not there"
+    ORPHANING = "not there, and deleted without its dependents"
     WAITING = "deleting its dependents before itself"
     UNRESOLVED = "nowhere to be looked up, so never known to be gone"
 

@@ -11,6 +11,10 @@ from podling.kube.objects.meta import Object
 Path = tuple[str, ...]
 Fields = dict[Path, Any]
 
+_GARBAGE_RECORDS = {
+    ("ConfigMap", "", "kube-system", "garbage-collector-orphaning-owners.v1"),
+    ("ConfigMap", "", "kube-system", "garbage-collector-owner-kinds.v1"),
+}
 _BOOKKEEPING = {("", "Event"), ("events.k8s.io", "Event"), ("coordination.k8s.io", "Lease")}
 _LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader"
 _ALWAYS_DERIVED = {"IPAddress", "VolumeAttachment"}
@@ -65,7 +69,7 @@ class Key(NamedTuple):
 def is_bookkeeping(obj: Object) -> bool:
     """Whether the object is an Event, a Lease, a leader lock or the garbage collector's state."""
     key = Key.of(obj)
-    is_own = key == ("ConfigMap", "", "kube-system", "garbage-collector-owner-kinds.v1")
+    is_own = key in _GARBAGE_RECORDS
     return is_own or (key.group, key.kind) in _BOOKKEEPING or is_leader_lock(obj)
 
 

@@ -18,6 +18,8 @@ from tests.controlplane.controllers.world import World, running
 from tests.manifests import owner_reference
 from tests.twin import objects as a
 
+READS_ORPHANING = "GET namespaces/kube-system/configmaps/garbage-collector-orphaning-owners.v1"
+
 
 def config_map(name: str, **metadata: object) -> Object:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, **metadata}}
@@ -147,7 +149,7 @@ def test_an_owner_in_another_namespace_is_absent_or_cannot_be_looked_up(bench):
     )
     assert bench.asked == bench.told == bench.timers == []
     bench.create(a.config_map("alone", blocks("far")))
-    assert bench.asked == ["GET configmaps/far", "DELETE configmaps/alone"]
+    assert bench.asked == ["GET configmaps/far", READS_ORPHANING, "DELETE configmaps/alone"]
     assert bench.told == [complaint("default")]
     bench.create(a.config_map("shared", blocks("near"), blocks("far")))
     assert owners(bench, "ConfigMap/shared") == ["near"]
@@ -174,6 +176,7 @@ def test_an_absent_owner_is_looked_up_once_and_again_for_a_newer_dependent(bench
     bench.delete("ConfigMap/top")
     assert bench.asked == [
         "GET configmaps/top",
+        READS_ORPHANING,
         "DELETE configmaps/first",
         "DELETE configmaps/second",
     ]
@@ -268,6 +271,8 @@ def test_dependents_that_go_or_are_replaced_during_an_orphaning_are_skipped(benc
     bench.create(
         *(a.config_map(name, blocks("top")) for name in ("first", "gone", "replaced", "last"))
     )
+    bench.create(a.config_map("earlier"))
+    bench.delete("ConfigMap/earlier", policy="Orphan")  # The first orphaning reads discovery.
     bench.link.answer_delay = 5
     bench.delete("ConfigMap/top", policy="Orphan")
     bench.link.answer_delay = 0

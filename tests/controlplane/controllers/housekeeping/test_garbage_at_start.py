@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from podling.kube.objects import meta
 from tests.controlplane.bench import on_bench
 from tests.twin import objects as a
 
@@ -45,3 +46,32 @@ def test_a_kind_that_cannot_be_listed_holds_an_owner_for_thirty_seconds(bench):
 def test_a_background_deletion_does_not_wait(bench):
     with starting_without_secrets(bench, "Background"):
         assert not bench.names("ConfigMap/own*")
+
+
+@on_bench("")
+def test_the_next_leader_orphans_the_dependents_that_could_not_be_listed(bench):
+    with starting_without_secrets(bench, "Orphan"):
+        bench.wait(30)
+        bench.restart()
+    bench.wait(10)
+    assert not meta.owner_references(bench.get("Secret/web"))
+    bench.create(a.config_map("next"))
+    bench.delete("ConfigMap/next", policy="Orphan")
+    assert not bench.names("ConfigMap/garbage-collector-*")
+
+
+@on_bench("")
+def test_an_owner_stays_while_its_orphaning_cannot_be_recorded(bench):
+    with starting_without_secrets(bench, "Orphan"), bench.refusing("P* */kube-system/*"):
+        bench.wait(31)
+        assert bench.names("ConfigMap/owner")
+
+
+@on_bench("garbagecollector")
+def test_a_dependent_that_the_cache_shows_late_is_orphaned(bench):
+    bench.create(a.config_map("owner"))
+    with bench.lagging("Secret"):
+        bench.create(a.meta(a.thing("Secret"), ownerReferences=[a.owner("ConfigMap/owner")]))
+        bench.delete("ConfigMap/owner", policy="Orphan")
+        assert bench.writes == ["PATCH configmaps/owner"]
+    assert bench.writes == ["PATCH secrets/web"]
