@@ -63,19 +63,19 @@ def check(request: Object, parsed: x509.CertificateSigningRequest) -> None:
             _check_usages(usages, "server auth", exact=True)
 
 
-def permission(request: Object, parsed: x509.CertificateSigningRequest) -> str:
-    """Return the subresource that the requester must be allowed to create for automatic approval.
+def permissions(request: Object, parsed: x509.CertificateSigningRequest) -> tuple[str, ...]:
+    """Return the subresources of which the requester must be allowed to create one.
 
-    It is empty if the request is never approved automatically.
+    There are none if the request is never approved automatically.
     """
     if request["spec"]["signerName"] != KUBELET_CLIENT:
-        return ""
+        return ()
     try:
         check(request, parsed)
     except Unfit:
-        return ""
+        return ()
     own = request["spec"].get("username") == common_name(parsed)
-    return "selfnodeclient" if own else "nodeclient"
+    return ("selfnodeclient", "nodeclient") if own else ("nodeclient",)
 
 
 def condition(request: Object, kind: str) -> Object | None:

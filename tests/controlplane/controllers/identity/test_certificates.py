@@ -22,6 +22,7 @@ from podling.kube.objects import timestamps
 from podling.kube.objects.meta import Object
 from podling.tools.simulate.api_server import ADMIN
 from tests.controlplane.bench import Bench
+from tests.twin.objects import thing
 
 KEY = ec.generate_private_key(ec.SECP256R1())
 NOW = 1_700_000_000.0
@@ -80,8 +81,8 @@ def test_a_node_s_client_certificate_needs_no_person() -> None:
     own = request(rules.KUBELET_CLIENT, CLIENT, username=NODE[0])
     first = request(rules.KUBELET_CLIENT, CLIENT, username="system:bootstrap:abcdef")
     serving = request(rules.KUBELET_SERVING, SERVER, dns="n-1", username=NODE[0])
-    found = [rules.permission(each, rules.parse(each)) for each in (own, first, serving)]
-    assert found == ["selfnodeclient", "nodeclient", ""]
+    found = [rules.permissions(each, rules.parse(each)) for each in (own, first, serving)]
+    assert found == [("selfnodeclient", "nodeclient"), ("nodeclient",), ()]
 
 
 @pytest.fixture
@@ -321,3 +322,25 @@ def test_a_refused_request_of_a_kubelet_is_not_approved(signing, verdict, subres
     )
     signing.start()
     assert not signing.asked
+
+
+def test_a_kubelet_that_may_get_any_node_certificate_may_renew_its_own(signing):
+    requests = "certificatesigningrequests"
+    rule = {
+        "apiGroups": ["*"],
+        "resources": [requests, f"{requests}/nodeclient"],
+        "verbs": ["create"],
+    }
+    role = {"kind": "ClusterRole", "name": "web"}
+    signing.create(
+        thing("ClusterRole", rules=[rule]),
+        thing("ClusterRoleBinding", roleRef=role, subjects=[{"kind": "User", "name": NODE[0]}]),
+    )
+    kubelet = Client(
+        signing.server.transport(replace(ADMIN, name=NODE[0], groups=())), user_agent="test"
+    )
+    signing.step(
+        kubelet.create(kinds.CERTIFICATE_SIGNING_REQUEST, request(rules.KUBELET_CLIENT, CLIENT))
+    )
+    [approval] = signing.status(KIND)["conditions"]
+    assert approval["message"].startswith("Auto approving kubelet client certificate")
