@@ -28,7 +28,7 @@ def read(chain: bytes, key: bytes) -> Certificate:
 def choose(site: Site, name: str, now: float) -> Certificate | None:
     """Return the most specific certificate for a name, or if that has expired, a valid one."""
     matching = by_host(site.certificates, name, site.one_label_wildcards)
-    first = next(matching, None)
+    first = next(matching, site.default_certificate)
     if first is None or now <= _leaf(first).not_valid_after_utc.timestamp():
         return first
     spare = by_host(site.spare_certificates, name, site.one_label_wildcards)

@@ -153,7 +153,7 @@ class Pools:
                     lambda: new,
                     sock=await self._dial(address),
                     ssl=context,
-                    server_hostname=tls and (tls.server_name or address[0]),
+                    server_hostname=tls and (tls.server_name or address[0].removesuffix(".")),
                 )
         if tls is not None and tls.verify and tls.names:
             offered = (transport.get_extra_info("peercert") or {}).get("subjectAltName", ())

@@ -337,7 +337,9 @@ class Site:
     """The port at which the same rules are served with TLS."""
     tls: bool = False
     certificates: Mapping[str, Certificate] = field(default_factory=dict)
-    """The certificate for each host name pattern. Without a match, the handshake fails."""
+    """The certificate for each host name pattern."""
+    default_certificate: Certificate | None = None
+    """The certificate for all other names. Without it, their handshakes fail."""
     spare_certificates: Mapping[str, Sequence[Certificate]] = field(default_factory=dict)
     """For each pattern, those that may take the place of an expired one."""
     client_verification: ClientVerification | None = None

@@ -19,6 +19,7 @@ from podling.proxy.readings import Readings
 from podling.proxy.routes import entrances
 from podling.proxy.routes.backends import find_port
 from podling.proxy.routes.context import RoutesContext
+from podling.proxy.routes.external_names import ExternalNames, host_of, port_of
 from podling.proxy.routes.grants import Grants
 from podling.proxy.routes.settling import Settling
 
@@ -36,6 +37,9 @@ class IngressConfig:
     """Whether the class is marked as the default when it is created."""
     at_nodes: bool = False
     """Whether statuses have the addresses of the nodes, and not that of the load balancer."""
+    hosts: merging.HostSettings = merging.DEFAULTS
+    external_names: ExternalNames | None = None
+    """With None, a Service of type ExternalName cannot be a backend."""
 
 
 def _ready_address(node: Object) -> str:
@@ -113,7 +117,7 @@ class IngressController:
         ours = classes.served(self._classes.objects()) if self._config.enabled else frozenset()
         every, before = self._read.current(), self._served
         self._served = {one.key: one for one in every if one.class_name in ours}
-        merged = merging.merge(self._served.values(), self._secrets.view)
+        merged = merging.merge(self._served.values(), self._secrets.view, self._config.hosts)
         if merged.secrets != self._needed_secrets or not before:
             self._needed_secrets = merged.secrets
             self._reconciler.enqueue(_GRANTS)
@@ -167,12 +171,32 @@ class IngressController:
     def _check_backends(self, ingress: Ingress) -> Iterator[Problem]:
         rules = filter(None, (ingress.default, *(path.rule for path in ingress.paths)))
         for key, port in {one.target for rule in rules for one in rule.backends if one.target}:
-            self._needed_services.add(key)
-            service = self._services.view(key)
-            if service is not None and service["spec"].get("type") == "ExternalName":
-                yield Problem("UnsupportedBackend", f"Service {key} is of type ExternalName")
-            elif find_port(service, port) is None and ingress.options.rule.redirect is None:
-                yield Problem("BackendNotFound", f"there is no Service {key} with TCP port {port}")
+            if host := host_of(self._needed_service(key)):
+                yield from self._check_external_name(key, host, port)
+            elif ingress.options.rule.redirect is None:
+                yield from self._check_port(key, port)
+
+    def _check_external_name(self, key: str, host: str, port: int | str) -> Iterator[Problem]:
+        text = f"Service {key} is of type ExternalName"
+        if self._config.external_names is None:
+            remedy = "which needs `podling up --ingress-external-names`"
+            yield Problem("UnsupportedBackend", f"{text}, {remedy}")
+        elif aliased := self._config.external_names.service_at(host):
+            if host_of(self._needed_service(aliased)):
+                yield Problem("UnsupportedBackend", f"{text}, and so is its target {aliased}")
+            else:
+                listed = find_port(self._services.view(key), port)
+                yield from self._check_port(aliased, port_of(listed, port))
+        elif isinstance(port, str):
+            yield from self._check_port(key, port)
+
+    def _check_port(self, key: str, port: int | str) -> Iterator[Problem]:
+        if find_port(self._services.view(key), port) is None:
+            yield Problem("BackendNotFound", f"there is no Service {key} with TCP port {port}")
+
+    def _needed_service(self, key: str) -> Object | None:
+        self._needed_services.add(key)
+        return self._services.view(key)
 
     async def _reconcile(self, key: str) -> Result:
         if key == _CLASS:

@@ -29,11 +29,16 @@ class IngressProxy:
     name = "ingress"
 
     def __init__(
-        self, context: NodeContext, proxy: NodeProxy, local_ports: tuple[int, int]
+        self,
+        context: NodeContext,
+        proxy: NodeProxy,
+        local_ports: tuple[int, int],
+        settings: merging.HostSettings = merging.DEFAULTS,
     ) -> None:
         """`local_ports` are the ports for HTTP and HTTPS on localhost."""
         self._context = context
         self._proxy = proxy
+        self._settings = settings
         self._local_ports = local_ports
         self._services = context.informers.informer(kinds.SERVICE)
         self._certificates: dict[str, Certificate] = {}
@@ -75,7 +80,9 @@ class IngressProxy:
     async def _publish(self) -> None:
         served = classes.served(self._classes.objects())
         ingresses = [one for one in self._ingresses.current() if one.class_name in served]
-        merged = merging.merge(ingresses, lambda key: self._secrets.get(kinds.SECRET, key))
+        merged = merging.merge(
+            ingresses, lambda key: self._secrets.get(kinds.SECRET, key), self._settings
+        )
         self._secrets.watch((kinds.SECRET, key) for key in merged.secrets)
         unread = {key for key in merged.secrets if self._secrets.is_unread(kinds.SECRET, key)}
         if unread and self._is_starting:
@@ -85,6 +92,10 @@ class IngressProxy:
             _close(
                 merged, {host: key for one in ingresses for host, key in one.tls if key in unread}
             )
+            if (default := self._settings.default_certificate) in unread:
+                _close(
+                    merged, {host: default for one in ingresses for host in one.tls_without_secret}
+                )
         # A host that gets another Secret keeps its certificate until this node may read that one.
         for host, key in (entry for ingress in ingresses for entry in ingress.tls):
             if host in self._certificates and key in unread:
@@ -107,6 +118,7 @@ class IngressProxy:
             listeners=listeners,
             tls=True,
             certificates=merged.certificates,
+            default_certificate=merged.default_certificate,
             spare_certificates=merged.spare_certificates,
             one_label_wildcards=True,
         )
@@ -114,7 +126,7 @@ class IngressProxy:
             optional = address == IPV6_LOCALHOST
             plain = replace(secure, tls=False, https_port=moved_port(address, https))
             yield Frontend(address, http), Published(plain, entrance, optional)
-            if merged.certificates:
+            if merged.certificates or merged.default_certificate:
                 yield Frontend(address, https), Published(secure, entrance, optional)
 
 

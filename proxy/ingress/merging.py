@@ -5,6 +5,7 @@ it, because a longer path from another namespace would receive that host's reque
 """
 
 import base64
+import contextlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from operator import attrgetter
@@ -29,6 +30,19 @@ Secrets = Callable[[str], Object | None]
 """Returns the Secret with a key, if it exists."""
 
 
+@dataclass(frozen=True, slots=True)
+class HostSettings:
+    """What the cluster's administrator has decided for all hosts."""
+
+    default_certificate: str = ""
+    """The key of a TLS Secret."""
+    shared: bool = False
+    """Whether every namespace may add paths to any host."""
+
+
+DEFAULTS = HostSettings()
+
+
 @dataclass(slots=True)
 class Merged:
     """The table of all Ingresses."""
@@ -36,14 +50,17 @@ class Merged:
     hosts: dict[str, Sequence[Rule]] = field(default_factory=dict)
     certificates: dict[str, Certificate] = field(default_factory=dict)
     spare_certificates: dict[str, list[Certificate]] = field(default_factory=dict)
+    default_certificate: Certificate | None = None
     secrets: set[str] = field(default_factory=set)
     """The keys of the Secrets that it depends on, whether they exist or not."""
     problems: list[tuple[str, Problem]] = field(default_factory=list)
     """The problems that arise between objects, each with the key of its Ingress."""
 
 
-def merge(ingresses: Iterable[Ingress], secrets: Secrets) -> Merged:
-    return _Merger(secrets).merge(sorted(ingresses, key=attrgetter("age")))
+def merge(
+    ingresses: Iterable[Ingress], secrets: Secrets, settings: HostSettings = DEFAULTS
+) -> Merged:
+    return _Merger(secrets, settings).merge(sorted(ingresses, key=attrgetter("age")))
 
 
 @dataclass(slots=True)
@@ -71,7 +88,8 @@ class _Host:
 
 
 class _Merger:
-    def __init__(self, secrets: Secrets) -> None:
+    def __init__(self, secrets: Secrets, settings: HostSettings) -> None:
+        self._settings = settings
         self._secrets = secrets
         self._result = Merged()
         self._hosts: dict[str, _Host] = {}
@@ -89,10 +107,12 @@ class _Merger:
         for ingress in oldest_first:
             if ingress.options.canary is not None:
                 self._add_canary(ingress, ingress.options.canary)
+        if main and self._settings.default_certificate:
+            self._add_default_certificate()
         for ingress in main:
             if ingress.options.closes_hosts:
                 self._close_hosts(ingress)
-            self._report_missing_certificates(ingress)
+            self._fill_missing_certificates(ingress)
         for name, host in self._hosts.items():
             self._result.hosts[name] = [rule for one in host.in_order() for rule in one.rules]
         return self._result
@@ -110,13 +130,16 @@ class _Merger:
         if (
             host.owner.namespace == ingress.namespace
             or not name
+            or self._settings.shared
             or {"*", ingress.namespace} & host.guests
         ):
             return host
         text = (
             f"host {name} is not served, because it belongs to the older Ingress {host.owner.key}"
         )
-        self._report(ingress, "HostConflict", f"{text}, which can share it by {SHARE_ANNOTATION}")
+        text += f", which can share it by {SHARE_ANNOTATION}"
+        text += "; `podling up --ingress-shared-hosts` shares all hosts"
+        self._report(ingress, "HostConflict", text)
         return None
 
     def _add(self, ingress: Ingress) -> None:
@@ -230,11 +253,29 @@ class _Merger:
             self._report(ingress, "InvalidSecret", text)
         return certificate
 
-    def _report_missing_certificates(self, ingress: Ingress) -> None:
+    def _add_default_certificate(self) -> None:
+        """It outranks that of an Ingress without hosts, which any namespace can create."""
+        # An unusable Secret is reported to the Ingresses that rely on it.
+        with contextlib.suppress(ValueError):
+            default = tls_secrets.certificate(self._secret(self._settings.default_certificate))
+            self._result.default_certificate = default
+            if "" in self._result.certificates:
+                self._result.certificates[""] = default
+
+    def _fill_missing_certificates(self, ingress: Ingress) -> None:
+        """Give the default to the hosts that ask for TLS, so that `ssl-redirect` covers them."""
+        key = self._settings.default_certificate
         for name in ingress.tls_without_secret:
-            if not any(by_host(self._result.certificates, name, one_label=True)):
-                text = f"spec.tls needs a secretName for {name or 'its hosts'}"
-                self._report(ingress, "InvalidSecret", f"{text}; there is no default certificate")
+            if any(by_host(self._result.certificates, name, one_label=True)):
+                continue
+            if not key:
+                text = f"spec.tls needs a secretName for {name or 'its hosts'}; there is no default"
+                text += " certificate, which `podling up --ingress-default-certificate` sets"
+                self._report(ingress, "InvalidSecret", text)
+            elif certificate := self._certificate(ingress, key):
+                for host in filter(None, ingress.hosts_covered_by(name)):
+                    if self._host_for(ingress, host):
+                        self._result.certificates.setdefault(host, certificate)
 
     def _secret(self, key: str) -> Object:
         self._result.secrets.add(key)

@@ -65,6 +65,10 @@ class Ingress:
     addresses: tuple[str, ...]
     """The addresses in its status."""
 
+    def hosts_covered_by(self, name: str) -> list[str]:
+        """Return the hosts of its rules that a name of `spec.tls` stands for."""
+        return [host for host in self.hosts if name in (host, f"*.{host.partition('.')[2]}")]
+
 
 def read(ingress: Object) -> Ingress:
     spec, key, namespace = ingress.get("spec") or {}, meta.key(ingress), meta.namespace(ingress)
@@ -95,7 +99,7 @@ def read(ingress: Object) -> Ingress:
                 host
                 for entry in spec.get("tls") or ()
                 if not entry.get("secretName")
-                for host in entry.get("hosts") or hosts[:1] or ("",)
+                for host in entry.get("hosts") or hosts or ("",)
             )
         ),
         shared_with=frozenset(annotation_values.listed(notes.get(SHARE_ANNOTATION, ""))),

@@ -9,6 +9,7 @@ from podling.kube.objects import endpoint_slices
 from podling.kube.objects.meta import Object
 from podling.proxy.http_core.balancing import Endpoints
 from podling.proxy.http_core.table import Protocol, ServicePort
+from podling.proxy.routes.external_names import ExternalNames, host_of, port_of
 from podling.proxy.services import routing_table
 from podling.proxy.services.routing_table import Endpoint, ProxyNode
 from podling.proxy.services.unsafe_addresses import is_machine_local
@@ -20,6 +21,7 @@ APP_PROTOCOLS = {
     "kubernetes.io/h2c": Protocol.HTTP2,
 }
 _BY_SERVICE = "http-backends"
+_BY_ALIASED = "http-aliases"
 
 
 def find_port(service: Object | None, port: int | str) -> Object | None:
@@ -34,14 +36,21 @@ class Backends:
     """Resolves Service ports. `changed` gets the key of each Service whose result may differ."""
 
     def __init__(
-        self, node: ProxyNode, informers: InformerFactory, changed: Callable[[str], None]
+        self,
+        node: ProxyNode,
+        informers: InformerFactory,
+        changed: Callable[[str], None],
+        external: ExternalNames | None = None,
     ) -> None:
+        self._external = external
         self._node = node
         self._changed = changed
         self._services = informers.informer(kinds.SERVICE)
         self._slices = informers.informer(kinds.ENDPOINT_SLICE)
         self._slices.add_index(_BY_SERVICE, endpoint_slices.by_service)
-        self._services.subscribe(changed, existing=False)
+        if external is not None:
+            self._services.add_index(_BY_ALIASED, lambda one: [external.service_at(host_of(one))])
+        self._services.subscribe(self._service_changed, existing=False)
         self._slices.subscribe(self._slice_changed, existing=False)
 
     async def wait_synced(self) -> None:
@@ -49,6 +58,20 @@ class Backends:
         await self._slices.wait_synced()
 
     def resolve(self, target: ServicePort) -> Endpoints:
+        service = self._services.view(target.service)
+        if self._external is None or not (host := host_of(service)):
+            return self._from_slices(target)
+        listed = find_port(service, target.port)
+        port = port_of(listed, target.port)
+        if aliased := self._external.service_at(host):
+            return self._from_slices(ServicePort(aliased, port))
+        if isinstance(port, str):
+            return Endpoints()
+        return Endpoints(
+            ((host, port),), APP_PROTOCOLS.get((listed or {}).get("appProtocol") or "")
+        )
+
+    def _from_slices(self, target: ServicePort) -> Endpoints:
         """Return the ready endpoints, or else those that are terminating but still serve."""
         port = find_port(self._services.view(target.service), target.port)
         if port is None:
@@ -73,4 +96,10 @@ class Backends:
     def _slice_changed(self, key: str) -> None:
         for state in self._slices.states(key):
             for service in endpoint_slices.by_service(state):
-                self._changed(service)
+                self._service_changed(service)
+
+    def _service_changed(self, key: str) -> None:
+        self._changed(key)
+        if self._external is not None:
+            for alias in self._services.keys_by_index(_BY_ALIASED, key):
+                self._changed(alias)

@@ -1,6 +1,7 @@
 """The HTTP proxy of one node, which serves the sites that its owners publish."""
 
 import asyncio
+import contextlib
 import logging
 import socket
 from collections.abc import Mapping
@@ -25,6 +26,7 @@ from podling.proxy.http_core.pools import Pools
 from podling.proxy.http_core.servers import Port, Servers
 from podling.proxy.http_core.table import Site
 from podling.proxy.routes.backends import Backends
+from podling.proxy.routes.external_names import ExternalNames, is_host, look_up
 from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.routes.settling import Settling
 from podling.proxy.services.listeners import ProxySockets, listening_place, separate
@@ -52,18 +54,25 @@ class NodeProxy:
     name = "http-proxy"
 
     def __init__(
-        self, context: NodeContext, sockets: ProxySockets, guard: Guard, clock: WallClock
+        self,
+        context: NodeContext,
+        sockets: ProxySockets,
+        guard: Guard,
+        clock: WallClock,
+        external: ExternalNames | None = None,
     ) -> None:
         self._context = context
         self._sockets = sockets
         self._services = context.informers.informer(kinds.SERVICE)
-        self._backends = Backends(context.node, context.informers, self._service_changed)
+        self._backends = Backends(context.node, context.informers, self._service_changed, external)
         self.forwarding = Forwarding(
             Balancers(self._backends.resolve),
             Pools(self._dial, context.origin.links),
             clock,
             context.rng,
-            allows=lambda _, endpoint: guard.allows(INGRESS_PROXY, endpoint, "TCP"),
+            allows=lambda _, endpoint: (
+                is_host(endpoint[0]) or guard.allows(INGRESS_PROXY, endpoint, "TCP")
+            ),
             failover=context.failover,
         )
         self.metrics = RequestMetrics("podling_http", ["route"], lambda one: (one.route,))
@@ -146,6 +155,16 @@ class NodeProxy:
         self.forwarding.balancers.changed(key, exists=bool(self._services.resource_version(key)))
 
     async def _dial(self, endpoint: Address) -> socket.socket:
+        host, port = endpoint
+        if not is_host(host):
+            return await self._connect(endpoint)
+        candidates = await look_up(host, self._context.node)
+        for address in candidates[:-1]:
+            with contextlib.suppress(OSError):
+                return await self._connect((address, port))
+        return await self._connect((candidates[-1], port))
+
+    async def _connect(self, endpoint: Address) -> socket.socket:
         host, port = real_address(endpoint, "TCP", self._sockets.ports)
         opened = socket.socket(addresses.family_of(host))
         # On loopback, the source would otherwise be 127.0.0.1, which servers trust.

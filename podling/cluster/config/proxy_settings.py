@@ -5,6 +5,13 @@ from dataclasses import dataclass
 from podling.cluster.config import allowed_clients
 from podling.cluster.config.setting_rows import Restart, Section, setting
 from podling.cluster.config.strict_settings import StrictSettings
+from podling.kube.objects import names
+
+
+def _check_secret(key: str) -> None:
+    namespace, _, name = key.partition("/")
+    if key and (names.dns_label_errors(namespace) or names.dns_subdomain_errors(name)):
+        raise ValueError("must name a Secret as NAMESPACE/NAME, such as kube-system/wildcard")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -21,4 +28,26 @@ class ProxySettings(StrictSettings):
         check=allowed_clients.parse,
         restarts=Restart.NODES,
         works_in_memory=False,
+    )
+    ingress_default_certificate: str = setting(
+        "",
+        Section.NETWORK,
+        "TLS Secret for the hosts to which no Ingress gives a certificate (default: none, so their "
+        "handshakes fail).",
+        metavar="NAMESPACE/NAME",
+        check=_check_secret,
+        restarts=Restart.REPLICAS_AND_NODES,
+    )
+    ingress_shared_hosts: bool = setting(
+        False,
+        Section.NETWORK,
+        "Let the Ingresses of every namespace add paths to any host, and so receive its cookies.",
+        restarts=Restart.REPLICAS_AND_NODES,
+    )
+    ingress_external_names: bool = setting(
+        False,
+        Section.NETWORK,
+        "Let Ingresses use Services of type ExternalName, and so expose other namespaces' Services "
+        "and servers outside the cluster.",
+        restarts=Restart.REPLICAS_AND_NODES,
     )

@@ -10,19 +10,24 @@ from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import Cluster
 from podling.proxy.gateway.activation import GatewayActivation
 from podling.proxy.ingress.controller import IngressConfig, IngressController
+from podling.proxy.ingress.merging import HostSettings
 from podling.proxy.mesh.activation import MeshActivation
 from podling.proxy.mesh.controller_config import MeshConfig
 from podling.proxy.policy import controllers as policy_controllers
 from podling.proxy.routes.context import RoutesContext
+from podling.proxy.routes.external_names import ExternalNames
 
 
 def controllers(layout: Layout, cluster: Cluster, context: RoutesContext) -> Iterator[Component]:
     """Build the controllers for one term. They are also built, but not started, in a standby."""
     disabled = optional_parts.parse(cluster.disable)
+    external = ExternalNames(cluster.cluster_domain) if cluster.ingress_external_names else None
     ingress = IngressConfig(
         enabled=optional_parts.INGRESS not in disabled,
         default_class=cluster.default_ingress_class,
         at_nodes=cluster.machine is not None and not cluster.load_balancer_pool,
+        hosts=HostSettings(cluster.ingress_default_certificate, cluster.ingress_shared_hosts),
+        external_names=external,
     )
     yield IngressController(context, ingress)
     if optional_parts.GATEWAY not in disabled:

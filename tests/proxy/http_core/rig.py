@@ -97,13 +97,13 @@ class Rig(contextlib.AsyncExitStack):
         self.set_endpoints(service, [*self.services.get(service, ()), (HOST, port)])
         return port
 
-    async def endpoint(self, service="web", handler=echo, tls=None):
+    async def endpoint(self, service="web", handler=echo, tls=None, host=HOST):
         """Start an aiohttp server behind a Service, and return its port."""
         server = web.Server(handler, access_log=None, handler_cancellation=True)
         runner = web.ServerRunner(server, shutdown_timeout=0.01)
         await runner.setup()
         self.push_async_callback(runner.cleanup)
-        await web.TCPSite(runner, HOST, 0, ssl_context=tls).start()
+        await web.TCPSite(runner, host, 0, ssl_context=tls).start()
         return self.add(service, runner.addresses[0][1])
 
     async def scripted(self, script, service="web"):

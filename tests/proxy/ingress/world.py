@@ -11,6 +11,7 @@ from podling.proxy.guard import AllowAll
 from podling.proxy.ingress import names
 from podling.proxy.ingress.controller import IngressConfig, IngressController
 from podling.proxy.ingress.ingress_proxy import IngressProxy
+from podling.proxy.ingress.merging import DEFAULTS
 from podling.proxy.routes.context import RoutesContext
 from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.routes.node_proxy import NodeProxy
@@ -41,8 +42,10 @@ class FreePorts(OwnSockets):
 
 
 class World(contextlib.AsyncExitStack):
-    def __init__(self, api):
+    def __init__(self, api, hosts=DEFAULTS, external_names=None):
         super().__init__()
+        self.hosts = hosts
+        self.external_names = external_names
         self.api, self.client, self.sockets = api, Client(api, user_agent="test"), FreePorts()
         self.informers = InformerFactory(self.client, Random(0))
         self.recorder = EventRecorder(self.client, "test", lambda: 0.0)
@@ -54,12 +57,12 @@ class World(contextlib.AsyncExitStack):
         node = NodeContext(
             ProxyNode("a", HOST), self.informers, self.client, self.recorder, Random(0)
         )
-        proxy = NodeProxy(node, self.sockets, AllowAll(), lambda: self.now)
+        proxy = NodeProxy(node, self.sockets, AllowAll(), lambda: self.now, self.external_names)
         for component in (
             self.informers,
             self.recorder,
             proxy,
-            IngressProxy(node, proxy, (HTTP, HTTPS)),
+            IngressProxy(node, proxy, (HTTP, HTTPS), self.hosts),
         ):
             self.push_async_callback(component.stop)
             await component.start()
@@ -70,6 +73,7 @@ class World(contextlib.AsyncExitStack):
         if self.controller is not None:
             await self.controller.stop()
         context = RoutesContext(self.client, self.informers, self.recorder, lambda: 0.0, Random(0))
+        config |= {"hosts": self.hosts, "external_names": self.external_names}
         self.controller = IngressController(context, IngressConfig(**config))
         self.push_async_callback(self.controller.stop)
         await self.informers.wait_synced()
