@@ -44,6 +44,8 @@ def find(layout: Layout, cluster: Cluster, now: float) -> list[Expiring]:
             for entry in ingress["spec"].get("tls") or ()
             if entry.get("secretName")
         }
+        if cluster.ingress_default_certificate:
+            named.add(meta.split_key(cluster.ingress_default_certificate))
         for namespace, name in sorted(named):
             try:
                 found.append(_expiring(get(kinds.SECRET.path(namespace, name)), now))
