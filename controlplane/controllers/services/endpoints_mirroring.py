@@ -48,7 +48,7 @@ def plan_mirror(found: Object) -> tuple[list[Object], list[tuple[str, str]]]:
     groups: dict[tuple[str, Ports], dict[str, Object]] = {}
     invalid = skipped = 0
     subsets = [(endpoints.ports_of(each), [each]) for each in found.get("subsets") or ()]
-    for ports, merged in endpoints.regroup(subsets).items():
+    for ports, merged in _repacked(subsets):
         count = 0
         for field, ready in (("addresses", True), ("notReadyAddresses", False)):
             for address in (each for subset in merged for each in subset.get(field) or ()):
@@ -78,6 +78,22 @@ def plan_mirror(found: Object) -> tuple[list[Object], list[tuple[str, str]]]:
         for (family, ports), group in groups.items()
     ]
     return slices, events
+
+
+def _repacked(subsets: list[tuple[Ports, list[Object]]]) -> list[tuple[Ports, list[Object]]]:
+    """Return each port once, together with the other ports that have the same addresses."""
+    by_addresses: dict[frozenset[object], tuple[Ports, list[Object]]] = {}
+    for ports, merged in endpoints.regroup(subsets).items():
+        readiness = {
+            (address["ip"], (address.get("targetRef") or {}).get("uid")): field
+            for field in ("addresses", "notReadyAddresses")
+            for subset in merged
+            for address in subset.get(field) or ()
+        }
+        key = frozenset(readiness.items())
+        earlier, first = by_addresses.get(key, ((), merged))
+        by_addresses[key] = earlier + ports, first
+    return list(by_addresses.values())
 
 
 def _endpoint(ip: str, address: Object, *, ready: bool) -> Object:

@@ -171,3 +171,14 @@ def slice_loses_all_its_endpoints():
     yield create(service())
     yield annotate("EndpointSlice/*", {"note": "x"})
     yield change("Service/web", selector={"app": "other"})
+
+
+@scenario()
+def mirrored_endpoints_are_repacked():
+    address = [{"ip": "192.0.2.1"}]
+    subsets = [
+        {"addresses": address, "ports": [{"name": "a", "port": 1}]},
+        {"addresses": address, "ports": [{"name": "b", "port": 2}, {"name": "c", "port": 3}]},
+        {"notReadyAddresses": address, "ports": [{"name": "c", "port": 3}]},
+    ]
+    yield create(thing("Endpoints", subsets=subsets), service(selector=None))

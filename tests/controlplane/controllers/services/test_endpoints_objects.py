@@ -204,3 +204,16 @@ def test_a_change_that_is_undone_before_the_cache_shows_the_write_is_published(b
         bench.patch("Pod", metadata={"labels": None})
         bench.patch("Pod", metadata={"labels": a.WEB})
     assert bench.get("Endpoints/web")["subsets"]
+
+
+def test_ports_with_the_same_addresses_and_readiness_share_a_slice() -> None:
+    def subset(field: str, *ports: int) -> Object:
+        return {field: [{"ip": "10.0.0.1"}], "ports": [{"name": f"p{n}", "port": n} for n in ports]}
+
+    subsets = subset("notReadyAddresses", 3), subset("addresses", 1), subset("addresses", 2, 3)
+    slices, _ = plan_mirror(written(*subsets))
+    assert [[port["port"] for port in one["ports"]] for one in slices] == [[3], [1, 2]]
+    assert [[x["conditions"]["ready"] for x in one["endpoints"]] for one in slices] == [
+        [False],
+        [True],
+    ]
