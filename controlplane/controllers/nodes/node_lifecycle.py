@@ -15,6 +15,7 @@ Source: the Kubernetes document "Nodes: heartbeats", pkg/controller/nodelifecycl
 
 import asyncio
 import logging
+import sys
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -39,8 +40,16 @@ LEASE_DURATION_MAX = 3600
 UNHEALTHY_THRESHOLD = 0.55
 """Share of unhealthy nodes at which eviction stops, like --unhealthy-zone-threshold."""
 TTL = "node.alpha.kubernetes.io/ttl"
-_TTLS = ((100, "0"), (500, "15"), (1000, "30"), (2000, "60"))
-"""Up to a number of nodes, the seconds for which a kubelet may cache Secrets and ConfigMaps."""
+_TTLS = {
+    "0": range(101),
+    "15": range(90, 501),
+    "30": range(450, 1001),
+    "60": range(900, 2001),
+    "300": range(1800, sys.maxsize),
+}
+"""The seconds for which a kubelet may cache Secrets and ConfigMaps, with their numbers of nodes.
+The ranges overlap, so that one node that comes and goes does not change all the others.
+"""
 _REPORTED = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 _SILENT = "Kubelet stopped posting node status."
 _NEVER = "Kubelet never posted node status."
@@ -76,8 +85,10 @@ def plan_node(node: Object, *, silent: bool, evict: bool, now: float) -> NodePla
 
 def plan_metadata(node: Object, nodes: int) -> Object:
     """Return a node's metadata with its TTL, and with the former names of two labels."""
-    ttl = next((seconds for most, seconds in _TTLS if nodes <= most), "300")
-    metadata = {**node["metadata"], "annotations": {TTL: ttl, **meta.annotations(node)}}
+    ttl = meta.annotations(node).get(TTL, "")
+    if nodes not in _TTLS.get(ttl, ()):
+        ttl = next(seconds for seconds, sizes in _TTLS.items() if nodes in sizes)
+    metadata = {**node["metadata"], "annotations": {**meta.annotations(node), TTL: ttl}}
     for label in ("kubernetes.io/os", "kubernetes.io/arch"):
         if label in meta.labels(node):
             metadata["labels"] = {**metadata["labels"], f"beta.{label}": metadata["labels"][label]}

@@ -132,3 +132,12 @@ def test_a_lease_that_was_never_renewed_is_no_sign_of_life(bench):
     bench.create(lease())
     bench.wait(15)
     assert bench.conditions("Node")["Ready"] == "Unknown NodeStatusUnknown"
+
+
+@pytest.mark.parametrize(
+    ("old", "count", "new"), [("0", 101, "15"), ("15", 90, "15"), ("15", 89, "0"), ("7", 1, "0")]
+)
+def test_the_ttl_follows_the_size_of_the_cluster_without_flapping(old, count, new):
+    key = "node.alpha.kubernetes.io/ttl"
+    node = {"metadata": {"annotations": {key: old, "note": "x"}}}
+    assert plan_metadata(node, count)["annotations"] == {key: new, "note": "x"}
