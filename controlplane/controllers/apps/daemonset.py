@@ -7,6 +7,7 @@ from podling.controlplane.controllers.apps.history import POD_HASH_LABEL, Histor
 from podling.controlplane.controllers.batches import Failure
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
+from podling.controlplane.controllers.deletion import delete_if_present
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.pod_control import PodControl
 from podling.kube import kinds
@@ -67,6 +68,8 @@ class DaemonSetController(Controller):
         self.pace(key, len(nodes))
         behind, postponed = self._pods.writes.behind(key), 0.0
         mine = await self._pods.claim(daemon_set)
+        if not behind and await self._merge(revisions.duplicates, mine, current):
+            return DONE
         pods = daemon_pods.by_node(mine)
         now = self.context.clock()
         failure: Failure | None = None
@@ -93,6 +96,24 @@ class DaemonSetController(Controller):
         ]
         waits = [seconds for seconds in (behind, postponed, *times) if seconds]
         return RequeueAfter(min(waits), repeats=min(waits) == postponed) if waits else DONE
+
+    async def _merge(self, duplicates: list[Object], pods: list[Object], current: str) -> bool:
+        """Move the pods of duplicate revisions to the current one, and return whether any moved.
+
+        The revisions stay until the cache shows that, or else the pods would seem outdated.
+        """
+        if not duplicates:
+            return False
+        client = self.context.client
+        hashes = set(map(_hash_of, duplicates)) - {current}
+        moving = [pod for pod in pods if meta.labels(pod).get(POD_HASH_LABEL) in hashes]
+        for pod in moving:
+            patch = {"metadata": {"uid": meta.uid(pod), "labels": {POD_HASH_LABEL: current}}}
+            await client.patch(kinds.POD, meta.name(pod), patch, meta.namespace(pod))
+        if not moving:
+            for revision in duplicates:
+                await delete_if_present(client, kinds.CONTROLLER_REVISION, revision)
+        return bool(moving)
 
     async def _carry_out(
         self, daemon_set: Object, plan: DaemonPlan, current: str

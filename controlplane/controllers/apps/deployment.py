@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from podling.controlplane.controllers import adoption, indexes
-from podling.controlplane.controllers.apps import deployment_status, revisions, rollout
+from podling.controlplane.controllers.apps import deployment_status, revisions, rollback, rollout
 from podling.controlplane.controllers.apps.deployment_status import Progress
 from podling.controlplane.controllers.apps.rollout import RECREATE, Scale
 from podling.controlplane.controllers.context import ControllerContext
@@ -116,6 +116,11 @@ class DeploymentController(Controller):
         replica_sets = await adoption.claim_children(
             self._client, kinds.DEPLOYMENT, deployment, self._replica_sets
         )
+        if undone := rollback.plan(deployment, replica_sets):
+            await self._client.update(kinds.DEPLOYMENT, undone.deployment)
+            type_ = NORMAL if undone.reason == rollback.DONE else WARNING
+            self.context.recorder.event(deployment, type_, undone.reason, undone.message)
+            return DONE
         plan = plan_deployment(
             deployment, replica_sets, self._old_pods_running(deployment, replica_sets)
         )

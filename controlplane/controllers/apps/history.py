@@ -27,6 +27,7 @@ from podling.kube.objects.meta import Object
 POD_HASH_LABEL = "controller-revision-hash"
 """The pod label that identifies the pod's ControllerRevision."""
 DEFAULT_LIMIT = 10
+_NEVER_RELEASED = ownership.Terms(may_move=lambda revision: not meta.controller_of(revision))
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,6 +114,12 @@ class Revisions:
     """The revision of the owner's current template."""
     all: tuple[Object, ...]
 
+    @property
+    def duplicates(self) -> list[Object]:
+        """The other revisions that have the same data as the current one."""
+        others = (one for one in self.all if one is not self.current)
+        return [one for one in others if one.get("data") == self.current.get("data")]
+
     def named(self, name: str) -> Object | None:
         return next((one for one in self.all if meta.name(one) == name), None)
 
@@ -138,7 +145,10 @@ class History:
         Raises AlreadyExists after a hash collision. The collision is counted, so a retry uses
         another name.
         """
-        known = await adoption.claim_children(self._client, self._kind, owner, self._revisions)
+        terms = _NEVER_RELEASED if self._kind == kinds.STATEFUL_SET else ownership.USUAL
+        known = await adoption.claim_children(
+            self._client, self._kind, owner, self._revisions, terms
+        )
         planned = plan(owner, known, self._hash_label)
         current = planned.current
         if planned.create is not None:

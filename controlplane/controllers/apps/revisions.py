@@ -26,18 +26,19 @@ REVISION = "deployment.kubernetes.io/revision"
 REVISION_HISTORY = "deployment.kubernetes.io/revision-history"
 DESIRED_REPLICAS = "deployment.kubernetes.io/desired-replicas"
 MAX_REPLICAS = "deployment.kubernetes.io/max-replicas"
+ROLLBACK_TO = "deprecated.deployment.rollback.to"
 
 MAX_HISTORY_CHARACTERS = 2000
 
 #: Deployment annotations that are not copied to its ReplicaSets, as they describe no template.
-_NOT_COPIED = frozenset(
+NOT_COPIED = frozenset(
     {
         "kubectl.kubernetes.io/last-applied-configuration",
         REVISION,
         REVISION_HISTORY,
         DESIRED_REPLICAS,
         MAX_REPLICAS,
-        "deprecated.deployment.rollback.to",
+        ROLLBACK_TO,
     }
 )
 
@@ -54,11 +55,11 @@ def template_hash(template: Object, collisions: int) -> str:
 
 def has_template(replica_set: Object, template: Object) -> bool:
     """Whether a ReplicaSet has this template, ignoring the pod-template-hash label."""
-    own, wanted = _without_hash(replica_set["spec"]["template"]), _without_hash(template)
+    own, wanted = without_hash(replica_set["spec"]["template"]), without_hash(template)
     return own == wanted or pod_templates.are_equivalent(own, wanted)
 
 
-def _without_hash(template: Object) -> Object:
+def without_hash(template: Object) -> Object:
     metadata = dict(meta.metadata(template))
     labels = {name: value for name, value in meta.labels(template).items() if name != HASH_LABEL}
     metadata.pop("labels", None)
@@ -73,9 +74,9 @@ def find_new(deployment: Object, replica_sets: Iterable[Object]) -> Object | Non
     several.
     """
     template = deployment["spec"]["template"]
-    every, exact = list(replica_sets), _without_hash(template)
+    every, exact = list(replica_sets), without_hash(template)
     # Nearly always one is equal, which saves normalizing all the old ones.
-    matching = [one for one in every if _without_hash(one["spec"]["template"]) == exact]
+    matching = [one for one in every if without_hash(one["spec"]["template"]) == exact]
     matching = matching or [one for one in every if has_template(one, template)]
     return min(matching, key=age_order, default=None)
 
@@ -106,7 +107,7 @@ def annotations_for(
     """
     wanted = dict(current)
     for name, value in meta.annotations(deployment).items():
-        if name not in _NOT_COPIED:
+        if name not in NOT_COPIED:
             wanted[name] = value
     before = current.get(REVISION, "")
     if not before.isdigit():

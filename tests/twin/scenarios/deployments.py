@@ -321,3 +321,18 @@ def autoscalers_without_an_adapter():
     for kind in ("Pods", "External"):
         metrics = [{"type": kind, kind.lower(): source}]
         yield change("HorizontalPodAutoscaler/web", metrics=metrics), wait(17)
+
+
+@scenario()
+def deployment_rolls_back_by_annotation():
+    def roll_back(revision):
+        return annotate("Deployment/web", {"deprecated.deployment.rollback.to": revision})
+
+    yield create(meta(deployment(1), annotations={"note": "first"}))
+    yield roll_back("0")
+    yield set_image("Deployment/web", "ready:2")
+    yield annotate("Deployment/web", {"note": "second", "more": "x"})
+    for revision in ("2", "9", "0"):
+        yield roll_back(revision)
+    yield change("Deployment/web", paused=True), roll_back("2")
+    yield change("Deployment/web", paused=False)

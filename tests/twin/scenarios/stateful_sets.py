@@ -247,3 +247,10 @@ def stateful_set_is_woken_by_an_unchanged_scale():
     yield create(stateful_set(1))
     yield delete("ControllerRevision/*")
     yield scale("StatefulSet/web", 1)
+
+
+@scenario()
+def stateful_set_keeps_a_relabeled_revision():
+    yield create(stateful_set(1))
+    yield relabel("ControllerRevision/*", app="other")
+    yield scale("StatefulSet/web", 2)

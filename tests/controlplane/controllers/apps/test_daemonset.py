@@ -1,5 +1,6 @@
 """What the DaemonSet controller reacts to and reports."""
 
+from podling.kube.objects import meta
 from tests.controlplane.bench import on_bench
 from tests.twin import objects as a
 
@@ -50,3 +51,18 @@ def test_a_node_causes_a_sync_only_if_there_is_work_on_it(bench):
         assert bench.sent("POST pods")
         bench.patch("Node", metadata={"annotations": {"note": "x"}})
         assert not bench.writes
+
+
+@on_bench("daemonset")
+def test_equal_revisions_are_merged_without_replacing_a_pod(bench):
+    label = "controller-revision-hash"
+    bench.create(a.node("a"), a.daemon_set())
+    [name] = bench.names("Pod")
+    copy = a.thing(
+        "ControllerRevision", "copy", data=bench.get("ControllerRevision")["data"], revision=2
+    )
+    with bench.lagging("Pod"):
+        bench.create(a.meta(copy, labels=a.WEB | {label: "new"}))
+    assert bench.names("ControllerRevision") == ["copy"]
+    assert bench.names("Pod") == [name]
+    assert meta.labels(bench.get("Pod"))[label] == "new"

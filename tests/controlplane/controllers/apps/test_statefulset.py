@@ -176,3 +176,12 @@ def test_only_rejections_delay_a_replacement_and_not_that_of_a_namesake(bench):
     bench.delete("Pod")
     bench.create(a.stateful_set(1))
     assert is_replaced("Pod was rejected: x")
+
+
+@on_bench("statefulset")
+def test_a_revision_with_other_labels_is_not_released(bench):
+    bench.create(a.stateful_set(0))
+    bench.patch("ControllerRevision/*", metadata={"labels": {"app": "other"}})
+    bench.change("StatefulSet/web", replicas=1)
+    [revision] = bench.all("ControllerRevision")
+    assert meta.is_controlled_by(revision, bench.get("StatefulSet"))
