@@ -77,6 +77,14 @@ class Disk(NamedTuple):
     """Whether the pod can share it with others that only read."""
 
 
+class Peers(NamedTuple):
+    """The pods from which a workload's replica is spread by default."""
+
+    selector: LabelSelector
+    are_group: bool
+    """Whether they are just the pods of its group, which each node has already counted."""
+
+
 class SpreadConstraint(NamedTuple):
     """A topology spread constraint: how evenly matching pods must be spread over a node label's
     values.
@@ -203,6 +211,8 @@ class PodInfo:
     """The node on which preemption is making room for the pod."""
     service_labels: Mapping[str, str] | None = field(default=None, compare=False)
     """The labels by which Services select a pod without a group, as of its scheduling attempt."""
+    peers: Peers | None = field(default=None, compare=False)
+    """As of its scheduling attempt too. While its owner is unknown, the group stands for them."""
 
     def placed(self, node_name: str, labels: Mapping[str, str]) -> "PodInfo":
         """Return the pod as it will be when it is bound. `dataclasses.replace` is much slower."""

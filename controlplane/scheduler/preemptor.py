@@ -122,6 +122,11 @@ class Preemptor:
             self._under_way.discard(pod.key)
         return True
 
+    async def announce(self, pod: PodInfo, node_name: str) -> None:
+        """Tell autoscalers and the next leader where a pod will go once its claims are bound."""
+        with contextlib.suppress(ApiError, TransportError):
+            await self._patch(pod, {"nominatedNodeName": node_name})
+
     async def withdraw(self, pod: PodInfo) -> None:
         """Clear the pod's `nominatedNodeName`, because no room is being made for it any more."""
         with contextlib.suppress(ApiError, TransportError):

@@ -47,6 +47,7 @@ from podling.controlplane.scheduler.queueing_hints import QueueingHints
 from podling.controlplane.scheduler.service_labels import ServiceLabels
 from podling.controlplane.scheduler.snapshot import Cluster
 from podling.controlplane.scheduler.volume_binder import VolumesNotBoundError
+from podling.controlplane.scheduler.workload_peers import WorkloadPeers
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
@@ -101,6 +102,8 @@ class Scheduler:
         self._binder = Binder(client, informers, self._notify)
         self._services = ServiceLabels(informers.informer(kinds.SERVICE))
         self._cluster = Cluster()
+        self._peers = WorkloadPeers(informers, self._cluster)
+        self._nominates = config.nominates
         self._batch = Batch(self._cluster, rng)
         self._profiles = {
             profile.scheduler_name: profile for profile in config.profiles(self._binder.listers)
@@ -216,7 +219,7 @@ class Scheduler:
             self._pod_gone(info.key)
         # While the pod's binding is in flight, the update only matters if the binding fails.
         self._waiting[info.key] = info
-        if info.nominated_node and not self._cluster.nominated_node(info.key):
+        if info.nominated_node and not self._has_room(info):
             # The previous leader's scheduler nominated this node.
             self._cluster.nominate(info, info.nominated_node)
         if not self._hints.update(info):
@@ -225,6 +228,9 @@ class Scheduler:
             self._causes.note(info.key)
         self._pending.add(info.key, info.priority, self._now())
         self._news.set()
+
+    def _has_room(self, pod: PodInfo) -> bool:
+        return self._cluster.is_assumed(pod) or bool(self._cluster.nominated_node(pod.key))
 
     def _pod_gone(self, key: str) -> None:
         self._stop_waiting(key)
@@ -316,6 +322,8 @@ class Scheduler:
             pod = replace(pod, nominated_node=nominated)
         if pod.group is None and (labels := self._services.of(pod)):
             pod = replace(pod, service_labels=labels)
+        elif pod.group is not None and not pod.spread:
+            pod = replace(pod, peers=self._peers.of(pod, self._services.of(pod)))
         profile = self._profiles[pod.scheduler_name]
         uses_devices = pod.resource_claims and profile.filters_by(DynamicResources.name)
         if uses_devices and not has_claims(pod, self._binder.devices.get):
@@ -384,9 +392,13 @@ class Scheduler:
     async def _bind(self, pod: PodInfo, node_name: str, steps: list[PreBind]) -> None:
         if steps:
             self._slots.release()  # volumes take their time
+            if self._nominates and pod.nominated_node != node_name:
+                await self._preemptor.announce(pod, node_name)
             try:
                 await self._binder.pre_bind(steps)
             except (ApiError, TransportError, VolumesNotBoundError, PodRejected) as error:
+                if self._nominates and not pod.nominated_node and self._cluster.is_assumed(pod):
+                    await self._preemptor.withdraw(pod)
                 self._binding_failed(pod, node_name, error)
                 return
             await self._slots.acquire()

@@ -7,6 +7,7 @@ reports its binding, so decisions can follow one another without waiting.
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 from typing import TypeVar
 
 from podling.controlplane.scheduler.domain_counts import DomainCounts, PodQuery
@@ -97,6 +98,8 @@ class Cluster:
         self._assumed: set[str] = set()
         self._affinities: Counter[PodAffinity] = Counter()
         self._label_keys: Counter[str] = Counter()
+        self._pod_labels: Counter[tuple[object, ...]] = Counter()
+        """The pods with each label in each namespace and each group, and all pods of each group."""
         self._counts = DomainCounts()
         self._image_nodes: Counter[str] = Counter()
         self._nominated: dict[str, dict[str, PodInfo]] = {}
@@ -126,6 +129,13 @@ class Cluster:
     def pod(self, key: str) -> PodInfo | None:
         """Return a bound or assumed pod, or None."""
         return self._pods.get(key)
+
+    def selects_just_group(self, pod: PodInfo, labels: Mapping[str, str]) -> bool:
+        """Whether all pods of the pod's group have these labels, and one label is theirs alone."""
+        counts = self._pod_labels
+        size = counts[(pod.group,)]
+        is_shared = all(counts[pod.group, label] == size for label in labels.items())
+        return is_shared and any(counts[pod.namespace, label] == size for label in labels.items())
 
     def set_node(self, facts: NodeFacts) -> bool:
         """Add or update a node, and return whether anything changed."""
@@ -244,6 +254,8 @@ class Cluster:
     def _count_pod(self, pod: PodInfo, by: int) -> None:
         self.generation += 1
         _tally(self._affinities, _affinities((pod,)), by)
+        _tally(self._pod_labels, product((pod.namespace, pod.group), pod.labels.items()), by)
+        _tally(self._pod_labels, [(pod.group,)], by)
         if (node := self._nodes.get(pod.node_name)) is not None:
             self._counts.update(pod, node.facts, by)
 

@@ -53,6 +53,8 @@ class SchedulerConfig:
     """First and longest delay, in seconds, between attempts to write a pod's condition."""
     warnings: tuple[str, ...] = ()
     """Warnings about the configuration file, to show to its author."""
+    nominates: bool = True
+    """Whether a pod that waits for volumes or devices gets a `nominatedNodeName`, as since 1.35."""
 
 
 def load(text: str, *, is_stored: bool = False) -> SchedulerConfig:

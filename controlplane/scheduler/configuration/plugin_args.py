@@ -158,9 +158,7 @@ class NodeAffinityArgs(Args, frozen=True):
 
 
 class Constraint(Fields, frozen=True):
-    """A default topology spread constraint. It has no selector, and counts the pods of the same
-    owner.
-    """
+    """A default topology spread constraint. Its selector comes from a pod's owner and Services."""
 
     max_skew: Positive
     topology_key: Name

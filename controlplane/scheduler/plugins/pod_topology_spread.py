@@ -1,7 +1,7 @@
 """The PodTopologySpread plugin, which spreads pods evenly over nodes, zones or any node label.
 
-A pod without constraints is spread apart from the other replicas of its workload, or else from the
-pods of its Services, by node and by zone, so that losing one node or zone loses few of them.
+A pod without constraints is spread apart from the pods that its workload and its Services
+select, by node and by zone, so that losing one node or zone loses few of them.
 
 Source: the Kubernetes document "Pod Topology Spread Constraints".
 """
@@ -145,6 +145,14 @@ class PodTopologySpread(Plugin[Spread]):
         return Spread(pod, tuple(domains), tuple(preferred), snapshot)
 
     def _constraints(self, pod: PodInfo) -> Sequence[SpreadConstraint]:
+        if not pod.spread and (peers := pod.peers):
+            # A required one always gets the selector, since a later pod of any group may wake it.
+            return [
+                each._replace(selector=peers.selector)
+                if each.required or not peers.are_group
+                else each
+                for each in self._defaults
+            ]
         if pod.spread or pod.group is not None:
             return pod.spread or self._defaults
         if not pod.service_labels:

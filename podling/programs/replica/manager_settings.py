@@ -22,9 +22,10 @@ from podling.proxy.routes.context import RoutesContext
 def managers_config(layout: Layout, cluster: Cluster) -> ManagersConfig:
     """Return what all kinds of cluster have in common: no election, provider or volume folders."""
     profiles = cluster.scheduler_config
+    scheduler = load(profiles, is_stored=True) if profiles else SchedulerConfig()
     return ManagersConfig(
         _controller_config(layout, cluster),
-        load(profiles, is_stored=True) if profiles else SchedulerConfig(),
+        replace(scheduler, nominates=cluster.kubernetes.minor >= 35),
         while_leading=partial(_traffic_controllers, layout, cluster),
         always=lambda routes: [_in_every_replica(cluster, routes)],
     )

@@ -1,7 +1,10 @@
 """What the scheduler does about preemption, volumes and devices, and what wakes it."""
 
+import pytest
+
+from podling.controlplane.scheduler.configuration.loading import SchedulerConfig
 from podling.kube.objects import meta
-from tests.controlplane.bench import on_bench
+from tests.controlplane.bench import Bench, on_bench
 from tests.controlplane.scheduler.devices.objects import DRIVER, a_claim, a_slice, exactly, gpu
 from tests.twin import objects as a
 
@@ -152,7 +155,7 @@ def test_a_pod_waits_for_its_driver_for_a_free_slot_and_for_capacity(bench):
     bench.create(a.thing("CSIStorageCapacity", maximumVolumeSize="1Mi", **room))
     assert "enough free storage" in bench.events[FAILED]
     bench.patch("CSIStorageCapacity", maximumVolumeSize="1Gi")
-    assert bench.writes == ["PATCH persistentvolumeclaims/p"]
+    assert bench.writes == ["PATCH pods/p/status", "PATCH persistentvolumeclaims/p"]
     bench.create(a.pod("q", volumes=a.uses("q")))
     assert "exceed max volume count" in bench.events[FAILED]
     bench.delete("Pod/p")
@@ -243,3 +246,17 @@ def test_a_claim_that_vanishes_ends_the_wait_and_news_of_a_running_pod_wakes_nob
     bench.create(large("runs", 0), large("waits", 0))
     bench.become("ready", "runs")
     assert not bench.events
+
+
+@pytest.mark.parametrize(("nominates", "node"), [(True, "node-a"), (False, None)])
+def test_a_pod_is_nominated_for_as_long_as_it_waits_for_its_volume(nominates, node):
+    with Bench("scheduler", scheduling=SchedulerConfig(nominates=nominates)).running() as bench:
+        bench.create(a.node("a"), a.claim(), a.storage_class("example.com/disk", late=True))
+        bench.create(a.pod(volumes=a.uses(), requests={"cpu": "1"}))
+        assert bench.status("Pod/p").get("nominatedNodeName") == node
+        bench.patch("Pod/p", metadata={"labels": {"useless": "change"}})
+        rest = int(bench.status("Node")["allocatable"]["cpu"]) - 1
+        bench.create(a.pod("other", requests={"cpu": str(rest)}))
+        assert bench.get("Pod/other")["spec"]["nodeName"] == "node-a"
+        bench.delete("Node")
+        assert "nominatedNodeName" not in bench.status("Pod/p")
