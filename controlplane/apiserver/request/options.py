@@ -35,6 +35,7 @@ class WriteOptions(Struct, frozen=True):
     """The manager name for `metadata.managedFields`; empty if the client gave none."""
     force: bool = False
     """Server-side apply takes over fields of other managers."""
+    is_patch: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,8 +93,9 @@ def write_options(query: Mapping[str, str], kind_name: str) -> WriteOptions:
 
     `kind_name` is CreateOptions, UpdateOptions or PatchOptions.
     """
+    is_patch = kind_name == "PatchOptions"
     if not query:
-        return WriteOptions()
+        return WriteOptions(is_patch=is_patch)
     wrong: list[FieldError] = []
     validation = query.get("fieldValidation") or WARN
     if validation not in (STRICT, WARN, IGNORE):
@@ -106,7 +108,7 @@ def write_options(query: Mapping[str, str], kind_name: str) -> WriteOptions:
     elif not manager.isprintable():
         wrong.append(FieldError.invalid("fieldManager", manager, "must be printable characters"))
     dry_run = _dry_run(query.get("dryRun"), wrong)
-    options = WriteOptions(dry_run, validation, manager, is_true(query.get("force")))
+    options = WriteOptions(dry_run, validation, manager, is_true(query.get("force")), is_patch)
     _raise(wrong, kind_name)
     return options
 
