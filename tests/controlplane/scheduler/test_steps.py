@@ -159,7 +159,7 @@ def test_a_pod_waits_for_its_driver_for_a_free_slot_and_for_capacity(bench):
     bench.create(a.pod("q", volumes=a.uses("q")))
     assert "exceed max volume count" in bench.events[FAILED]
     bench.delete("Pod/p")
-    assert bench.writes == ["PATCH persistentvolumeclaims/q"]
+    assert bench.writes == ["PATCH pods/q/status", "PATCH persistentvolumeclaims/q"]
 
 
 def using(claim, name=None, **spec):
