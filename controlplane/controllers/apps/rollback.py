@@ -28,7 +28,7 @@ class Rollback(NamedTuple):
 def plan(deployment: Object, replica_sets: Sequence[Object]) -> Rollback | None:
     """Return None unless a rollback is due. Revision 0 stands for the previous one."""
     asked = meta.annotations(deployment).get(ROLLBACK_TO)
-    if not asked or not re.fullmatch(r"[-+]?[0-9]{1,18}", asked):
+    if not asked or not re.fullmatch(r"[-+]?[0-9]{1,19}", asked):
         return None
     if deployment["spec"].get("paused") or meta.is_deleting(deployment):
         return None

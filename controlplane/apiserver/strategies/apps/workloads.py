@@ -1,5 +1,6 @@
 """Defaults and validation of Deployments and ReplicaSets, and rules shared by all workloads."""
 
+import re
 from collections.abc import Sequence
 from typing import Any, ClassVar
 
@@ -22,6 +23,7 @@ from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_defaults import default_pod_template
 
 RECREATE, ROLLING_UPDATE = "Recreate", "RollingUpdate"
+_ROLLBACK_TO = "deprecated.deployment.rollback.to"
 
 _NO_MATCH = "`selector` does not match template `labels`"
 
@@ -128,6 +130,10 @@ class DeploymentStrategy(WorkloadStrategy):
         if deadline is not None and deadline <= (spec.get("minReadySeconds") or 0):
             text = "must be greater than minReadySeconds"
             errors.append(FieldError.invalid("spec.progressDeadlineSeconds", deadline, text))
+        revision = meta.annotations(obj).get(_ROLLBACK_TO)
+        if revision and not re.fullmatch(r"[-+]?[0-9]{1,19}", revision):
+            path = f"metadata.annotations[{_ROLLBACK_TO}]"
+            errors.append(FieldError.invalid(path, revision, "must be the number of a revision"))
         return errors
 
 

@@ -4,6 +4,7 @@ import re
 from typing import ClassVar
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy, new_errors, restore
+from podling.controlplane.apiserver.strategies.core.avoided_pods import validate_avoided_pods
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.validation import ip_validation, values_validation
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
@@ -107,6 +108,7 @@ class NodeStrategy(BaseStrategy):
         errors = super().validate(obj) + _validate_node_status(obj)
         errors += _validate_taints(spec, "spec")
         errors += validate_annotated_list(obj, _TAINTS_ANNOTATION, "NodeSpec", _validate_taints)
+        errors += validate_avoided_pods(obj)
         if (swap := value_at(obj, _SWAP)) is not None and swap <= 0:
             errors.append(FieldError.invalid(_SWAP, swap, "must be greater than zero"))
         networks = spec.get("podCIDRs") or ()

@@ -48,6 +48,13 @@ def validate_pod_annotations(pod: Object, path: str) -> list[FieldError]:
     return errors
 
 
+def validate_mirror_pod(pod: Object) -> list[FieldError]:
+    if (pod.get("spec") or {}).get("resourceClaims") and MIRROR in meta.annotations(pod):
+        # Upstream gives this error an empty path, and prints that as brackets.
+        return recent([FieldError.forbidden("[]", "static pods do not support resource claims")])
+    return []
+
+
 def validate_pod_annotation_update(new: Object, old: Object) -> list[FieldError]:
     """Reject changes to the mirror pod and AppArmor annotations, which are fixed at creation."""
     before, errors = meta.annotations(old), []

@@ -3,6 +3,7 @@
 Source: kube-apiserver's `ValidatePodStatusUpdate`, texts included.
 """
 
+from podling.controlplane.apiserver.strategies.base import new_errors
 from podling.controlplane.apiserver.strategies.validation import ip_validation, rules
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import IMMUTABLE
 from podling.controlplane.apiserver.strategies.validation.rules import (
@@ -42,6 +43,7 @@ def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
     status, before = new.get("status") or {}, old.get("status") or {}
     errors = check(_RULES, status, "status") + _claim_errors(status, old.get("spec") or {})
     errors += _validate_entries(status, old.get("spec") or {})
+    errors += new_errors(_device_name_errors, new, old)
     if status.get("qosClass") != before.get("qosClass"):
         errors.append(FieldError.invalid("status.qosClass", status.get("qosClass"), IMMUTABLE))
     nominated = status.get("nominatedNodeName")
@@ -136,6 +138,34 @@ def _validate_entries(status: Object, spec: Object) -> list[FieldError]:
     if (claim := status.get("extendedResourceClaimStatus")) is not None:
         errors += _extended_claim_errors(claim, spec)
     return errors
+
+
+def _device_name_errors(pod: Object) -> list[FieldError]:
+    """Check that the statuses of devices name what their containers have asked for."""
+    errors = []
+    for field, kind in _STATUSES.items():
+        for index, status in enumerate((pod.get("status") or {}).get(field) or ()):
+            for place, device in enumerate(status.get("allocatedResourcesStatus") or ()):
+                path = f"status.{field}[{index}].allocatedResourcesStatus[{place}].name"
+                name = device.get("name", "")
+                errors += [
+                    FieldError.invalid(path, name, text)
+                    for container in pod["spec"].get(kind) or ()
+                    if container["name"] == status.get("name")
+                    and (text := _unknown_resource(name, container.get("resources") or {}))
+                ]
+    return errors
+
+
+def _unknown_resource(name: str, resources: Object) -> str:
+    text = "must match one of the container's resource"
+    if not name.startswith("claim:"):
+        return "" if name in (resources.get("requests") or ()) else f"{text} requests"
+    for claim in resources.get("claims") or ():
+        if name == f"claim:{claim.get('name')}/{claim.get('request') or ''}".removesuffix("/"):
+            return ""
+    forms = "'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty"
+    return f"{text} claims in a format {forms}"
 
 
 def _extended_claim_errors(claim: Object, spec: Object) -> list[FieldError]:

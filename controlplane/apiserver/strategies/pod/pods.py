@@ -6,6 +6,7 @@ from typing import Any
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy, new_errors, restore
 from podling.controlplane.apiserver.strategies.pod.pod_annotation_validation import (
+    validate_mirror_pod,
     validate_pod_annotation_update,
     validate_pod_annotations,
 )
@@ -92,6 +93,7 @@ class PodStrategy(BaseStrategy):
             *super().validate(obj),
             *([] if skip_spec else self._specs.validate(spec)),
             *validate_pod_annotations(obj, "metadata.annotations"),
+            *validate_mirror_pod(obj),
             *validate_profiles_match(obj, "spec"),
             *validate_ephemeral_claim_names(obj),
             *_validate_on_create(spec, "spec"),

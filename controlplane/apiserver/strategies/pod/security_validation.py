@@ -9,6 +9,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     Rule,
     check,
     maybe_one_of,
+    recent,
     value_at,
 )
 from podling.kube.objects.errors import FieldError
@@ -16,6 +17,7 @@ from podling.kube.objects.meta import Object
 
 PROFILES = ("Localhost", "RuntimeDefault", "Unconfined")
 
+_PROFILE_NAME_MAX = 4095
 _HIGHEST_ID = 2**31 - 1
 _ID_TEXT = f"must be between 0 and {_HIGHEST_ID}, inclusive"
 _SYSCTL = re.compile(r"([a-z0-9]([-_a-z0-9]*[a-z0-9])?[./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?")
@@ -70,7 +72,10 @@ def _profile(field: str, called: str) -> Rule:
 def _local_profile_errors(local: str, path: str, called: str) -> list[FieldError]:
     if called == "AppArmor":
         text = "must not be padded with whitespace"
-        return [] if local == local.strip() else [FieldError.invalid(path, local, text)]
+        errors = [] if local == local.strip() else [FieldError.invalid(path, local, text)]
+        if len(local.encode()) > _PROFILE_NAME_MAX:
+            errors += recent([FieldError.too_long(path, _PROFILE_NAME_MAX)])
+        return errors
     if local.startswith("/"):
         return [FieldError.invalid(path, local, "must be a relative path")]
     if ".." in local.split("/"):

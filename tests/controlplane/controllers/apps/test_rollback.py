@@ -44,7 +44,7 @@ def test_a_revision_comes_back_with_its_annotations(bench, revisions, asked, res
     assert annotations["note"] == result
 
 
-@pytest.mark.parametrize(("asked", "paused"), [("1", True), ("first", False)])
+@pytest.mark.parametrize(("asked", "paused"), [("1", True), ("", False)])
 @on_bench("deployment")
 def test_nothing_is_rolled_back_during_a_pause_or_without_a_number(bench, asked, paused):
     deploy(bench, 2)
