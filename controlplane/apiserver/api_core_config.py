@@ -109,6 +109,8 @@ class ApiCoreConfig:
     def plugins_off(self) -> frozenset[str]:
         """The admission plugins that do not run: by default, on request, or in this version."""
         later = {name for row in self.kubernetes.lacking() for name in row.plugins.split()}
+        if self.kubernetes.minor < 36:
+            later.add("DeviceStatusAccess")
         return self.disabled_plugins | (OFF_BY_DEFAULT - self.enabled_plugins) | later
 
 

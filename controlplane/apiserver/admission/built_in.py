@@ -45,6 +45,7 @@ from podling.controlplane.apiserver.admission.plugins.default_toleration_seconds
     DefaultTolerationSeconds,
 )
 from podling.controlplane.apiserver.admission.plugins.device_admin_access import DeviceAdminAccess
+from podling.controlplane.apiserver.admission.plugins.device_status_access import DeviceStatusAccess
 from podling.controlplane.apiserver.admission.plugins.escalation_prevention import (
     EscalationPrevention,
 )
@@ -147,11 +148,12 @@ ORDERED_PLUGINS = (
     Row("DefaultIngressClass", lambda d: DefaultIngressClass(d.existing(kinds.INGRESS_CLASS))),
     Row("PodTopologyLabels", lambda d: PodTopologyLabels(d.existing(kinds.NODE))),
     Row("PodResizeValidator", lambda d: PodResizeValidator(d.existing(kinds.NODE))),
-    # Upstream makes these three checks outside of admission.
+    # Upstream makes these four checks outside of admission.
     Row("EscalationPrevention", lambda d: EscalationPrevention(d.access), required=True),
     Row(
         "DeviceAdminAccess", lambda d: DeviceAdminAccess(d.existing(kinds.NAMESPACE)), required=True
     ),
+    Row("DeviceStatusAccess", lambda d: DeviceStatusAccess(d.access)),
     Row("ParameterAccess", lambda d: ParameterAccess(d.access, d.dynamic), required=True),
     # Upstream accepts a NetworkPolicy in silence, even if nothing enforces it.
     Row("UnenforcedPolicies", lambda d: UnenforcedPolicies(d.existing(kinds.NODE)), required=True),

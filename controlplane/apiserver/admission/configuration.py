@@ -17,7 +17,8 @@ from podling.kube.objects import names
 
 OFF_BY_DEFAULT = frozenset({"AlwaysPullImages", "OwnerReferencesPermissionEnforcement"})
 OPTIONAL = OFF_BY_DEFAULT | {
-    "DefaultIngressClass", "DefaultStorageClass", "DefaultTolerationSeconds", "LimitRanger",
+    "DefaultIngressClass", "DefaultStorageClass", "DefaultTolerationSeconds", "DeviceStatusAccess",
+    "LimitRanger",
     "MutatingAdmissionPolicy", "MutatingAdmissionWebhook", "NamespaceLifecycle", "NodeRestriction",
     "PersistentVolumeClaimResize", "PodResizeValidator", "PodSecurity", "PodTopologyLabels",
     "Priority", "ResourceQuota", "RuntimeClass", "ServiceAccount", "StorageObjectInUseProtection",
