@@ -34,6 +34,7 @@ from podling.controlplane.apiserver.audit.audit_log import AuditLog
 from podling.controlplane.apiserver.authentication.config import (
     Authentication,
 )
+from podling.controlplane.apiserver.authentication.token_usage import TokenUsage
 from podling.controlplane.apiserver.bootstrap import cluster_dns, published_objects, system_objects
 from podling.controlplane.apiserver.bootstrap.default_policy import DefaultPolicy
 from podling.controlplane.apiserver.bootstrap.new_objects import NewObjects
@@ -88,6 +89,7 @@ from podling.kube.kinds import (
     ENDPOINTS,
     EVENT,
     POD,
+    SECRET,
     SERVICE,
     SERVICE_CIDR,
     Kind,
@@ -171,6 +173,10 @@ class ApiCore:
         policies = PolicyStatus(self.registry, self.catalogue, self.heavy, system_objects.USER)
         self.cache.add_index(policies, [policies.resource])
         self._tasks.spawn(policies.run(), name="policy-status")
+        if tokens := self.authentication.tokens:
+            usage = TokenUsage(self.registry, self.catalogue.of(SECRET), self.clock)
+            tokens.on_secret_used = usage.note
+            self._tasks.spawn(usage.queue.run(), name="token-usage")
         await self.cache.start()
         self._audit.start()
         if self._keys:

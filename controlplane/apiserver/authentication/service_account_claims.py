@@ -7,7 +7,7 @@ error texts are those of kube-apiserver 1.37.
 
 import base64
 import hmac
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from podling.controlplane.apiserver import users
@@ -63,10 +63,16 @@ def user_of(token: Mapping[str, Any], objects: Objects, now: float) -> User:
     return _user(namespace, name, str(named["uid"]), _extra(token, private))
 
 
-def user_of_secret(token: str, claims: Mapping[str, Any], objects: Objects, now: float) -> User:
+def user_of_secret(
+    token: str,
+    claims: Mapping[str, Any],
+    objects: Objects,
+    now: float,
+    used: Callable[[Object], None],
+) -> User:
     """Return the user of a legacy token, which is valid as long as its Secret holds it.
 
-    Raises InvalidToken.
+    `used` is called with the Secret of a valid one. Raises InvalidToken.
     """
     namespace, secret_name, name, uid = (
         str(claims.get(f"{SECRET_ISSUER}/{claim}"))
@@ -79,6 +85,7 @@ def user_of_secret(token: str, claims: Mapping[str, Any], objects: Objects, now:
     if not hmac.compare_digest(held.encode(), base64.b64encode(token.encode())):
         raise InvalidToken("service account token does not match server's copy")
     _check_account(objects.get("serviceaccounts", namespace, name), name, uid, now)
+    used(secret)
     return _user(namespace, name, uid, {})
 
 

@@ -68,6 +68,8 @@ class ServiceAccountTokens:
         self._ids = ids
         self.audiences = config.audiences or config.issuers
         self.max_expiration = config.max_expiration
+        self.on_secret_used: Callable[[Object], None] = lambda _: None
+        """Called with the Secret of each legacy token that is accepted."""
 
     def issue(
         self, account: Object, bound: Object | None, node: Object | None, spec: Object
@@ -96,7 +98,9 @@ class ServiceAccountTokens:
             common = tuple(each for each in audiences if each in self.audiences)
             if audiences and not common:
                 return None
-            user_of = partial(service_account_claims.user_of_secret, token)
+            user_of = partial(
+                service_account_claims.user_of_secret, token, used=self.on_secret_used
+            )
             return Authenticated(await self._user(user_of, claims), common)
         if claims.get("iss") not in self._config.issuers:
             return None

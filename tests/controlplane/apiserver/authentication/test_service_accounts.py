@@ -170,3 +170,26 @@ async def test_others_can_verify_tokens_by_the_published_keys(api: Api, account:
     options: Any = {"verify_exp": False}
     claims = jwt.decode(text, key, audience="elsewhere", issuer=ISSUER, options=options)
     assert claims["sub"] == "system:serviceaccount:default:robot"
+
+
+async def test_the_secret_of_a_token_is_labeled_with_the_day_of_its_use(api, account):
+    secrets = "/api/v1/namespaces/default/secrets"
+    label = "kubernetes.io/legacy-token-last-used"
+    issuer = "kubernetes/serviceaccount"
+    used = {"today": "2023-11-14", "tomorrow": "2023-11-15", "earlier": "2023-11-13"}
+    watch = await api.watch(secrets)
+    for name, day in used.items():
+        names = {
+            "namespace": "default",
+            "secret.name": name,
+            "service-account.name": "robot",
+            "service-account.uid": account["metadata"]["uid"],
+        }
+        claims = {f"{issuer}/{key}": value for key, value in names.items()}
+        text = TokenKeys(TOKEN_KEY).sign(claims | {"iss": issuer})
+        metadata = {"name": name, "labels": {label: day, "own": "label"}}
+        await api.create(secrets, {"metadata": metadata, "stringData": {"token": text}})
+        assert (await review(api, text))["authenticated"]
+    *_, (change, secret) = await watch.events(4)
+    assert (change, secret["metadata"]["name"]) == ("MODIFIED", "earlier")
+    assert secret["metadata"]["labels"] == {label: "2023-11-14", "own": "label"}
