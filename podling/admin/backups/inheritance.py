@@ -65,6 +65,11 @@ def settings(cluster: Cluster, former: Cluster, given: Set[str]) -> Cluster:
             f"--max-pods {cluster.max_pods} takes pod ranges of /{cluster.node_cidr_mask_size}, "
             f"but the Nodes of the backup have /{former.node_cidr_mask_size}: leave it out"
         )
+    if cluster.service_account_algorithm != former.service_account_algorithm:
+        raise LauncherError(
+            f"the backup's key signs tokens with {former.service_account_algorithm}, and another "
+            "one would invalidate them: leave out --service-account-algorithm"
+        )
     for entry in published_ports.parse(cluster.publish):
         if not entry.fits([node.name for node in cluster.nodes]):
             raise LauncherError(

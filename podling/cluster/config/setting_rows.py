@@ -95,3 +95,11 @@ def rows(table: Any) -> tuple[Setting, ...]:
 def _named(row: Setting, name: str) -> Setting:
     flags = tuple(dataclasses.replace(flag, name=flag.name or name) for flag in row.flags)
     return dataclasses.replace(row, name=name, flags=flags)
+
+
+def one_of(choices: tuple[str, ...]) -> Callable[[str], None]:
+    def check(value: str) -> None:
+        if value not in choices:
+            raise ValueError(f"must be {' or '.join(choices)}")
+
+    return check

@@ -21,9 +21,9 @@ from podling.cluster.config import (
 )
 from podling.cluster.config import ingress_ports as local_ports
 from podling.cluster.config import scheduler_config as scheduler_files
-from podling.cluster.config.proxy_settings import ProxySettings
-from podling.cluster.config.setting_rows import Restart, Section, rows, setting
+from podling.cluster.config.setting_rows import Restart, Section, one_of, rows, setting
 from podling.cluster.config.timings import PROFILES
+from podling.cluster.config.token_settings import TokenSettings
 from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
@@ -40,14 +40,6 @@ IF_NOT_STORED = {"stand_ins": STAND_INS_FIRST, "sleep_ignores_sigterm": False}
 HOLLOW_NODES_MAX = 20_000
 DEFAULTS_WITH_ADVERTISE = {"replicas": 1, "nodes": 1, "timings": "machines"}
 POD_ENCRYPTIONS = "none", "tls"
-
-
-def _one_of(choices: tuple[str, ...]) -> Callable[[str], None]:
-    def check(value: str) -> None:
-        if value not in choices:
-            raise ValueError(f"must be {' or '.join(choices)}")
-
-    return check
 
 
 def _read_scheduler_config(path: Path | str, say: Callable[[str], None]) -> str | None:
@@ -106,7 +98,7 @@ class CreationSettings:
         "/etc/subgid, or only your own ID. 'auto' gives a new cluster the ranges if they "
         "work. A stopped cluster can be switched to 'subordinate', but not back.",
         choices=USER_IDS,
-        check=_one_of(USER_IDS),
+        check=one_of(USER_IDS),
     )
     advertise: str = setting(
         "",
@@ -152,7 +144,7 @@ class CreationSettings:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Settings(ProxySettings):
+class Settings(TokenSettings):
     """Settings that `cluster.yaml` stores under their names; `Cluster` inherits these fields."""
 
     in_memory: bool = setting(
@@ -319,7 +311,7 @@ class Settings(ProxySettings):
         "How to encrypt pod traffic between machines in a private network. With --network "
         "loopback, it always uses TLS. All machines need the same value.",
         choices=POD_ENCRYPTIONS,
-        check=_one_of(POD_ENCRYPTIONS),
+        check=one_of(POD_ENCRYPTIONS),
         restarts=Restart.NODES,
     )
     shared_volumes: str = setting(
@@ -413,7 +405,7 @@ class Settings(ProxySettings):
         "'fallback' does so if the image cannot be pulled or run. With 'first', nodes without "
         "root do not try to pull it. With 'never', an image that cannot be pulled is an error.",
         choices=STAND_INS,
-        check=_one_of(STAND_INS),
+        check=one_of(STAND_INS),
         restarts=Restart.NODES,
     )
     sleep_ignores_sigterm: bool = setting(
@@ -453,7 +445,7 @@ class Settings(ProxySettings):
         return versions.parse(self.kubernetes_version, gates)
 
 
-INHERITED = rows(ProxySettings)
+INHERITED = rows(TokenSettings)
 # The inherited rows come last, so that the arguments of `ClusterSpec` keep their positions.
 STORED = (*rows(Settings)[len(INHERITED) :], *INHERITED)
 ALL = {row.name: row for row in (*rows(CreationSettings), *STORED)}

@@ -15,7 +15,7 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from podling.aiokit import durable_files
@@ -300,13 +300,18 @@ def validity(certificate: Path) -> tuple[float, float]:
     return found.not_valid_before_utc.timestamp(), found.not_valid_after_utc.timestamp()
 
 
-def ensure_token_key(path: Path) -> bytes:
+def ensure_token_key(path: Path, algorithm: str = "ES256") -> bytes:
     """Return the PEM key that signs ServiceAccount tokens, generating it if it does not exist.
 
     A damaged file raises CredentialsError, because a new key would invalidate every token.
     """
     if not path.exists():
-        write_private(path, _key_pem(ec.generate_private_key(ec.SECP256R1())), durable=True)
+        key = (
+            rsa.generate_private_key(65537, 2048)
+            if algorithm == "RS256"
+            else ec.generate_private_key(ec.SECP256R1())
+        )
+        write_private(path, _key_pem(key), durable=True)
     try:
         pem = path.read_bytes()
         serialization.load_pem_private_key(pem, password=None)
@@ -383,7 +388,7 @@ def _pem(certificate: x509.Certificate) -> bytes:
     return certificate.public_bytes(serialization.Encoding.PEM)
 
 
-def _key_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
+def _key_pem(key: ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey) -> bytes:
     return key.private_bytes(
         serialization.Encoding.PEM,
         serialization.PrivateFormat.PKCS8,

@@ -73,7 +73,7 @@ def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[st
             certificate = layout.certificate(name)
             if reason := signer.issue_unless_good(subject, certificate, layout.key(name)):
                 say(f"replaced the certificate {certificate}, which could not be used: {reason}")
-        ensure_token_key(layout.key(SERVICE_ACCOUNTS))
+        ensure_token_key(layout.key(SERVICE_ACCOUNTS), cluster.service_account_algorithm)
         _ensure_front_proxy(layout, clock)
     else:
         _check_unexpired(layout.certificate(AGENT), clock)

@@ -93,3 +93,10 @@ def test_a_machine_is_named_after_the_volumes_on_its_disk(
     former: Cluster, nodes_with_data: set[str], expected: str
 ) -> None:
     assert inheritance.machine_name("new", former, nodes_with_data) == expected
+
+
+def test_the_algorithm_of_tokens_comes_with_the_key_of_the_backup():
+    former = replace(NEW, service_account_algorithm="RS256")
+    assert inheritance.settings(NEW, former, set()) == former
+    with pytest.raises(LauncherError, match="signs tokens with RS256"):
+        inheritance.settings(NEW, former, {"service_account_algorithm"})

@@ -5,6 +5,7 @@ import re
 import ssl
 import stat
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -17,6 +18,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.cluster.identity import credentials
 from podling.cluster.identity.certificates import CredentialsError
 from podling.cluster.layout import Layout
+from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
 from tests.podling.cluster.state.sample import CLUSTER
 
 
@@ -239,3 +241,13 @@ def test_the_kubeconfig_names_a_namespace_also_if_an_earlier_release_wrote_it(
     layout.kubeconfig.write_text(yaml.safe_dump(config))
     ensure(layout)
     assert "namespace: default" in layout.kubeconfig.read_text()
+
+
+@pytest.mark.parametrize(("first", "later"), [("RS256", "ES256"), ("ES256", "RS256")])
+def test_the_key_of_tokens_has_the_chosen_algorithm_and_is_never_replaced(tmp_path, first, later):
+    layout = Layout(tmp_path)
+    layout.pki.mkdir(exist_ok=True)
+    for algorithm in (first, later):
+        cluster = replace(CLUSTER, service_account_algorithm=algorithm)
+        credentials.ensure(layout, cluster, system_wall_clock, print)
+        assert TokenKeys(layout.key("sa").read_bytes()).algorithms == [first]
