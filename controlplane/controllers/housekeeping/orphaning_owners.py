@@ -42,7 +42,9 @@ class OrphaningOwners:
             del self._recent[next(iter(self._recent))]
         async with self._lock:
             await self._load()
-            if self._served.stale or not self._served.is_synced:
+            # Servers of metrics are often down for long, and have no objects to delete.
+            is_server_down = any("metrics.k8s.io/" not in each for each in self._served.stale)
+            if is_server_down or not self._served.is_synced:
                 await self._record(uid)
             else:
                 await self._drop_finished_record()

@@ -75,3 +75,28 @@ def test_a_dependent_that_the_cache_shows_late_is_orphaned(bench):
         bench.delete("ConfigMap/owner", policy="Orphan")
         assert bench.writes == ["PATCH configmaps/owner"]
     assert bench.writes == ["PATCH secrets/web"]
+
+
+@pytest.mark.parametrize(("group", "records"), [("example.com", 1), ("metrics.k8s.io", 0)])
+@on_bench("garbagecollector")
+def test_an_orphaning_is_recorded_while_a_server_with_objects_is_down(bench, group, records):
+    down = {"metadata": {"name": group}, "versions": [{"version": "v1", "freshness": "Stale"}]}
+    bench.link.answers["GET /apis"] = 200, {"items": [down]}
+    bench.create(a.config_map("owner"))
+    bench.delete("ConfigMap/owner", policy="Orphan")
+    assert not bench.names("ConfigMap/owner")
+    assert len(bench.names("ConfigMap/garbage-collector-*")) == records
+
+
+@on_bench("garbagecollector")
+def test_a_record_of_version_1_holds_until_its_owner_is_alive_again(bench):
+    bench.create(a.config_map("restored"))
+    record = a.config_map("garbage-collector-orphaning-owners.v1", namespace="kube-system")
+    bench.create(record | {"data": {"gone": "", "$UID(ConfigMap/restored)": ""}})
+    reference = a.owner("ConfigMap/restored")
+    bench.create(
+        a.config_map("of-gone", reference | {"uid": "gone"}), a.config_map("of-restored", reference)
+    )
+    bench.patch("ConfigMap/restored", data={"seen": "alive"})
+    bench.delete("ConfigMap/restored")
+    assert bench.names("ConfigMap/of-*") == ["of-gone"]
