@@ -100,3 +100,16 @@ def test_a_record_of_version_1_holds_until_its_owner_is_alive_again(bench):
     bench.patch("ConfigMap/restored", data={"seen": "alive"})
     bench.delete("ConfigMap/restored")
     assert bench.names("ConfigMap/of-*") == ["of-gone"]
+
+
+@on_bench("")
+def test_the_record_stays_until_the_late_dependents_are_released(bench):
+    with bench.refusing("PATCH secrets/web"):
+        with starting_without_secrets(bench, "Orphan"):
+            bench.wait(30)
+        bench.wait(10)
+        bench.create(a.config_map("next"))
+        bench.delete("ConfigMap/next", policy="Orphan")
+        bench.stop()
+    bench.start()
+    assert not meta.owner_references(bench.get("Secret/web"))
