@@ -1,4 +1,4 @@
-"""How an EndpointSlice names its Service."""
+"""How an EndpointSlice names its Service, and the time of its last change."""
 
 from typing import Final
 
@@ -6,6 +6,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 SERVICE_NAME_LABEL: Final = "kubernetes.io/service-name"
+TRIGGER_TIME: Final = "endpoints.kubernetes.io/last-change-trigger-time"
 
 
 def by_service(endpoint_slice: Object) -> list[str]:

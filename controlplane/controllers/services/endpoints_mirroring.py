@@ -13,14 +13,11 @@ from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.deletion import delete_if_present
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpoints import Ports
-from podling.controlplane.controllers.services.selected_pods import (
-    TRIGGER_TIME,
-)
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import generated_names, meta
-from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
+from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL, TRIGGER_TIME
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
 from podling.kube.objects.meta import Object
 

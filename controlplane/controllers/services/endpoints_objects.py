@@ -13,13 +13,13 @@ from podling.controlplane.controllers.pod_control import is_namespace_terminatin
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpoints import HEADLESS, Ports
 from podling.controlplane.controllers.services.selected_pods import (
-    TRIGGER_TIME,
     SelectedPodsController,
     annotated,
 )
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
+from podling.kube.objects.endpoint_slices import TRIGGER_TIME
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
 from podling.kube.objects.meta import Object
 

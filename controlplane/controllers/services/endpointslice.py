@@ -14,7 +14,6 @@ from podling.controlplane.controllers.pod_control import is_namespace_terminatin
 from podling.controlplane.controllers.services import endpoints, topology_hints
 from podling.controlplane.controllers.services.endpoints import Ports
 from podling.controlplane.controllers.services.selected_pods import (
-    TRIGGER_TIME,
     SelectedPodsController,
     annotated,
 )
@@ -22,7 +21,7 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import generated_names, meta, pod_state
-from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
+from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL, TRIGGER_TIME
 from podling.kube.objects.errors import Forbidden, Invalid
 from podling.kube.objects.meta import Object
 

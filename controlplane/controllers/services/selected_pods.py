@@ -12,8 +12,6 @@ from podling.kube import kinds
 from podling.kube.objects import conditions, label_selectors, meta, pod_state
 from podling.kube.objects.meta import Object
 
-TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
-
 
 class SelectedPodsController(KeyController):
     """Reconciles the key of a Service when it changes, or a pod that it selects."""

@@ -6,12 +6,12 @@ from typing import Any
 import pytest
 
 from podling.controlplane.controllers.devices.pod_claims import REMEMBERED_SECONDS
-from podling.controlplane.controllers.services.selected_pods import TRIGGER_TIME
 from podling.kube import kinds
 from podling.kube.kinds import CONFIG_MAP, NODE, POD, SERVICE, Kind
 from podling.kube.kinds import PERSISTENT_VOLUME as VOLUME
 from podling.kube.kinds import PERSISTENT_VOLUME_CLAIM as CLAIM
 from podling.kube.objects import conditions, meta
+from podling.kube.objects.endpoint_slices import TRIGGER_TIME
 from podling.kube.objects.meta import Object
 from podling.tools.simulate.cluster.scenarios import specs
 from podling.tools.simulate.cluster.user import User

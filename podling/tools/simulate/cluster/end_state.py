@@ -7,8 +7,8 @@ out.
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from podling.controlplane.controllers.services.selected_pods import TRIGGER_TIME
 from podling.kube.objects import meta
+from podling.kube.objects.endpoint_slices import TRIGGER_TIME
 from podling.kube.objects.meta import Object
 
 IGNORED = frozenset(
