@@ -1,8 +1,10 @@
 """A complete API server: the core, the HTTPS server and the kubelet client."""
 
 import asyncio
+from collections.abc import Awaitable, Mapping
 from dataclasses import dataclass, field
 from random import Random
+from typing import Any
 
 from prometheus_client import CollectorRegistry
 
@@ -21,6 +23,7 @@ from podling.controlplane.apiserver.rest.handlers.node_client import (
 )
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.storage.interface import Storage
+from podling.controlplane.apiserver.users import User
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +83,7 @@ class ApiServer:
         self.http = HttpServer(
             config.http,
             self.core.handler.handle,
-            self.core.authentication.callers.request,
+            self._authenticate,
             dependencies.on_death,
             dependencies.grpc_relay,
         )
@@ -90,6 +93,11 @@ class ApiServer:
         # The endpoint is advertised only once the listener accepts.
         await self.http.start()
         await self.core.start()
+
+    def _authenticate(self, certificate: Mapping[str, Any] | None, header: str) -> Awaitable[User]:
+        if certificate:
+            self.core.metrics.observe_certificate(certificate, self.core.clock.real())
+        return self.core.authentication.callers.request(certificate, header)
 
     def disconnect_revoked(self) -> None:
         """End the watches and streams of certificates that were revoked after they began."""

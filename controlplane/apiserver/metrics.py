@@ -1,16 +1,15 @@
 """The API server's Prometheus metrics, under upstream's names and with upstream's labels."""
 
-import bisect
-import itertools
-import math
-from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+import functools
+import ssl
+from collections.abc import Iterable, Mapping
+from typing import Any
 
-from prometheus_client import CollectorRegistry, Gauge, generate_latest
-from prometheus_client.core import CounterMetricFamily, HistogramMetricFamily, Metric
-from prometheus_client.registry import Collector
+from prometheus_client import CollectorRegistry, Gauge
 
+from podling.aiokit import metrics_text
+from podling.aiokit.metrics import Counters, Histograms, Labels, register
+from podling.controlplane.apiserver.accounting import Account
 from podling.controlplane.apiserver.request.messages import ApiRequest
 from podling.controlplane.apiserver.request.negotiation import PatchType
 from podling.controlplane.apiserver.request.routes import Route
@@ -19,9 +18,9 @@ from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 
 _SECONDS = (
     *(0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5),
-    *(2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60, math.inf),
+    *(2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60),
 )
-_BOUNDS = (*map(str, _SECONDS[:-1]), "+Inf")
+_LIFETIME_HOURS = (0, 0.5, 1, 2, 6, 12, 24, 48, 96, 168, 720, 2160, 4320, 8640)
 _LABELS = ("verb", "group", "version", "resource", "subresource", "scope", "component")
 _VERBS = {
     **{verb: verb.upper() for verb in ("get", "list", "watch", "post", "put", "patch", "delete")},
@@ -32,8 +31,10 @@ _VERBS = {
 }
 _CONNECTIONS = frozenset({"log", "exec", "portforward", "attach", "proxy"})
 _HEALTH_PATHS = frozenset({"/healthz", "/livez", "/readyz"})
+_USAGE_GROUP = "metrics.k8s.io"
+"""Upstream leaves it to another server. Here a request may take a second to measure a rate."""
 
-Labels = tuple[str, ...]
+_parse_expiry = functools.lru_cache(maxsize=1024)(ssl.cert_time_to_seconds)
 
 
 def _labels(request: ApiRequest, route: Route, *, known: bool) -> Labels:
@@ -52,23 +53,40 @@ def _labels(request: ApiRequest, route: Route, *, known: bool) -> Labels:
     return verb, route.group, route.version, route.resource, route.subresource, scope, "apiserver"
 
 
-@dataclass(slots=True)
-class _Series:
-    """The requests with one set of labels, in plain numbers, which are the cheapest to update."""
-
-    by_code: Counter[int] = field(default_factory=Counter)
-    by_duration: list[int] = field(default_factory=lambda: [0] * len(_SECONDS))
-    seconds: float = 0.0
-
-
-class ApiMetrics(Collector):
+class ApiMetrics:
     """One server's metrics, kept in the process's own registry."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
-        self._registry = registry
-        self._series: defaultdict[Labels, _Series] = defaultdict(_Series)
-        """By the values of `_LABELS` and of `dry_run`."""
-        registry.register(self)
+        self.registry = registry
+        self._requests = Counters(
+            "apiserver_request_total",
+            "Number of completed requests.",
+            (*_LABELS, "dry_run", "code"),
+        )
+        self._terminations = Counters(
+            "apiserver_request_terminations_total",
+            "Number of requests that were refused because of overload, or timed out.",
+            (*_LABELS, "code"),
+        )
+        self._durations = Histograms(
+            "apiserver_request_duration_seconds",
+            "Seconds from a request's arrival to the start of its response.",
+            (*_LABELS, "dry_run"),
+            _SECONDS,
+        )
+        self._own_durations = Histograms(
+            "apiserver_request_sli_duration_seconds",
+            "Seconds to the start of a response, without the time in webhooks and queues.",
+            _LABELS,
+            _SECONDS[2:],
+        )
+        self._certificates = Histograms(
+            "apiserver_client_certificate_expiration_seconds",
+            "Seconds left on the client certificate of a request.",
+            bounds=[3600 * hours for hours in _LIFETIME_HOURS],
+        )
+        self._by_resource = self._requests, self._terminations, self._durations, self._own_durations
+        register(registry, *self._by_resource, self._certificates)
         self.in_flight = Gauge(
             "apiserver_current_inflight_requests",
             "Number of requests in flight.",
@@ -86,42 +104,41 @@ class ApiMetrics(Collector):
         )
 
     def observe(
-        self, request: ApiRequest, route: Route, known: bool, status: int, seconds: float
+        self,
+        request: ApiRequest,
+        route: Route,
+        known: bool,
+        status: int,
+        seconds: float,
+        account: Account,
     ) -> None:
         """Record a finished request. `known` says whether its resource is served."""
         dry_run = request.query.get("dryRun", "")
         if dry_run and dry_run != "All":
             dry_run = "invalid"
-        series = self._series[*_labels(request, route, known=known), dry_run]
-        series.by_code[status] += 1
-        series.by_duration[bisect.bisect_left(_SECONDS, seconds)] += 1
-        series.seconds += seconds
+        labels = _labels(request, route, known=known)
+        self._requests.add(*labels, dry_run, str(status))
+        self._durations.observe(seconds, *labels, dry_run)
+        if (known and route.group != _USAGE_GROUP) or route.path in _HEALTH_PATHS:
+            self._own_durations.observe(seconds - account.waited, *labels)
+        if account.is_terminated:
+            self._terminations.add(*labels, str(status))
+
+    def observe_certificate(self, certificate: Mapping[str, Any], now: float) -> None:
+        """Record a request's client certificate, which is a result of `getpeercert`."""
+        try:
+            expiry = _parse_expiry(certificate["notAfter"])
+        except ValueError:  # OpenSSL accepts forms of a time that Python does not.
+            return
+        self._certificates.observe(expiry - now)
 
     def follow_catalogue(self, old: Iterable[Resource], new: Iterable[Resource]) -> None:
         """Drop the series of resources that are no longer served."""
         kinds = {each.kind for each in old} - {each.kind for each in new}
         gone = {(kind.group, kind.version, kind.plural) for kind in kinds}
-        for labels in [labels for labels in self._series if labels[1:4] in gone]:
-            del self._series[labels]
-
-    def collect(self) -> Iterator[Metric]:
-        names = (*_LABELS, "dry_run")
-        requests = CounterMetricFamily(
-            "apiserver_request", "Number of completed requests.", labels=(*names, "code")
-        )
-        durations = HistogramMetricFamily(
-            "apiserver_request_duration_seconds",
-            "Seconds from a request's arrival to the start of its response.",
-            labels=names,
-        )
-        for labels, series in self._series.items():
-            for code, count in series.by_code.items():
-                requests.add_metric((*labels, str(code)), count)
-            buckets = zip(_BOUNDS, itertools.accumulate(series.by_duration), strict=True)
-            durations.add_metric(labels, list(buckets), series.seconds)
-        yield from (requests, durations)
-
-    describe = collect  # The registry learns our names from it.
+        for family in self._by_resource:
+            for labels in [labels for labels in family.series if labels[1:4] in gone]:
+                del family.series[labels]
 
     def measure(self, cache: WatchCache, resources: Iterable[Resource]) -> None:
         """Bring the gauges of the watch cache up to date."""
@@ -136,5 +153,5 @@ class ApiMetrics(Collector):
 
     def text(self, name: str = "") -> bytes:
         """Return the metrics, or only the samples with a name, in Prometheus text format."""
-        registry = self._registry
-        return generate_latest(registry.restricted_registry([name]) if name else registry)
+        registry = self.registry
+        return metrics_text.render(registry.restricted_registry([name]) if name else registry)

@@ -4,8 +4,10 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 
+from podling.aiokit.metrics import register
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.aggregation.aggregator import Aggregator
+from podling.controlplane.apiserver.aggregation.availability_metrics import AvailabilityMetrics
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.audit.auditor import Auditor
 from podling.controlplane.apiserver.authentication.config import (
@@ -44,8 +46,9 @@ from podling.controlplane.apiserver.watch_cache.cached_objects import CachedObje
 from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.controlplane.apiserver.watch_cache.watch_streams import WatchStreams
-from podling.kube import schema_descriptions
+from podling.kube import component_metrics, schema_descriptions
 from podling.kube.kinds import (
+    API_SERVICE,
     COMPONENT_STATUS,
     LEASE,
     NODE,
@@ -107,6 +110,7 @@ class RestAssembly:
         controls = Controls(self.access, self.hooks.paths)
         paths, forwarders = self._paths(self.catalogue), self.aggregator.forwarders
         verbs = Handlers(objects, subresources, handlers, paths, controls, forwarders)
+        self._register_metrics()
         limits = self.access, self.in_flight, self.fairness
         responses = Responses(
             dependencies.heavy,
@@ -155,6 +159,12 @@ class RestAssembly:
             TokenRequests(registry, self.cached, catalogue, self.authentication.tokens),
             Evictions(registry, self.lists, catalogue),
         )
+
+    def _register_metrics(self) -> None:
+        availability = AvailabilityMetrics()
+        self.cache.add_index(availability, [self.catalogue.of(API_SERVICE)])
+        version = version_info(self.config.kubernetes, self.config.podling_version)["gitVersion"]
+        register(self.metrics.registry, availability, component_metrics.build_info(version))
 
     def _metrics_text(self, name: str) -> bytes:
         self.metrics.in_flight.labels("readOnly").set(self.in_flight.reads)

@@ -23,6 +23,7 @@ from podling.aiokit.links import ANY_ORIGIN, Origin
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW
 from podling.aiokit.tasks import TaskSet, contain
 from podling.aiokit.tls import verifying_context
+from podling.controlplane.apiserver import accounting
 from podling.controlplane.apiserver.hook import Hook
 from podling.kube.objects.meta import Object
 
@@ -144,7 +145,7 @@ class WebhookClient:
             target.host, low_ports.moved_port(target.host, target.port), target.host, context
         )
         try:
-            with self._deadlines.timeout(seconds):
+            with accounting.waiting(), self._deadlines.timeout(seconds):
                 if service is None:
                     status, answer = await self._connections.exchange(peer, request, limit)
                 else:

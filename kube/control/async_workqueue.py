@@ -8,7 +8,7 @@ from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.cluster_clock import ClusterClock, Wait
 from podling.aiokit.earliest_timer import EarliestTimer
-from podling.kube.control.workqueue import WorkQueue
+from podling.kube.control.workqueue import QueueObserver, WorkQueue
 
 ROUNDING = 1e-5
 BRIEF_RETRY = 0.2
@@ -21,13 +21,19 @@ class AsyncWorkQueue:
     Keys may be added before anybody waits, also outside a running loop; delays need one.
     """
 
-    def __init__(self, backoff: Backoff, clock: ClusterClock | None = None, name: str = "") -> None:
+    def __init__(
+        self,
+        backoff: Backoff,
+        clock: ClusterClock | None = None,
+        name: str = "",
+        observer: QueueObserver | None = None,
+    ) -> None:
         """Without `clock`, delays pass in real time."""
         self.clock = clock or ClusterClock(system_wall_clock)
         self._name = name
         self._waits: dict[str, Wait] = {}
         """What the delay of each delayed key stands for."""
-        self._queue = WorkQueue(backoff)
+        self._queue = WorkQueue(backoff, observer)
         self._waiters: deque[asyncio.Future[None]] = deque()
         self._timer = EarliestTimer(self._ring)
 

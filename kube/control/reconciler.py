@@ -16,6 +16,7 @@ from podling.aiokit.tasks import TaskSet
 from podling.kube.client.transport import TransportError
 from podling.kube.control.async_workqueue import AsyncWorkQueue
 from podling.kube.control.causes import KeyCauses, recording
+from podling.kube.control.workqueue import QueueObserver
 from podling.kube.objects.errors import ApiError, Conflict
 
 log = logging.getLogger(__name__)
@@ -61,12 +62,14 @@ class Reconciler:
         backoff: Backoff,
         workers: int = 1,
         clock: ClusterClock | None = None,
+        observer: QueueObserver | None = None,
     ) -> None:
         """Delays pass on `clock`, which also records the work; without one, in real time."""
         self._name = name
         self._reconcile = reconcile
         self._workers = workers
-        self._queue = AsyncWorkQueue(backoff, clock, name)
+        self._queue = AsyncWorkQueue(backoff, clock, name, observer)
+        self._observer = observer
         self._activity = self._queue.clock.activity
         self._rests: dict[str, float] = {}
         self._causes = KeyCauses()
@@ -117,6 +120,8 @@ class Reconciler:
     async def stop(self) -> None:
         await self._tasks.close()
         self._queue.close()
+        if self._observer:
+            self._observer.close()
 
     async def _work(self) -> None:
         while True:

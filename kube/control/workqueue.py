@@ -17,16 +17,29 @@ import heapq
 from collections import deque
 from collections.abc import Mapping
 from dataclasses import replace
+from typing import Protocol
 
 from podling.aiokit.backoff import Backoff
+
+
+class QueueObserver(Protocol):
+    """Is told when a key begins and ceases to wait for a worker; see `queue_metrics`."""
+
+    def added(self, key: str) -> None: ...
+
+    def popped(self, key: str) -> None: ...
+
+    def close(self) -> None:
+        """Take note that the queue has no workers any more."""
 
 
 class WorkQueue:
     """A deduplicating FIFO queue of keys, with delays and per-key backoff."""
 
-    def __init__(self, backoff: Backoff) -> None:
+    def __init__(self, backoff: Backoff, observer: QueueObserver | None = None) -> None:
         """Every failing key gets its own copy of `backoff`."""
         self._pattern = backoff
+        self._observer = observer
         self._ready: deque[str] = deque()
         self._dirty: set[str] = set()
         self._processing: set[str] = set()
@@ -49,6 +62,8 @@ class WorkQueue:
         if key in self._dirty:
             return
         self._dirty.add(key)
+        if self._observer:
+            self._observer.added(key)
         if key not in self._processing:
             self._ready.append(key)
 
@@ -103,6 +118,8 @@ class WorkQueue:
         key = self._ready.popleft()
         self._dirty.discard(key)
         self._processing.add(key)
+        if self._observer:
+            self._observer.popped(key)
         return key
 
     def done(self, key: str) -> None:

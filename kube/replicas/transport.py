@@ -12,7 +12,7 @@ that was left, and on a busy machine the process would move back and forth witho
 import asyncio
 import contextlib
 import ssl
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from http import HTTPStatus
 from typing import NamedTuple
 
@@ -32,6 +32,9 @@ PROBE_PATIENCES = 10
 STORED = frozenset({"PUT", "PATCH", "DELETE"})
 """The methods whose success shows a quorum. A GET or a review may be answered from a cache."""
 NODE_LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+
+Observer = Callable[[Server, str, int | None, float], None]
+"""Is told each attempt's server, method, status (None without a response) and seconds."""
 
 
 class _Pools(NamedTuple):
@@ -58,9 +61,11 @@ class ReplicaTransport:
         pace: Pace,
         tls: ssl.SSLContext | None,
         config: HttpTransportConfig,
+        observe: Observer = lambda *_: None,
     ) -> None:
         """`pace` takes the place of the timeouts in `config`."""
         self._tls = tls
+        self._observe = observe
         self._config = config
         self._now = asyncio.get_running_loop().time
         self._requests = asyncio.Semaphore(config.max_requests)
@@ -114,7 +119,12 @@ class ReplicaTransport:
     ) -> Answer:
         sent_at = self._now()
         async with self._using(server, request) as pool:
-            response = await pool.send(request, self._config.connect_timeout_cap)
+            status = None
+            try:
+                response = await pool.send(request, self._config.connect_timeout_cap)
+                status = response.status
+            finally:
+                self._observe(server, request.method, status, self._now() - sent_at)
             if response.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
                 self.finder.check(server)
             if response.status == HTTPStatus.SERVICE_UNAVAILABLE and request.method == "GET":

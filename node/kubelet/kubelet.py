@@ -21,8 +21,9 @@ from podling.aiokit import clock_jumps, cluster_clock
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import WallClock
 from podling.aiokit.low_ports import actual_port
+from podling.aiokit.metrics import register
 from podling.aiokit.tasks import OnDeath, TaskSet
-from podling.kube import kinds
+from podling.kube import component_metrics, kinds
 from podling.kube.client.client import Client
 from podling.kube.client.watch_turns import OwnConnections, SharedConnections
 from podling.kube.control.event_recorder import EventRecorder
@@ -42,6 +43,7 @@ from podling.node.kubelet.parts import REAL_PARTS, KubeletParts
 from podling.node.kubelet.pods.admissions import Admissions
 from podling.node.kubelet.pods.image_puller import ImagePuller
 from podling.node.kubelet.pods.interruptions import Interruptions
+from podling.node.kubelet.pods.metrics import WorkerMetrics
 from podling.node.kubelet.pods.node_halt import NodeHalt
 from podling.node.kubelet.pods.pod_worker import WorkerSettings
 from podling.node.kubelet.pods.pod_workers import PodWorkers
@@ -117,7 +119,7 @@ class Kubelet:
         self._own_node = informers.informer(
             kinds.NODE, field_selector=f"metadata.name={config.node_name}"
         )
-        self._runtime = RuntimeClient(config.runtime_socket, clock)
+        self._runtime = RuntimeClient(config.runtime_socket, clock, registry=metrics)
         self._cache = RuntimeCache()
         self._events = self._runtime_events()
         self._recorder = EventRecorder(
@@ -132,7 +134,7 @@ class Kubelet:
         self._bound = informers.informer(kinds.POD, field_selector=bound_here)
         self._token_requests = asyncio.Semaphore(REQUESTS)
         self._csi = parts.csi(self._csi_context())
-        settings = self._worker_settings()
+        settings = self._worker_settings(metrics)
         self._pods = PodWorkers(self._bound, settings)
         self._stats = StatsProvider(config, settings, self._pods.active)
         self._logs = ContainerLogs(self._pods.pod, self._cache, clock)
@@ -383,7 +385,7 @@ class Kubelet:
             rng=self._rng,
         )
 
-    def _worker_settings(self) -> WorkerSettings:
+    def _worker_settings(self, metrics: CollectorRegistry | None) -> WorkerSettings:
         tools = self._parts.tools(
             runtime=self._runtime,
             events=self._events,
@@ -423,6 +425,7 @@ class Kubelet:
             clock=self._clock,
             logs=self._parts.log_directory(self._config.log_directory),
         )
+        register(metrics, tools.volumes.metrics, component_metrics.build_info(self._config.version))
         return WorkerSettings(
             tools,
             self._cache,
@@ -431,6 +434,7 @@ class Kubelet:
             self._config.settle_time,
             self._config.report_unsettled,
             Interruptions(self._config.root_directory),
+            WorkerMetrics(metrics),
         )
 
     def _runtime_events(self) -> RuntimeEvents:

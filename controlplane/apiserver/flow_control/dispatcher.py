@@ -14,6 +14,7 @@ import bisect
 import math
 from functools import partial
 
+from podling.controlplane.apiserver import accounting
 from podling.controlplane.apiserver.flow_control.levels import WAIT_BUCKETS, Flow, Level, Ticket
 from podling.controlplane.apiserver.request.messages import Sink, Stream
 from podling.kube.objects import errors
@@ -96,10 +97,11 @@ class Dispatcher:
         self._wake()
         try:
             async with asyncio.timeout(seconds):
-                await seated
+                with accounting.waiting():
+                    await seated
         except TimeoutError:
             self._withdraw(ticket, "time-out")
-            raise errors.TooManyRequests() from None
+            raise accounting.terminated(errors.TooManyRequests()) from None
         except asyncio.CancelledError:
             self._withdraw(ticket, "cancelled")
             raise
@@ -231,5 +233,6 @@ async def _refusal(flow: Flow, reason: str, seconds: float) -> errors.ApiError:
     due = max(flow.refusal_due, now - PROMPT_REFUSALS * REFUSAL_GAP) + REFUSAL_GAP
     flow.refusal_due = min(due, now + seconds)
     if flow.refusal_due > now and not flow.is_component:
-        await asyncio.sleep(flow.refusal_due - now)
-    return errors.TooManyRequests()
+        with accounting.waiting():
+            await asyncio.sleep(flow.refusal_due - now)
+    return accounting.terminated(errors.TooManyRequests())

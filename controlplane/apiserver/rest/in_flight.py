@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from msgspec import Struct
 
+from podling.controlplane.apiserver import accounting
 from podling.controlplane.apiserver.users import MASTERS, User
 from podling.kube.objects import errors
 
@@ -82,7 +83,7 @@ class _Seat(Struct, frozen=True):
         seats = self.seats
         taken = seats.of_user.get(self.user, 0)
         if taken >= seats.limit or (self.shared and seats.shared >= USERS * seats.limit):
-            raise errors.TooManyRequests()
+            raise accounting.terminated(errors.TooManyRequests())
         seats.of_user[self.user] = taken + 1
         seats.shared += self.shared
 

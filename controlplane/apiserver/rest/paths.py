@@ -4,6 +4,7 @@
 /livez        the process responds
 /readyz       the store responds, the cache is loaded, and the server is not stopping
 /healthz      the same as /readyz
+/metrics/slis the results of those checks, for Prometheus
 /debug/state  the internal state of the process, for administrators
 /version      the Kubernetes version that this server is compatible with
 """
@@ -14,12 +15,13 @@ from dataclasses import dataclass
 
 import orjson
 
-from podling.aiokit import architectures
+from podling.aiokit import architectures, metrics_text
 from podling.controlplane.apiserver.readiness import STORE, Checks, Readiness
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.rest import health
 from podling.controlplane.apiserver.rest.documents import RestDocuments
+from podling.kube import component_metrics
 from podling.kube.objects import errors
 from podling.kube.versions import Version
 
@@ -81,6 +83,11 @@ class RestPaths:
             case "/debug" if route.path.rstrip("/") == "/debug/state":
                 state = await self._store.state()
                 return ApiResponse(200, orjson.dumps(state, option=orjson.OPT_INDENT_2))
+            case "/metrics" if check == "slis":
+                checks = await self._readiness.check()
+                endpoints = {"livez": ALIVE, "healthz": checks, "readyz": checks}
+                text = metrics_text.render(component_metrics.health_checks(endpoints))
+                return ApiResponse(200, text, content_type=METRICS_TEXT)
             case "/metrics":
                 name = request.query.get("name[]", "")
                 text = self._metrics(name) + (b"" if name else await self._store.metrics())

@@ -16,6 +16,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from podling.aiokit.deadlines import Deadlines
+from podling.controlplane.apiserver import accounting
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.admission.refusal import Refusal
 from podling.controlplane.apiserver.aggregation.forwarding import Forwarder
@@ -132,6 +133,8 @@ class RequestHandler:
         """
         loop = asyncio.get_running_loop()
         began = loop.time()
+        account = accounting.Account()
+        accounting.current.set(account)
         route = routes.parse(request.method, request.path, request.query)
         audit_id = self._responses.audit_id(request)
         record = self._auditor and self._auditor.begin(request, route, audit_id)
@@ -156,7 +159,9 @@ class RequestHandler:
             response = error_response(_as_api_error(request, error))
             response = await self._responses.finish(request, route, response, audit_id)
         known = route.is_resource and serving.find(self._catalogue, route) is not None
-        self._responses.observe(request, route, known, response.status, loop.time() - began)
+        self._responses.observe(
+            request, route, known, response.status, loop.time() - began, account
+        )
         return response
 
     def catalogue_for(self, user: User, source: str) -> Catalogue:
@@ -232,7 +237,7 @@ class RequestHandler:
                 stream, ticket = self._seats.release_after(ticket, response.stream), None
                 response = replace(response, stream=stream)
         except TimeoutError:
-            response = error_response(_timed_out(route.verb, seconds))
+            response = error_response(accounting.terminated(_timed_out(route.verb, seconds)))
         except Exception as error:  # noqa: BLE001 - it becomes a Status
             response = error_response(_as_api_error(request, error))
         finally:

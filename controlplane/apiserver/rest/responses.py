@@ -12,6 +12,7 @@ from collections.abc import Callable
 import orjson
 from msgspec.structs import replace
 
+from podling.controlplane.apiserver.accounting import Account
 from podling.controlplane.apiserver.audit.auditor import Auditor
 from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.hook import Hook
@@ -39,9 +40,9 @@ _INDENTED_FOR = ("curl", "Wget", "Mozilla/5.0")
 """The user agents that get indented JSON, because people read their output."""
 
 
-Observer = Callable[[ApiRequest, Route, bool, int, float], None]
-"""Called for each request with its route, whether its resource is served, the status code, and the
-seconds until the response began.
+Observer = Callable[[ApiRequest, Route, bool, int, float, Account], None]
+"""Called for each request with its route, whether its resource is served, the status code, the
+seconds until the response began, and its account.
 """
 ResponseObserver = Callable[[ApiRequest, Route, ApiResponse], None]
 

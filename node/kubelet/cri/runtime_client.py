@@ -14,12 +14,14 @@ from typing import Any, TypeVar
 import grpc
 import grpc.aio
 import orjson
+from prometheus_client import CollectorRegistry
 
 from podling.aiokit.clock import WallClock
 from podling.node.cripb import api_pb2 as cri
 from podling.node.cripb import api_pb2_grpc
 from podling.node.images.logins import Credentials
 from podling.node.kubelet.cri import cri_values
+from podling.node.kubelet.cri.metrics import RuntimeMetrics
 from podling.node.kubelet.cri.runtime_cache import Snapshot
 
 CRI_VERSION = "v1"
@@ -92,12 +94,18 @@ class RuntimeClient:
     """A CRI client with one connection to the container runtime."""
 
     def __init__(
-        self, socket: str | grpc.aio.Channel, clock: WallClock, *, call_timeout: float = 10.0
+        self,
+        socket: str | grpc.aio.Channel,
+        clock: WallClock,
+        *,
+        call_timeout: float = 10.0,
+        registry: CollectorRegistry | None = None,
     ) -> None:
         """`socket` is a path, or a channel that `close` will close.
 
         `call_timeout` is in seconds, and applies to calls that do not wait for a pod.
         """
+        self.call_metrics = RuntimeMetrics(registry)
         self._clock = clock
         self._timeout = call_timeout
         self._turns = defaultdict[str, asyncio.Semaphore](lambda: asyncio.Semaphore(PARALLEL))
@@ -113,13 +121,13 @@ class RuntimeClient:
         call = self._runtime.Version(
             cri.VersionRequest(version=CRI_VERSION), timeout=self._timeout, wait_for_ready=True
         )
-        answer = await _checked("Version", call)
+        answer = await self._checked("Version", call)
         return answer.runtime_name, answer.runtime_version
 
     async def conditions(self, *, verbose: bool = True) -> RuntimeConditions:
         """Return the runtime's status. It has capabilities only if `verbose`."""
         request = cri.StatusRequest(verbose=verbose)
-        answer = await _checked("Status", self._runtime.Status(request, timeout=self._timeout))
+        answer = await self._checked("Status", self._runtime.Status(request, timeout=self._timeout))
         states = {condition.type: condition for condition in answer.status.conditions}
         troubles = [f"{c.reason}: {c.message}" for c in states.values() if not c.status]
         return RuntimeConditions(
@@ -139,7 +147,7 @@ class RuntimeClient:
             runtime_config=cri.RuntimeConfig(network_config=network)
         )
         try:
-            await _checked(
+            await self._checked(
                 "UpdateRuntimeConfig",
                 self._runtime.UpdateRuntimeConfig(request, timeout=self._timeout),
             )
@@ -151,7 +159,7 @@ class RuntimeClient:
         """Make a sandbox; returns its id."""
         request = cri.RunPodSandboxRequest(config=config, runtime_handler=handler)
         async with self._turns["RunPodSandbox"]:
-            answer = await _checked(
+            answer = await self._checked(
                 "RunPodSandbox", self._runtime.RunPodSandbox(request, timeout=SLOW_CALL)
             )
         return answer.pod_sandbox_id
@@ -161,7 +169,7 @@ class RuntimeClient:
         asked_at = int(self._clock() * 1e9)
         request = cri.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id)
         try:
-            answer = await _checked(
+            answer = await self._checked(
                 "PodSandboxStatus", self._runtime.PodSandboxStatus(request, timeout=self._timeout)
             )
         except RuntimeCallError as error:
@@ -176,13 +184,13 @@ class RuntimeClient:
 
     async def _container_statuses(self, sandbox_id: str) -> list[cri.ContainerStatus]:
         request = cri.ListContainersRequest(filter=cri.ContainerFilter(pod_sandbox_id=sandbox_id))
-        listed = await _checked(
+        listed = await self._checked(
             "ListContainers", self._runtime.ListContainers(request, timeout=self._timeout)
         )
         statuses = []
         for container in listed.containers:
             one = cri.ContainerStatusRequest(container_id=container.id)
-            answer = await _checked(
+            answer = await self._checked(
                 "ContainerStatus", self._runtime.ContainerStatus(one, timeout=self._timeout)
             )
             statuses.append(answer.status)
@@ -190,7 +198,7 @@ class RuntimeClient:
 
     async def list_sandboxes(self) -> list[str]:
         """The ids of all sandboxes."""
-        answer = await _checked(
+        answer = await self._checked(
             "ListPodSandbox",
             self._runtime.ListPodSandbox(cri.ListPodSandboxRequest(), timeout=self._timeout),
         )
@@ -201,46 +209,46 @@ class RuntimeClient:
         pods = self._runtime.ListPodSandbox(cri.ListPodSandboxRequest(), timeout=self._timeout)
         found: set[tuple[str, str, int]] = {
             (each.id, each.id, each.state)
-            for each in (await _checked("ListPodSandbox", pods)).items
+            for each in (await self._checked("ListPodSandbox", pods)).items
         }
         call = self._runtime.ListContainers(cri.ListContainersRequest(), timeout=self._timeout)
-        containers = (await _checked("ListContainers", call)).containers
+        containers = (await self._checked("ListContainers", call)).containers
         return found | {(each.pod_sandbox_id, each.id, each.state) for each in containers}
 
     async def stop_sandbox(self, sandbox_id: str) -> None:
         request = cri.StopPodSandboxRequest(pod_sandbox_id=sandbox_id)
         async with self._turns["StopPodSandbox"]:
-            await _checked(
+            await self._checked(
                 "StopPodSandbox", self._runtime.StopPodSandbox(request, timeout=SLOW_CALL)
             )
 
     async def remove_sandbox(self, sandbox_id: str) -> None:
         request = cri.RemovePodSandboxRequest(pod_sandbox_id=sandbox_id)
         async with self._turns["RemovePodSandbox"]:
-            await _checked(
+            await self._checked(
                 "RemovePodSandbox", self._runtime.RemovePodSandbox(request, timeout=SLOW_CALL)
             )
 
     async def image(self, image: cri.ImageSpec) -> cri.Image | None:
         """Return the status of an image, or None if the runtime does not have it."""
         request = cri.ImageStatusRequest(image=image)
-        answer = await _checked(
+        answer = await self._checked(
             "ImageStatus", self._images.ImageStatus(request, timeout=self._timeout)
         )
         return answer.image if answer.HasField("image") else None
 
     async def images(self) -> Sequence[cri.Image]:
         call = self._images.ListImages(cri.ListImagesRequest(), timeout=self._timeout)
-        return (await _checked("ListImages", call)).images
+        return (await self._checked("ListImages", call)).images
 
     async def remove_image(self, image_id: str) -> None:
         request = cri.RemoveImageRequest(image=cri.ImageSpec(image=image_id))
-        await _checked("RemoveImage", self._images.RemoveImage(request, timeout=SLOW_CALL))
+        await self._checked("RemoveImage", self._images.RemoveImage(request, timeout=SLOW_CALL))
 
     async def image_directory(self) -> str:
         """A path on the file system that holds the images; empty if the runtime names none."""
         call = self._images.ImageFsInfo(cri.ImageFsInfoRequest(), timeout=SLOW_CALL)
-        found = (await _checked("ImageFsInfo", call)).image_filesystems
+        found = (await self._checked("ImageFsInfo", call)).image_filesystems
         return found[0].fs_id.mountpoint if found else ""
 
     async def pull_image(
@@ -254,7 +262,7 @@ class RuntimeClient:
             registry_token=credentials.registry_token,
         )
         request = cri.PullImageRequest(image=image, auth=auth, sandbox_config=sandbox)
-        await _checked("PullImage", self._images.PullImage(request))
+        await self._checked("PullImage", self._images.PullImage(request))
 
     async def create_container(
         self, sandbox_id: str, config: cri.ContainerConfig, sandbox: cri.PodSandboxConfig
@@ -263,7 +271,7 @@ class RuntimeClient:
         request = cri.CreateContainerRequest(
             pod_sandbox_id=sandbox_id, config=config, sandbox_config=sandbox
         )
-        answer = await _checked(
+        answer = await self._checked(
             "CreateContainer", self._runtime.CreateContainer(request, timeout=SLOW_CALL)
         )
         return answer.container_id
@@ -271,20 +279,20 @@ class RuntimeClient:
     async def start_container(self, container_id: str) -> None:
         request = cri.StartContainerRequest(container_id=container_id)
         async with self._turns["StartContainer"]:
-            await _checked(
+            await self._checked(
                 "StartContainer", self._runtime.StartContainer(request, timeout=SLOW_CALL)
             )
 
     async def never_started(self, container_id: str) -> bool:
         request = cri.ContainerStatusRequest(container_id=container_id)
         call = self._runtime.ContainerStatus(request, timeout=self._timeout)
-        return (await _checked("ContainerStatus", call)).status.state == cri.CONTAINER_CREATED
+        return (await self._checked("ContainerStatus", call)).status.state == cri.CONTAINER_CREATED
 
     async def foreign_ports(self, container_id: str) -> list[int]:
         """Return the ports at which others answer for a container's pod, if the runtime knows."""
         request = cri.ContainerStatusRequest(container_id=container_id, verbose=True)
         call = self._runtime.ContainerStatus(request, timeout=self._timeout)
-        info = (await _checked("ContainerStatus", call)).info
+        info = (await self._checked("ContainerStatus", call)).info
         return list(orjson.loads(info.get("foreignPorts", "[]")))
 
     async def stop_container(self, container_id: str, grace: float) -> None:
@@ -293,12 +301,12 @@ class RuntimeClient:
         """
         request = cri.StopContainerRequest(container_id=container_id, timeout=math.ceil(grace))
         call = self._runtime.StopContainer(request, timeout=grace + STOP_MARGIN)
-        await _checked("StopContainer", call)
+        await self._checked("StopContainer", call)
 
     async def update_container(self, container_id: str, linux: cri.LinuxContainerResources) -> None:
         request = cri.UpdateContainerResourcesRequest(container_id=container_id, linux=linux)
         call = self._runtime.UpdateContainerResources(request, timeout=self._timeout)
-        await _checked("UpdateContainerResources", call)
+        await self._checked("UpdateContainerResources", call)
 
     async def update_sandbox(self, sandbox_id: str, linux: cri.LinuxContainerResources) -> None:
         """Update a sandbox's resources, ignoring failures, since CRI defines this as best
@@ -310,11 +318,13 @@ class RuntimeClient:
 
     async def remove_container(self, container_id: str) -> None:
         request = cri.RemoveContainerRequest(container_id=container_id)
-        await _checked("RemoveContainer", self._runtime.RemoveContainer(request, timeout=SLOW_CALL))
+        await self._checked(
+            "RemoveContainer", self._runtime.RemoveContainer(request, timeout=SLOW_CALL)
+        )
 
     async def reopen_log(self, container_id: str) -> None:
         request = cri.ReopenContainerLogRequest(container_id=container_id)
-        await _checked(
+        await self._checked(
             "ReopenContainerLog", self._runtime.ReopenContainerLog(request, timeout=self._timeout)
         )
 
@@ -326,7 +336,7 @@ class RuntimeClient:
             container_id=container_id, cmd=command, timeout=max(1, round(timeout)) if timeout else 0
         )
         deadline = timeout + STOP_MARGIN if timeout else None
-        answer = await _checked("ExecSync", self._runtime.ExecSync(request, timeout=deadline))
+        answer = await self._checked("ExecSync", self._runtime.ExecSync(request, timeout=deadline))
         return answer.exit_code, answer.stdout + answer.stderr
 
     async def exec_url(
@@ -341,7 +351,7 @@ class RuntimeClient:
             stdout=wanted.stdout,
             stderr=wanted.stderr,
         )
-        answer = await _checked("Exec", self._runtime.Exec(request, timeout=self._timeout))
+        answer = await self._checked("Exec", self._runtime.Exec(request, timeout=self._timeout))
         return answer.url
 
     async def attach_url(self, container_id: str, wanted: StreamsWanted) -> str:
@@ -353,13 +363,13 @@ class RuntimeClient:
             stdout=wanted.stdout,
             stderr=wanted.stderr,
         )
-        answer = await _checked("Attach", self._runtime.Attach(request, timeout=self._timeout))
+        answer = await self._checked("Attach", self._runtime.Attach(request, timeout=self._timeout))
         return answer.url
 
     async def port_forward_url(self, sandbox_id: str, ports: Sequence[int]) -> str:
         """Return the streaming URL at which a client can forward ports to a pod."""
         request = cri.PortForwardRequest(pod_sandbox_id=sandbox_id, port=ports)
-        answer = await _checked(
+        answer = await self._checked(
             "PortForward", self._runtime.PortForward(request, timeout=self._timeout)
         )
         return answer.url
@@ -379,15 +389,15 @@ class RuntimeClient:
             filter=cri.ContainerStatsFilter(label_selector=labels)
         )
         call = self._runtime.ListContainerStats(request, timeout=self._timeout)
-        return cri_values.by_pod((await _checked("ListContainerStats", call)).stats)
+        return cri_values.by_pod((await self._checked("ListContainerStats", call)).stats)
 
     async def metrics(self) -> tuple[list[cri.MetricDescriptor], list[cri.PodSandboxMetrics]]:
         """Return the descriptors and values of the runtime's pod metrics."""
         stub, timeout = self._runtime, self._timeout
         names = stub.ListMetricDescriptors(cri.ListMetricDescriptorsRequest(), timeout=timeout)
-        descriptors = list((await _checked("ListMetricDescriptors", names)).descriptors)
+        descriptors = list((await self._checked("ListMetricDescriptors", names)).descriptors)
         values = stub.ListPodSandboxMetrics(cri.ListPodSandboxMetricsRequest(), timeout=timeout)
-        return descriptors, list((await _checked("ListPodSandboxMetrics", values)).pod_metrics)
+        return descriptors, list((await self._checked("ListPodSandboxMetrics", values)).pod_metrics)
 
     async def events(self, connected: Callable[[], None]) -> AsyncGenerator[RuntimeEvent, None]:
         """Yield the runtime's events, calling `connected` once the stream is open.
@@ -406,6 +416,16 @@ class RuntimeClient:
             raise _translated("GetContainerEvents", error) from None
         finally:
             stream.cancel()
+
+    async def _checked(self, call: str, pending: Awaitable[T]) -> T:
+        began = self.call_metrics.stopwatch()
+        try:
+            answer = await pending
+        except grpc.aio.AioRpcError as error:
+            self.call_metrics.called(call, began, failed=True)
+            raise _translated(call, error) from None
+        self.call_metrics.called(call, began, failed=False)
+        return answer
 
 
 def _connect(socket: str) -> grpc.aio.Channel:
@@ -426,13 +446,6 @@ def _event(event: cri.ContainerEventResponse) -> RuntimeEvent:
     )
     snapshot = cri_values.snapshot(status, event.containers_statuses, event.created_at)
     return RuntimeEvent(snapshot, removed)
-
-
-async def _checked(call: str, pending: Awaitable[T]) -> T:
-    try:
-        return await pending
-    except grpc.aio.AioRpcError as error:
-        raise _translated(call, error) from None
 
 
 def _translated(call: str, error: grpc.aio.AioRpcError) -> RuntimeCallError:

@@ -95,9 +95,10 @@ class RuntimeEvents:
         try:
             while True:
                 await asyncio.sleep(POLL_INTERVAL)
-                states = await self._client.states()
-                for sandbox_id in sorted({state[0] for state in states ^ known}):
-                    await self.refresh(sandbox_id)
+                with self._client.call_metrics.relisting():
+                    states = await self._client.states()
+                    for sandbox_id in sorted({state[0] for state in states ^ known}):
+                        await self.refresh(sandbox_id)
                 known = states
         except RuntimeCallError as error:
             log.warning("cannot poll the runtime: %s", error)
@@ -111,7 +112,8 @@ class RuntimeEvents:
                 pass
             self._relist_now.clear()
             try:
-                await self._relist()
+                with self._client.call_metrics.relisting():
+                    await self._relist()
                 self._listed.set()
             except RuntimeCallError as error:
                 log.warning("cannot list the runtime's sandboxes: %s", error)

@@ -109,6 +109,7 @@ class EvictionManager:
         return self._config.image_gc.high_threshold < 100 and await self._images.collect(1) > 0
 
     async def _evict(self, pod: Object, eviction: Eviction) -> None:
+        self._stats.evictions[eviction.signal] += 1
         log.warning("evicting pod %s: %s", meta.key(pod), eviction.message)
         self._recorder.event(pod, "Warning", eviction.reason, eviction.message)
         with contextlib.suppress(TimeoutError):

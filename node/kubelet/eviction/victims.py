@@ -6,7 +6,7 @@ from podling.kube.objects import meta, pod_resources, quantity
 from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_resources import LIMITS, REQUESTS
 from podling.node.kubelet.planning import admission, pod_spec, resources
-from podling.node.kubelet.planning.eviction_thresholds import Shortage
+from podling.node.kubelet.planning.eviction_thresholds import SIGNALS, Shortage
 from podling.node.kubelet.planning.pod_view import Eviction
 
 EVICTED = "Evicted"
@@ -54,7 +54,8 @@ def for_shortage(
                 f"Container {spec['name']} was using {_kibibytes(size)}, request is {request}, "
                 f"has larger consumption of {resource}. "
             )
-    return victim, Eviction(EVICTED, message, shortage.grace)
+    signal = next(name for name, (_, scarce) in SIGNALS.items() if scarce == resource)
+    return victim, Eviction(EVICTED, message, shortage.grace, signal=signal)
 
 
 def has_storage_limit(pod: Object) -> bool:
@@ -64,23 +65,33 @@ def has_storage_limit(pod: Object) -> bool:
 
 def for_storage_limit(pod: Object, stats: Object) -> Eviction | None:
     """The eviction of a pod that exceeds a `sizeLimit` or a limit of `ephemeral-storage`."""
-    message = next(_exceeded(pod, stats), "")
-    return Eviction(EVICTED, message, grace=0, disruption=False) if message else None
+    signal, message = next(_exceeded(pod, stats), ("", ""))
+    return Eviction(EVICTED, message, grace=0, disruption=False, signal=signal) if message else None
 
 
-def _exceeded(pod: Object, stats: Object) -> Iterator[str]:
+def _exceeded(pod: Object, stats: Object) -> Iterator[tuple[str, str]]:
+    """Yield the signal and the message for each limit that the pod exceeds."""
     size_limits = _size_limits(pod)
     for volume in stats["volume"]:
         limit = size_limits.get(volume["name"])
         if limit and volume["usedBytes"] > limit.value():
-            yield f'Usage of EmptyDir volume "{volume["name"]}" exceeds the limit "{limit}". '
+            yield (
+                "emptydirfs.limit",
+                f'Usage of EmptyDir volume "{volume["name"]}" exceeds the limit "{limit}". ',
+            )
     limit = pod_resources.total(pod["spec"], LIMITS).get(STORAGE)
     if limit and stats[STORAGE]["usedBytes"] > limit.value():
-        yield f"Pod ephemeral local storage usage exceeds the total limit of containers {limit}. "
+        yield (
+            "ephemeralpodfs.limit",
+            f"Pod ephemeral local storage usage exceeds the total limit of containers {limit}. ",
+        )
     for spec, size in _containers(pod, stats, STORAGE):
         limit = resources.amount(spec, LIMITS, STORAGE)
         if limit and size > limit.value():
-            yield f'Container {spec["name"]} exceeded its local ephemeral storage limit "{limit}". '
+            yield (
+                "ephemeralcontainerfs.limit",
+                f'Container {spec["name"]} exceeded its local ephemeral storage limit "{limit}". ',
+            )
 
 
 def _size_limits(pod: Object) -> dict[str, quantity.Quantity]:

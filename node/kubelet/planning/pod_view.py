@@ -58,6 +58,8 @@ class Eviction:
     """The longest grace period in seconds; None uses the pod's own."""
     disruption: bool = True
     """Whether the pod gets the condition DisruptionTarget, because it is not at fault."""
+    signal: str = field(default="", compare=False)
+    """The threshold or limit that was crossed, as the metric of evictions names it."""
 
 
 @dataclass(frozen=True, slots=True)

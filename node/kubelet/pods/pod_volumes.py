@@ -143,6 +143,7 @@ class PodVolumes:
         self._tools.csi.release(
             self._uid, partial(self._tools.event, pod, WARNING, "FailedUnmount")
         )
+        self._tools.volumes.metrics.forget(self._uid)
         if self._tools.volumes.exist(self._uid):
             remove = partial(self._tools.volumes.tear_down, self._uid, only_volumes=True)
             await asyncio.get_running_loop().run_in_executor(None, remove)
@@ -157,6 +158,7 @@ class PodVolumes:
                 self._certificates.read(pod),
                 self._tools.claims.read(pod),
             )
+            self._tools.volumes.metrics.want(pod, claimed)
             outcomes = await self._tools.csi.publish(pod, claimed)
             failed = {name: one for name, one in outcomes.items() if isinstance(one, VolumeError)}
             published = {n: one for n, one in outcomes.items() if isinstance(one, PublishedVolume)}

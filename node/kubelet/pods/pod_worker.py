@@ -35,6 +35,7 @@ from podling.node.kubelet.planning.timeline import Timeline
 from podling.node.kubelet.pods.container_start import ContainerStart
 from podling.node.kubelet.pods.container_warnings import ContainerWarnings
 from podling.node.kubelet.pods.interruptions import Interruptions
+from podling.node.kubelet.pods.metrics import PodMetrics, WorkerMetrics
 from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
 from podling.node.kubelet.pods.pod_actions import PodActions
 from podling.node.kubelet.pods.pod_kills import PodKills
@@ -66,6 +67,7 @@ class WorkerSettings:
     """Seconds that a container has to have run before it can be ready."""
     report_unsettled: bool
     interruptions: Interruptions
+    metrics: WorkerMetrics
     turns: SyncTurns = field(default_factory=SyncTurns)
 
 
@@ -82,6 +84,7 @@ class PodWorker:
         self._settings = settings
         self._tools = settings.tools
         self._actions = PodActions(settings.tools)
+        self._metrics = PodMetrics(pod, settings.metrics)
         self._ended = ended
         self._clock = settings.tools.clock
         self._timers = PodTimers(self._clock, self.key, self.poke)
@@ -124,6 +127,7 @@ class PodWorker:
             settle_time=settings.settle_time,
             activity=self._clock.activity,
         )
+        self._probes.on_result = self._metrics.probed
         self._reported: Object = pod.get("status") or {}
 
     @property
@@ -142,6 +146,7 @@ class PodWorker:
         self._timers.cancel()
         self._volumes.close()
         await self._probes.close()
+        self._metrics.close()
         await self._tasks.close()
         self._objects.close()
 
@@ -314,6 +319,7 @@ class PodWorker:
             now=self._tools.clock(),
         )
         before, self._reported = self._reported, status
+        self._metrics.reported(status["phase"])
         if status["phase"] in pod_state.FINISHED:
             # Before the scheduler sees it and assigns its resources to another pod.
             self._tools.admissions.release(self.uid)
@@ -339,6 +345,7 @@ class PodWorker:
     # What the actions are.
 
     async def _bring_up(self, view: PodView, plan: PodPlan) -> None:
+        end_sync = self._metrics.begin_sync()
         try:
             if not self._admitted:
                 self._rejection = await self._actions.admit(view.pod)
@@ -374,6 +381,7 @@ class PodWorker:
             self._failed("", Waiting("ContainerCreating", repr(error)))
         finally:
             self._bringing_up = None
+            end_sync()
 
     async def _resize(self, view: PodView) -> None:
         try:

@@ -23,6 +23,9 @@ from podling.node.kubelet.probes.prober import Answer, Prober, Target
 #: Called with (container name, which probe, its result) for every failure and warning.
 OnFailure = Callable[[str, ProbeKind, Answer], None]
 
+#: The same for every result.
+OnResult = Callable[[str, ProbeKind, Answer], None]
+
 #: Given a container's name and what would fail on Kubernetes, returns whether to allow that.
 Tolerates = Callable[[str, str], bool]
 
@@ -52,6 +55,7 @@ class PodProbes:
         self._failed = failed
         self._tolerates = cache(tolerates)  # One Event is enough.
         self._owner = owner
+        self.on_result: OnResult = lambda *_: None
         self._settle_time = settle_time
         self._activity = activity or Activity()
         self._containers: dict[str, _ContainerProbes] = {}
@@ -98,7 +102,13 @@ class PodProbes:
     ) -> "_ContainerProbes":
         target = Target(container.id, spec, address)
         probes = _ContainerProbes(
-            target, self._prober, self._changed, self._failed, self._tolerates, self._owner
+            target,
+            self._prober,
+            self._changed,
+            self._failed,
+            self._tolerates,
+            self._owner,
+            self.on_result,
         )
         recorded = _recorded(pod, container.id)
         probes.begin(recorded)
@@ -120,7 +130,9 @@ class _ContainerProbes:
         failed: OnFailure,
         tolerates: Tolerates,
         owner: str,
+        probed: OnResult,
     ) -> None:
+        self._probed = probed
         self._target = target
         self._prober = prober
         self._changed = changed
@@ -227,6 +239,8 @@ class _ContainerProbes:
                 self._failed(name, state.kind, answer)
             if is_retried:
                 continue
+            if answer.success or not state.is_early:  # Upstream would not have probed yet.
+                self._probed(name, state.kind, answer)
             if answer.errored:
                 state.postpone(loop.time() + state.times.period)
             elif state.result(answer.success, loop.time()):

@@ -8,6 +8,8 @@
     GET /metrics             the metrics of this process, for Prometheus
     GET /metrics/resource    the resource usage, for Prometheus
     GET /metrics/cadvisor    the same in detail, under cAdvisor's names
+    GET /metrics/probes      the results of the containers' probes
+    GET /metrics/slis        the result of /healthz, for Prometheus
     GET /traffic             what the node's proxies carry, for `podling ui`
     GET /healthz             ok
 
@@ -27,11 +29,13 @@ from typing import Any
 
 import orjson
 from aiohttp import web
-from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Gauge, generate_latest
+from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Gauge
 
+from podling.aiokit import metrics_text
 from podling.aiokit.anonymous_peers import AnonymousLimits
 from podling.aiokit.tls_contexts import serving_context
 from podling.aiokit.web_server import WebServer
+from podling.kube import component_metrics
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.logs.container_logs import ContainerLogs, LogRequestError
@@ -116,6 +120,8 @@ class NodeApi:
         app.router.add_get("/stats/summary", self._stats_summary)
         app.router.add_get("/metrics", self._metrics)
         app.router.add_get("/metrics/{kind:resource|cadvisor}", self._usage_metrics)
+        app.router.add_get("/metrics/probes", self._probe_metrics)
+        app.router.add_get("/metrics/slis", _health_metrics)
         app.router.add_get("/traffic", self._traffic)
         app.router.add_get("/containerLogs/{namespace}/{pod}/{container}", self._container_logs)
         self._streams.add_to(app.router)
@@ -174,8 +180,11 @@ class NodeApi:
         return web.Response(body=body, content_type="application/json")
 
     async def _metrics(self, request: web.Request) -> web.Response:
-        body = generate_latest(self._registry) + (await self._stats.kubelet_metrics()).encode()
-        return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
+        measured = await self._stats.kubelet_metrics()
+        return _scraped(metrics_text.render(self._registry) + measured.encode())
+
+    async def _probe_metrics(self, request: web.Request) -> web.Response:
+        return _scraped(metrics_text.render(self._stats.probes))
 
     async def _usage_metrics(self, request: web.Request) -> web.Response:
         detailed = request.match_info["kind"] == "cadvisor"
@@ -184,7 +193,7 @@ class NodeApi:
             body = (await render()).encode()
         except RuntimeCallError as error:
             return web.Response(status=500, text=f"cannot get statistics: {error}")
-        return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
+        return _scraped(body)
 
     async def _container_logs(self, request: web.Request) -> web.StreamResponse:
         names = request.match_info
@@ -203,6 +212,14 @@ class NodeApi:
                 await response.write(piece)
         await response.write_eof()
         return response
+
+
+async def _health_metrics(request: web.Request) -> web.Response:
+    return _scraped(metrics_text.render(component_metrics.health_checks({"healthz": {"ping": ""}})))
+
+
+def _scraped(body: bytes) -> web.Response:
+    return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
 
 
 def _pod_list(pods: list[Object]) -> web.Response:

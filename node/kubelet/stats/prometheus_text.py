@@ -104,6 +104,12 @@ def kubelet(node: str, pods: int, containers: Mapping[str, int], claims: Iterabl
     return text
 
 
+def evictions(counts: Mapping[str, int]) -> str:
+    """Format the evictions by signal. The library would add `_total` to upstream's name."""
+    samples = (f'{{eviction_signal="{signal}"}} {count}' for signal, count in counts.items())
+    return _family("kubelet_evictions", "counter", "Pods that the kubelet has evicted.", samples)
+
+
 def _labels(keys: tuple[str, ...], values: tuple[str, ...]) -> str:
     pairs = zip(keys, values, strict=False)
     return "{" + ",".join(f'{key}="{value.translate(_ESCAPES)}"' for key, value in pairs) + "}"

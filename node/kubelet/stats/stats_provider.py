@@ -18,6 +18,7 @@ from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.containers.container_config import POD_UID
 from podling.node.kubelet.containers.references import VolumeError
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
+from podling.node.kubelet.planning.eviction_thresholds import SIGNALS
 from podling.node.kubelet.planning.runtime_status import PodRuntime
 from podling.node.kubelet.pods.pod_worker import WorkerSettings
 from podling.node.kubelet.registration.machine import read as read_machine
@@ -52,6 +53,9 @@ class StatsProvider:
         self._rates = summary.CpuRates()
         self._summary: Object = {}
         self._measuring = asyncio.Lock()
+        self.probes = settings.metrics.probes
+        self.evictions = Counter(dict.fromkeys(SIGNALS, 0))
+        """By signal. They start at zero, or Prometheus would see no increase at the first."""
 
     async def summary(self) -> Object:
         """Return a recent Summary. The first one after a pause takes a second to measure."""
@@ -84,7 +88,7 @@ class StatsProvider:
     async def kubelet_metrics(self) -> str:
         """Return the kubelet's own metrics. This makes no runtime call, so it does not fail."""
         claims = await self._claims(self._active())
-        return prometheus_text.kubelet(
+        return prometheus_text.evictions(self.evictions) + prometheus_text.kubelet(
             self._config.node_name,
             len(self.running_pods()),
             Counter(each.state.value for each in self._cache.containers()),

@@ -34,6 +34,7 @@ from podling.node.kubelet.volumes import (
     volume_files,
     volume_types,
 )
+from podling.node.kubelet.volumes.metrics import VolumeMetrics
 from podling.node.kubelet.volumes.pod_threads import PodThreads, may_hang
 from podling.node.kubelet.volumes.volume_types import NodeDirectories, SetUp
 
@@ -60,6 +61,7 @@ class Volumes:
         self._threads = PodThreads()
         self._done: dict[str, set[str]] = {}
         """The names of the volumes that `set_up` has completed, by their pod's UID."""
+        self.metrics = VolumeMetrics(self._done)
 
     async def prepare(self, pod: Object, sources: Sources, facts: PodFacts) -> None:
         """Call `set_up`, in a thread of the pod if it may take long. Raises VolumeError."""
@@ -97,8 +99,10 @@ class Volumes:
             given = SetUp(
                 pod, volume, sources, facts, self._directories, self._root.parent, is_update
             )
+            by_driver = volume["name"] in sources.published
             try:
-                volume_types.set_up(self.directory(meta.uid(pod), volume["name"]), given)
+                with self.metrics.mounting(meta.uid(pod), volume["name"], by_driver=by_driver):
+                    volume_types.set_up(self.directory(meta.uid(pod), volume["name"]), given)
                 done.add(volume["name"])
             except (OSError, MissingReferenceError) as error:
                 why = os_errors.describe(error)
@@ -220,6 +224,7 @@ class Volumes:
         # A setup that was given up on may still create something.
         self._threads.defer(uid, partial(self.tear_down, uid, only_volumes=only_volumes))
         self._done.pop(uid, None)
+        self.metrics.forget(uid)
         directory = self._root / uid
         doomed = directory / "volumes" if only_volumes else directory
         if doomed.exists() and node_mounts.release(directory):

@@ -152,6 +152,9 @@ def _of_cgroup(used: Usage, limits: Limits) -> Iterator[Value]:
 
 def _of_container(sample: ContainerSample, device: str, disk: os.statvfs_result) -> Iterator[Value]:
     yield from _of_cgroup(sample.usage, limits_of(sample.record.config.linux.resources))
+    if not sample.usage.io and (totals := sample.disk_bytes()):
+        yield "fs_reads_bytes_total", totals["read_bytes"], ""
+        yield "fs_writes_bytes_total", totals["write_bytes"], ""
     yield "start_time_seconds", sample.started_at // NANO
     yield "last_seen", sample.time // NANO
     yield "file_descriptors", len(sample.open_files)

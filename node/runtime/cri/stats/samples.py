@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import os
 import re
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -19,6 +20,7 @@ from podling.node.runtime.shim import process_table
 
 _TICK = 1_000_000_000 // os.sysconf("SC_CLK_TCK")
 _PAGE = os.sysconf("SC_PAGE_SIZE")
+_DISK_BYTES = re.compile(r"^(read_bytes|write_bytes): (\d+)", re.MULTILINE)
 
 Interfaces = dict[str, list[int]]
 """The /proc/net/dev columns of each interface: bytes, packets, errors and drops, received from
@@ -48,6 +50,18 @@ class ContainerSample:
                     with contextlib.suppress(OSError):
                         found.append(os.readlink(f"/proc/{pid}/fd/{fd}"))
         return found
+
+    def disk_bytes(self) -> Counter[str]:
+        """Return `read_bytes` and `write_bytes` of all disks together, if the kernel shows them.
+
+        They count the container's living processes, and those that they have waited for.
+        """
+        totals: Counter[str] = Counter()
+        for pid in self.pids:
+            with contextlib.suppress(OSError):
+                for name, count in _DISK_BYTES.findall(Path(f"/proc/{pid}/io").read_text()):
+                    totals[name] += int(count)
+        return totals
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,6 +8,7 @@ import pytest
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
+from podling.node.kubelet.planning.eviction_thresholds import SIGNALS
 from podling.node.kubelet.volumes import node_mounts
 from tests.node.kubelet.builders import pod
 from tests.node.kubelet.csi.storage_node import StorageNode
@@ -166,7 +167,8 @@ def samples(text: str) -> dict[str, str]:
     """Return the samples, after checking that exactly the totals are counters."""
     found = dict(line.split(" ", 1) for line in text.splitlines() if not line.startswith("#"))
     for name in (each.partition("{")[0] for each in found):
-        assert f"# TYPE {name} {'counter' if name.endswith('_total') else 'gauge'}\n" in text
+        is_total = name.endswith(("_total", "_evictions"))
+        assert f"# TYPE {name} {'counter' if is_total else 'gauge'}\n" in text
         assert f"# HELP {name} None" not in text
     return found
 
@@ -188,6 +190,7 @@ async def test_the_metrics(node) -> None:
         "resource_scrape_error": "0",
     }
     assert samples(await stats.kubelet_metrics()) == {
+        **{f'kubelet_evictions{{eviction_signal="{signal}"}}': "0" for signal in SIGNALS},
         'kubelet_node_name{node="node-1"}': "1",
         "kubelet_running_pods": "1",
         'kubelet_running_containers{container_state="running"}': "1",
