@@ -1,6 +1,6 @@
 """The client, informers, Event recorder, clock and rng that every controller works with."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from random import Random
 
 from podling.aiokit import cluster_clock
@@ -9,6 +9,7 @@ from podling.aiokit.clock import WallClock
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
+from podling.kube.control.queue_metrics import QueueMetrics
 
 FIRST_RETRY = 0.05
 """Seconds before the first retry of a failed key. The delay doubles with each failure."""
@@ -26,6 +27,7 @@ class ControllerContext:
     rng: Random
     disabled_gates: frozenset[str] = frozenset()
     """The feature gates that are off in the version of Kubernetes that the cluster behaves as."""
+    queues: QueueMetrics = field(default_factory=QueueMetrics)
 
     def named(self, component: str) -> "ControllerContext":
         """Return a copy of the context whose Events name `component` as their source."""

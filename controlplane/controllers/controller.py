@@ -41,7 +41,12 @@ class KeyController(ABC):
     ) -> None:
         """Delays pass on `clock` (default: the cluster's time). `name` must already be set."""
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers, clock or context.time
+            self.name,
+            self._reconcile,
+            context.backoff(),
+            workers,
+            clock or context.time,
+            context.queues.observer(self.name),
         )
         self._subscriptions = Subscriptions()
 

@@ -29,6 +29,7 @@ from podling.controlplane.scheduler.binder import Binder, PreBind
 from podling.controlplane.scheduler.configuration.loading import SchedulerConfig
 from podling.controlplane.scheduler.decide import Placement
 from podling.controlplane.scheduler.devices.requests import ClaimError
+from podling.controlplane.scheduler.metrics import Attempts, SchedulerMetrics
 from podling.controlplane.scheduler.node_info import node_facts
 from podling.controlplane.scheduler.pending import FOREVER, PendingPods
 from podling.controlplane.scheduler.plugins.dynamic_resources import DynamicResources, has_claims
@@ -86,7 +87,9 @@ class Scheduler:
         *,
         rng: Random,
         wall_clock: WallClock,
+        metrics: SchedulerMetrics | None = None,
     ) -> None:
+        self._metrics = metrics or SchedulerMetrics()
         self._events = events
         self._clock = cluster_clock.of(wall_clock)
         self._pods = informers.informer(kinds.POD)
@@ -110,6 +113,7 @@ class Scheduler:
         self._pending = PendingPods(config.pending)
         #: The waiting pods, by key: exactly the keys in `_pending`.
         self._waiting: dict[str, PodInfo] = {}
+        self._attempts: dict[str, Attempts] = {}
         self._causes = KeyCauses()
         self._news = asyncio.Event()
         self._timer = ClusterTimer(self._clock, self.name, Wait.REPEATING, self._news.set)
@@ -236,6 +240,7 @@ class Scheduler:
     def _stop_waiting(self, key: str) -> None:
         if self._waiting.pop(key, None) is not None:
             self._pending.remove(key)
+            self._attempts.pop(key, None)
             self._causes.pop(key, None)
             self._hints.forget(key)
             self._conditions.forget(key)
@@ -271,6 +276,7 @@ class Scheduler:
             except Exception:
                 self._slots.release()  # The loop restarts, and must not run out of slots.
                 raise
+            self._metrics.begin(self._attempts.setdefault(pod.key, Attempts(pod.scheduler_name)))
             try:
                 with self._clock.activity.doing(f"scheduler {pod.key}"):
                     if recording.listeners:
@@ -290,6 +296,7 @@ class Scheduler:
 
     def _decision_failed(self, pod: PodInfo, message: str) -> None:
         """Report the error, let the pod back off, and give back its slot."""
+        self._metrics.end(self._attempts[pod.key], "error")
         self._pending.failed(pod.key, self._now())
         self._slots.release()
         self._refuse(pod, pod_conditions.SCHEDULER_ERROR, message)
@@ -322,6 +329,7 @@ class Scheduler:
             self._park(pod, profile, frozenset({DynamicResources.name}))
             return
         verdict = self._batch.decide(pod, profile)
+        self._metrics.decided(self._attempts[pod.key])
         if isinstance(verdict, Placement):
             self._place(pod, verdict.node_name, profile)
             return
@@ -336,6 +344,7 @@ class Scheduler:
         if pod.resource_claims:
             self._spawn(self._binder.devices.deallocate(pod), name=f"deallocate {pod.key}")
         self._refuse(pod, pod_conditions.UNSCHEDULABLE, message)
+        self._metrics.end(self._attempts[pod.key], "unschedulable")
         self._park(pod, profile, verdict.rejected_by)
 
     def _park(self, pod: PodInfo, profile: Profile, rejected_by: frozenset[str]) -> None:
@@ -351,7 +360,8 @@ class Scheduler:
         self._hints.forget(pod.key)
         self._notify(PodChange(None, self._cluster.assume(pod, node_name)))
         patience = PRE_BIND_PATIENCE if steps else PATIENCE
-        self._spawn(self._bind(pod, node_name, steps), f"bind {pod.key}", patience)
+        binding = self._bind(pod, node_name, steps, self._attempts[pod.key])
+        self._spawn(binding, f"bind {pod.key}", patience)
 
     def _obstacle(self, pod: PodInfo, node_name: str) -> str:
         """Return why it is useless to wait for a pod's volumes any longer, if it is."""
@@ -381,20 +391,25 @@ class Scheduler:
         # Not sooner, because clearing their nominations would undo their next ones.
         self._wake([other.key for other in displaced])
 
-    async def _bind(self, pod: PodInfo, node_name: str, steps: list[PreBind]) -> None:
+    async def _bind(
+        self, pod: PodInfo, node_name: str, steps: list[PreBind], attempts: Attempts
+    ) -> None:
         if steps:
             self._slots.release()  # volumes take their time
             try:
                 await self._binder.pre_bind(steps)
             except (ApiError, TransportError, VolumesNotBoundError, PodRejected) as error:
+                self._metrics.end(attempts, "error")
                 self._binding_failed(pod, node_name, error)
                 return
             await self._slots.acquire()
         try:
             await self._binder.bind(pod, node_name)
         except (ApiError, TransportError) as error:
+            self._metrics.end(attempts, "error")
             self._binding_failed(pod, node_name, error)
         else:
+            self._metrics.end(attempts, "scheduled")
             message = f"Successfully assigned {pod.key} to {node_name}"
             self._recorders[pod.scheduler_name].event(pod.reference, NORMAL, SCHEDULED, message)
         finally:

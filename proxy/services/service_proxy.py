@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import Collection
+from functools import partial
 
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube import kinds
@@ -21,6 +22,7 @@ from podling.proxy.services.listeners import (
     Listeners,
     ProxySockets,
 )
+from podling.proxy.services.metrics import ProxyMetrics
 from podling.proxy.services.routing_table import Frontend, NodeNetworks, ProxyNode
 from podling.proxy.services.unsafe_addresses import without_unsafe
 
@@ -52,7 +54,9 @@ class ServiceProxy:
         events: EventRecorder,
         on_death: OnDeath | None = None,
         callers: Callers | None = None,
+        metrics: ProxyMetrics | None = None,
     ) -> None:
+        self._metrics = metrics
         self._services: Informer = informers.informer(kinds.SERVICE)
         self._slices: Informer = informers.informer(kinds.ENDPOINT_SLICE)
         self._read_services = Readings(self._services, routing_table.read_service)
@@ -71,6 +75,8 @@ class ServiceProxy:
         """Start serving in the background, as soon as Services and EndpointSlices are synced."""
         for informer in (self._services, self._slices):
             informer.subscribe(lambda _: self._changed.set())
+        if self._metrics:
+            self._slices.subscribe(partial(self._metrics.slice_changed, self._slices))
         self._tasks.spawn(self._follow(), name="follow")
 
     async def stop(self) -> None:
@@ -83,7 +89,8 @@ class ServiceProxy:
         await self._slices.wait_synced()
         while True:
             self._changed.clear()
-            complete = await self._apply()
+            with self._metrics.syncing() if self._metrics else contextlib.nullcontext():
+                complete = await self._apply()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(None if complete else RETRY_SECONDS):
                     await self._changed.wait()

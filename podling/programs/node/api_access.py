@@ -2,6 +2,7 @@
 
 import grpc
 import grpc.aio
+from prometheus_client import CollectorRegistry
 
 from podling.aiokit.links import Links
 from podling.aiokit.tasks import TaskSet, contain
@@ -14,6 +15,7 @@ from podling.cluster.state.cluster_file import Cluster, NodeEntry, ReplicaEntry
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransportConfig
 from podling.kube.replicas.choice import Pace, Server
+from podling.kube.replicas.metrics import ClientMetrics
 from podling.kube.replicas.transport import ReplicaTransport
 from podling.programs.node.shared_watches import SharedWatches
 
@@ -36,7 +38,13 @@ class ApiAccess:
     """Offers `client` for REST, `watches` for single objects, and `finder` for the proxy."""
 
     def __init__(
-        self, layout: Layout, cluster: Cluster, node: NodeEntry, machines: RosterWatch, links: Links
+        self,
+        layout: Layout,
+        cluster: Cluster,
+        node: NodeEntry,
+        machines: RosterWatch,
+        links: Links,
+        metrics: CollectorRegistry,
     ) -> None:
         timings = PROFILES[cluster.timings]
         self._cluster = cluster
@@ -48,6 +56,7 @@ class ApiAccess:
             Pace.of_node(timings.node_monitor_grace_period, timings.node_lease_renew_interval),
             tls.client_context(layout, node.name),
             HttpTransportConfig(links=links),
+            ClientMetrics(metrics).observe,
         )
         files = layout.certificate("ca"), layout.key(node.name), layout.certificate(node.name)
         self._credentials = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))

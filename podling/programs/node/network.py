@@ -10,7 +10,7 @@ from pathlib import Path
 from prometheus_client import CollectorRegistry
 
 from podling.aiokit import ids
-from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.clock import WallClock, system_wall_clock
 from podling.aiokit.components import Component
 from podling.aiokit.on_demand import OnDemand
 from podling.aiokit.taken_ports import TakenPorts
@@ -64,6 +64,7 @@ from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.services import kernel_targets
 from podling.proxy.services.announcer import Announcer
 from podling.proxy.services.listeners import Callers
+from podling.proxy.services.metrics import ProxyMetrics
 from podling.proxy.services.routing_table import ProxyNode, Table
 from podling.proxy.services.service_proxy import ServiceProxy
 from podling.proxy.traffic import TrafficCounts
@@ -93,7 +94,9 @@ class NodeNetwork:
         informers: InformerFactory,
         events: EventRecorder,
         on_death: OnDeath,
+        clock: WallClock,
     ) -> None:
+        self._clock = clock
         self._slices = LaggingInformer(Source(kinds.ENDPOINT_SLICE))
         informers.adopt(self._slices)
         self.journal = Journal(layout.sightings(node.name), system_wall_clock)
@@ -253,6 +256,7 @@ class NodeNetwork:
             context.events,
             context.on_death,
             callers,
+            ProxyMetrics(metrics, self._clock),
         )
         yield self._http_proxy(context, metrics)
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from prometheus_client import CollectorRegistry, ProcessCollector
 
 from podling.aiokit import components, ids, log_limits
-from podling.aiokit.clock import WallClock
+from podling.aiokit.clock import WallClock, system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
@@ -34,6 +34,7 @@ from podling.node.kubelet.parts import KubeletParts
 from podling.node.kubelet.planning.restart_policy import DelayRange
 from podling.node.kubelet.probes.prober import Prober
 from podling.node.kubelet.shutdown.power_signal import PowerSignal
+from podling.node.kubelet.stats import certificate_metrics
 from podling.node.listen_records import ListenRecords
 from podling.node.network.pod_network import PodNetwork
 from podling.node.runtime.cri.container_images import StandInRules
@@ -76,12 +77,11 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     rng, clock = ids.system_rng(), clock_wiring.process_clock(layout, cluster)
     faults: FaultWatch = FaultWatch(layout, node.name, lambda: network.faults_changed(faults))
     machines = RosterWatch(layout, stop.fail)
-    api = ApiAccess(layout, cluster, node, machines, faults.links)
+    metrics = _metrics(layout.certificate(node.name))
+    api = ApiAccess(layout, cluster, node, machines, faults.links, metrics)
     informers = InformerFactory(api.client, rng, on_death=stop.fail)
     events = EventRecorder(api.client, "service-proxy", clock, host=node.name)
-    network = NodeNetwork(layout, cluster, node, machines, informers, events, stop.fail)
-    metrics = CollectorRegistry()
-    ProcessCollector(registry=metrics)
+    network = NodeNetwork(layout, cluster, node, machines, informers, events, stop.fail, clock)
     runtime = _runtime(layout, cluster, node, network.pods, clock, lambda: kubelet.halt.is_held)
     kubelet: Kubelet = Kubelet(
         _kubelet_config(layout, cluster, node, runtime, machines, network.dns_port),
@@ -121,6 +121,14 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         return await components.run(parts, stop)
     finally:
         await api.close()
+
+
+def _metrics(certificate: Path) -> CollectorRegistry:
+    metrics = CollectorRegistry()
+    ProcessCollector(registry=metrics)
+    for role in ("client", "server"):
+        certificate_metrics.register_lifetime(metrics, role, certificate, system_wall_clock)
+    return metrics
 
 
 def _runtime(

@@ -24,6 +24,7 @@ from podling.controlplane.controllers.manager import ControllerConfig, Controlle
 from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
 from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
 from podling.controlplane.scheduler.configuration.loading import SchedulerConfig
+from podling.controlplane.scheduler.metrics import SchedulerMetrics
 from podling.controlplane.scheduler.scheduler import Scheduler
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -101,9 +102,12 @@ class Managers:
         routes = RoutesContext(self.client(TRAFFIC), self._informers, events, clock, rng)
         self._always = config.always(routes)
         leading = replace(routes, client=self.client(TRAFFIC, CONTROLLERS_LEASE))
+        self._scheduler_metrics = SchedulerMetrics(core.metrics.registry)
+        context = ControllerContext(self._controller_client, self._informers, events, clock, rng)
+        core.metrics.registry.register(context.queues)
         self._controllers = ControllerManager(
             config.controllers,
-            ControllerContext(self._controller_client, self._informers, events, clock, rng),
+            context,
             config.provider,
             config.folders,
             partial(config.while_leading, leading),
@@ -179,6 +183,7 @@ class Managers:
             self._scheduler_events,
             rng=self._rng,
             wall_clock=self._clock,
+            metrics=self._scheduler_metrics,
         )
         try:
             await scheduler.start()
