@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from podling.kube.objects import meta, pod_resources, quantity
+from podling.kube.objects import meta, quantity
 from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_resources import LIMITS, REQUESTS
 from podling.node.kubelet.planning import admission, pod_spec, resources
@@ -35,8 +35,8 @@ def for_shortage(
         return int(stats.get(meta.uid(pod), {}).get(part, {}).get(field, 0))
 
     def rank(pod: Object) -> tuple[bool, int, int]:
-        request = pod_resources.of_pod(pod["spec"], REQUESTS).get(resource)
-        excess = used(pod) - (request.value() if request else 0)
+        request = resources.of_whole_pod(pod["spec"], REQUESTS, resource)
+        excess = used(pod) - request.value()
         return excess <= 0, pod["spec"].get("priority") or 0, -excess
 
     candidates = [pod for pod in pods if used(pod) >= least and not admission.is_critical(pod)]
@@ -79,7 +79,7 @@ def _exceeded(pod: Object, stats: Object) -> Iterator[tuple[str, str]]:
                 "emptydirfs.limit",
                 f'Usage of EmptyDir volume "{volume["name"]}" exceeds the limit "{limit}". ',
             )
-    limit = pod_resources.total(pod["spec"], LIMITS).get(STORAGE)
+    limit = resources.of_whole_pod(pod["spec"], LIMITS, STORAGE)
     if limit and stats[STORAGE]["usedBytes"] > limit.value():
         yield (
             "ephemeralpodfs.limit",

@@ -49,16 +49,27 @@ def of_container(pod: Object, spec: Object) -> LinuxResources:
     )
 
 
+def of_whole_pod(spec: Object, kind: str, resource: str) -> Quantity:
+    """One of a pod's effective `requests` or `limits` with its overhead; 0 if it has none."""
+    own = pod_resources.of_pod(spec, kind).get(resource)
+    return own + _overhead(spec, resource) if own else quantity.parse("0")
+
+
 def of_pod(pod: Object) -> LinuxResources:
-    """Return a pod's cgroup settings: the CPU weight of all containers, and pod-level limits
-    only.
+    """Return a pod's cgroup settings: the CPU weight of all containers, and pod-level limits only.
+
+    Both include the pod's overhead, but a BestEffort pod keeps the lowest weight.
     """
     spec = pod["spec"]
-    return LinuxResources(
-        _shares(pod_resources.of_pod(spec, REQUESTS).get("cpu") or quantity.parse("0")),
-        _quota(amount(spec, LIMITS, "cpu")),
-        amount(spec, LIMITS, "memory").value(),
-    )
+    request = pod_resources.of_pod(spec, REQUESTS).get("cpu") or quantity.parse("0")
+    if spec.get("overhead") and qos_class(spec) != "BestEffort":
+        request += _overhead(spec, "cpu")
+
+    def limit(resource: str) -> Quantity:
+        own = amount(spec, LIMITS, resource)
+        return own + _overhead(spec, resource) if own else own
+
+    return LinuxResources(_shares(request), _quota(limit("cpu")), limit("memory").value())
 
 
 def oom_score_adj(pod: Object, spec: Object, node_memory: int) -> int:
@@ -73,6 +84,10 @@ def oom_score_adj(pod: Object, spec: Object, node_memory: int) -> int:
         served = (amount(each, REQUESTS, "memory").value() for each in pod["spec"]["containers"])
         request = max(request, min(served))
     return min(max(3, 1000 - 1000 * request // max(1, node_memory)), 999)
+
+
+def _overhead(spec: Object, resource: str) -> Quantity:
+    return quantity.parse((spec.get("overhead") or {}).get(resource, "0"))
 
 
 def _shares(cpu: Quantity) -> int:

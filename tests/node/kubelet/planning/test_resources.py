@@ -33,3 +33,20 @@ def test_a_pod_weighs_as_its_containers_and_lends_them_its_limits() -> None:
     whole = pod(containers=[*specs], resources={"limits": {"memory": "1Gi"}})
     assert resources.of_pod(whole) == LinuxResources(2048, 0, GIB)
     assert resources.of_container(whole, specs[0]) == LinuxResources(1024, 0, GIB)
+
+
+@pytest.mark.parametrize(
+    ("requests", "limits", "linux"),
+    [
+        ({"cpu": "1"}, {"cpu": "2", "memory": "2Gi"}, LinuxResources(1280, 225_000, 3 * GIB)),
+        ({"memory": "1Gi"}, {}, LinuxResources(256, 0, 0)),
+        ({}, {}, LinuxResources(2, 0, 0)),
+    ],
+)
+def test_overhead_raises_a_pod_s_weight_and_the_limits_that_it_has(requests, limits, linux):
+    wanted = {"requests": requests, "limits": limits}
+    whole = pod(resources=wanted, overhead={"cpu": "250m", "memory": "1Gi"})
+    assert resources.of_pod(whole) == linux
+    assert resources.of_whole_pod(whole["spec"], "limits", "memory").value() == linux.memory_limit
+    container = resources.of_container(whole, container_spec())
+    assert container == resources.of_container(pod(resources=wanted), container_spec())
