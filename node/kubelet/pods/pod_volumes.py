@@ -21,8 +21,9 @@ from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.planning.pod_plan import Start
 from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.planning.start_failures import RETRY
-from podling.node.kubelet.pods.node_tools import WARNING, ActionFailedError, NodeTools
+from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
 from podling.node.kubelet.pods.start_objects import RESTART_PATIENCE
+from podling.node.kubelet.volumes import own_host_paths
 
 
 class PodVolumes:
@@ -53,6 +54,7 @@ class PodVolumes:
         self._objects = tools.objects.follow(
             meta.namespace(pod), tools.volume_references(pod), self._object_changed
         )
+        self._reported_redirects: set[str] = set()
         self._tokens = tools.tokens()
         self._certificates = tools.certificates()
 
@@ -170,7 +172,11 @@ class PodVolumes:
             if fields := unsupported_fields.of_volumes(claimed.values()):
                 message = unsupported_fields.message(fields, "")
                 self._tools.event(pod, WARNING, "FieldsNotApplied", message)
-            await self._tools.volumes.prepare(others, sources, self._tools.pod_facts(()))
+            facts = self._tools.pod_facts(())
+            for redirect in await self._tools.volumes.prepare(others, sources, facts):
+                if redirect not in self._reported_redirects:
+                    self._reported_redirects.add(redirect)
+                    self._tools.event(pod, NORMAL, own_host_paths.REASON, redirect)
             for failure in failed.values():
                 raise failure
         except (MissingReferenceError, ApiError, TransportError) as error:

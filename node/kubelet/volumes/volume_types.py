@@ -17,20 +17,21 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from podling.kube.objects import own_volumes, pod_resources, quantity
+from podling.kube.objects import own_volumes, quantity
 from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_resources import LIMITS
 from podling.node import host_paths, os_text
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import MissingReferenceError, Sources
 from podling.node.kubelet.logs import log_directory
-from podling.node.kubelet.planning import pod_spec
+from podling.node.kubelet.planning import pod_spec, resources
 from podling.node.kubelet.planning.resources import amount
 from podling.node.kubelet.volumes import (
     atomic_writer,
     backup_links,
     kubelet_directory,
     node_mounts,
+    own_host_paths,
     ownership,
     volume_files,
 )
@@ -70,6 +71,8 @@ class SetUp:
     """The kubelet's directory."""
     is_update: bool
     """Whether the kubelet has set up this volume before, since it started."""
+    redirected: Callable[[str], None]
+    """Takes the message about a hostPath that leads to one of the `own_host_paths`."""
 
 
 def set_up(path: Path, given: SetUp) -> None:
@@ -134,7 +137,7 @@ def _memory_size(source: Object, given: SetUp) -> int:
     spec = given.pod["spec"]
     limits = [amount(each, LIMITS, "memory") for each in pod_spec.all_containers(given.pod)]
     is_limited = all(limits) or amount(spec, LIMITS, "memory")
-    of_pod = pod_resources.of_pod(spec, LIMITS)["memory"].value() if is_limited else 0
+    of_pod = resources.of_whole_pod(spec, LIMITS, "memory").value() if is_limited else 0
     amounts = source.get("sizeLimit"), given.facts.allocatable.get("memory")
     sizes = [quantity.parse(each or "0").value() for each in amounts]
     return min(filter(None, [*sizes, of_pod]), default=0)
@@ -295,6 +298,11 @@ def _checked(source: Object, given: SetUp) -> Path:
     A missing path without a type is created, as container engines do.
     """
     path, kind = _allowed(source["path"], given), source.get("type") or ""
+    if not host_paths.covering(source["path"], given.directories.extra_mounts):
+        located = own_host_paths.locate(path, kind, given.root)
+        if located != path:
+            given.redirected(own_host_paths.message(path, located))
+        path = located
     if _is_on_read_only_mount(source, given):
         _existing(path)
     elif kind == "DirectoryOrCreate" or (not kind and not path.exists()):

@@ -6,6 +6,7 @@ ROOT/pods/UID/volumes/*~*       the mount points of CSI and NFS volumes, to whic
 ROOT/pods/UID/claim-mounts      empty mount points for the containers of a backup agent
 ROOT/pods/UID/etc-hosts         the pod's /etc/hosts
 ROOT/pods/UID/volume-subpaths   mount points used while a container starts (`sub_paths`)
+ROOT/host-paths/PATH            a hostPath that the machine cannot have (`own_host_paths`)
 ROOT/secrets/UID/NAME           the files of a volume that is kept in memory
 """
 
@@ -63,12 +64,11 @@ class Volumes:
         """The names of the volumes that `set_up` has completed, by their pod's UID."""
         self.metrics = VolumeMetrics(self._done)
 
-    async def prepare(self, pod: Object, sources: Sources, facts: PodFacts) -> None:
+    async def prepare(self, pod: Object, sources: Sources, facts: PodFacts) -> list[str]:
         """Call `set_up`, in a thread of the pod if it may take long. Raises VolumeError."""
         if may_hang(pod):
-            await self._threads.run(meta.uid(pod), partial(self.set_up, pod, sources, facts))
-        else:
-            self.set_up(pod, sources, facts)
+            return await self._threads.run(meta.uid(pod), partial(self.set_up, pod, sources, facts))
+        return self.set_up(pod, sources, facts)
 
     @contextlib.asynccontextmanager
     async def mounted(
@@ -86,18 +86,26 @@ class Volumes:
         with stack:
             yield found
 
-    def set_up(self, pod: Object, sources: Sources, facts: PodFacts) -> None:
-        """Create or update all volumes of a pod.
+    def set_up(self, pod: Object, sources: Sources, facts: PodFacts) -> list[str]:
+        """Create or update all volumes of a pod, and return a message for each redirected hostPath.
 
         Raises VolumeError for the first that is missing or forbidden. The others are still updated,
         so that a deleted ConfigMap does not let a token expire.
         """
         self._root.mkdir(mode=0o750, parents=True, exist_ok=True)
+        redirects: list[str] = []
         failures, done = [], self._done.setdefault(meta.uid(pod), set())
         for volume in pod["spec"].get("volumes") or []:
             is_update = volume["name"] in done
             given = SetUp(
-                pod, volume, sources, facts, self._directories, self._root.parent, is_update
+                pod,
+                volume,
+                sources,
+                facts,
+                self._directories,
+                self._root.parent,
+                is_update,
+                redirects.append,
             )
             by_driver = volume["name"] in sources.published
             try:
@@ -109,6 +117,7 @@ class Volumes:
                 failures.append(f'MountVolume.SetUp failed for volume "{volume["name"]}" : {why}')
         if failures:
             raise VolumeError(failures[0])
+        return redirects
 
     @contextlib.contextmanager
     def mounts(
