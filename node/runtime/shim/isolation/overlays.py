@@ -103,6 +103,10 @@ class Overlays:
             return
         for path in directories:
             os.makedirs(layer + path.removeprefix(step.path), exist_ok=True)
+            if closed := _closed_directory(path, step.path):
+                # Nothing can be mounted inside it, as in /var/lib/docker, unless it appears empty.
+                with contextlib.suppress(OSError):
+                    os.setxattr(layer + closed.removeprefix(step.path), "user.overlay.opaque", b"y")
         self._overlay(_escaped(step.path), layer, target)
 
     def _new_layer(self, lower: str) -> str:
@@ -143,6 +147,15 @@ def make_mount_point(path: str, *, is_file: bool) -> None:
     os.makedirs(os.path.dirname(path) if is_file else path, exist_ok=True)
     if is_file:
         os.close(os.open(path, os.O_WRONLY | os.O_CREAT, 0o644))
+
+
+def _closed_directory(path: str, top: str) -> str:
+    """Return the directory between `top` and `path` that this user may not enter, if any."""
+    while path.startswith(f"{top}/"):
+        if os.path.isdir(path):
+            return "" if os.path.exists(f"{path}/.") else path
+        path = os.path.dirname(path)
+    return ""
 
 
 def _lower_layers(layers: Sequence[str], scratch: str) -> str:
