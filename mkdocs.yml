@@ -68,6 +68,7 @@ nav:
   - Running services:
       - docs/guide/own-or-managed.md
       - docs/guide/operating.md
+      - docs/guide/monitoring.md
       - docs/guide/machines.md
       - docs/guide/growing.md
       - docs/guide/access.md

@@ -39,7 +39,7 @@ class ProxyMetrics:
     def slice_changed(self, slices: Informer, key: str) -> None:
         """Note what caused an EndpointSlice's change, unless that was before the proxy began."""
         text = meta.annotations(slices.view(key) or {}).get(TRIGGER_TIME)
-        if text:
+        if text and text != meta.annotations(slices.previous(key) or {}).get(TRIGGER_TIME):
             with contextlib.suppress(ValueError):
                 if (time := timestamps.parse_time(text)) >= self._started_at:
                     self._triggers.append(time)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests import abilities
 from tests.docs import small_curl
 from tests.docs.guide_runner import Reader
 from tests.e2e.shell import Shell
@@ -61,6 +62,15 @@ def test_getting_started(reader):
 @needs("helm", "Helm 3 or 4, for example conda-forge's package kubernetes-helm")
 def test_a_helm_release_is_installed_upgraded_rolled_back_and_removed(reader):
     reader.follow(guide("helm-and-operators", "Install a chart"))
+
+
+@pytest.mark.ci
+@abilities.needs(abilities.PRIVATE_MOUNTS)
+def test_monitoring(reader, tmp_path):
+    text = guide("monitoring")
+    if os.access("/var/lib", os.W_OK):  # Root would leave the directory on the machine.
+        text = text.replace("/var/lib/shipper", str(tmp_path / "shipper"))
+    reader.follow(text)
 
 
 @pytest.mark.ci_root

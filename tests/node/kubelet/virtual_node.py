@@ -16,6 +16,7 @@ from random import Random
 from typing import Any
 
 import grpc
+from prometheus_client import CollectorRegistry
 
 from podling.aiokit.cluster_clock import ClusterClock
 from podling.aiokit.ids import random_uuid
@@ -103,8 +104,15 @@ class VirtualNode:
         self.config = replace(self.config, runtime_socket=channel_to(self.wire), **settings)
         client = Client(self.api, user_agent="kubelet")
         self._informers = InformerFactory(client, Random(1))
+        self.metrics = CollectorRegistry()
         self.kubelet = Kubelet(
-            self.config, client, self._informers, self.clock, Random(1), parts=self.parts
+            self.config,
+            client,
+            self._informers,
+            self.clock,
+            Random(1),
+            metrics=self.metrics,
+            parts=self.parts,
         )
         await self._informers.start()
         await self.kubelet.start()

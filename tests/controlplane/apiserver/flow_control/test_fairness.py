@@ -19,6 +19,7 @@ from podling.kube.objects import conditions
 from podling.kube.objects.meta import Object
 from podling.tools.simulate.event_loop import VirtualTime
 from tests.controlplane.apiserver.api import CONFIG, CONFIG_MAPS, Api, MemorySink, running_api
+from tests.metrics import values
 from tests.waiting import until
 
 pytestmark = pytest.mark.whole_api
@@ -256,3 +257,19 @@ async def test_a_flow_schema_is_dangling_and_ignored_without_its_level(api: Api)
     await api.create(LEVELS, {"metadata": {"name": "team"}, "spec": spec})
     await until(lambda: is_dangling("False"))
     assert (await get(api, ANN)).headers[SCHEMA_UID] == made["metadata"]["uid"]
+
+
+@in_virtual_time
+async def test_the_metrics_tell_queueing_and_overload_from_slowness(api: Api, tasks: TaskSet):
+    await give_the_team_one_seat(api, QUEUE)
+    sent = [tasks.spawn(create(api, ANN, lambda: asyncio.sleep(0.1)), name="a") for _ in range(5)]
+    await asyncio.gather(*sent)
+
+    def measured(name, *by):
+        registry = api.core.metrics.registry
+        return values(registry, f"apiserver_request_{name}", *by, resource="configmaps")
+
+    assert measured("duration_seconds_sum")[""] == pytest.approx(1, abs=0.05)
+    assert measured("sli_duration_seconds_sum")[""] == pytest.approx(0.4, abs=0.05)
+    await create(api, ANN, asyncio.Event().wait)
+    assert measured("terminations_total", "code") == {"429": 1, "504": 1}

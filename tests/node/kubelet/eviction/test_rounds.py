@@ -11,6 +11,7 @@ from podling.node.kubelet.housekeeping.image_gc import ImagePolicy
 from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
 from tests.node.kubelet.builders import pod
 from tests.node.kubelet.node_harness import condition
+from tests.node.kubelet.steps import served
 from tests.node.kubelet.virtual_node import UNAVAILABLE, on_virtual_node
 
 POLICY = EvictionPolicy({"nodefs.available": "10%", "nodefs.inodesFree": "10%"})
@@ -58,6 +59,7 @@ def fill(node):
 async def test_the_fuller_disk_costs_an_image_each_round_and_then_a_pod(
     node, free, disks, threshold, resource, left, removed, evicted
 ):
+    api = served(node)
     await node.start(eviction=POLICY, image_gc=ImagePolicy(threshold, minimum_age=0))
     await node.run(pod())
     fill(node)
@@ -74,6 +76,8 @@ async def test_the_fuller_disk_costs_an_image_each_round_and_then_a_pod(
         f"Warning EvictionThresholdMet: Attempting to reclaim {resource}",
         f"Warning Evicted: {status['message']}",
     ]
+    signal = "nodefs.inodesFree" if resource == "inodes" else "nodefs.available"
+    assert f'evictions{{eviction_signal="{signal}"}} 1\n' in await api.stats.kubelet_metrics()
     about = (await node.client.list(kinds.EVENT)).items[0]["involvedObject"]
     assert about == {"apiVersion": "v1", "kind": "Node", "name": "node-1", "uid": "node-1"}
 
