@@ -58,9 +58,16 @@ class Counters(Collector):
 
 
 @dataclass(slots=True)
-class _Buckets:
+class Buckets:
+    """One histogram. Code on a hot path keeps it, to save looking it up."""
+
+    bounds: Sequence[float]
     counts: list[int]
     total: float = 0.0
+
+    def observe(self, value: float) -> None:
+        self.counts[bisect.bisect_left(self.bounds, value)] += 1
+        self.total += value
 
 
 class Histograms(Collector):
@@ -76,15 +83,16 @@ class Histograms(Collector):
         self._name = name
         self._description = description
         self._labels = labels
-        self._bounds = bounds
-        self.series: dict[Labels, _Buckets] = {}
+        self._bounds = tuple(map(float, bounds))  # Mixed types compare more slowly.
+        self.series: dict[Labels, Buckets] = {}
+
+    def of(self, *labels: str) -> Buckets:
+        if labels not in self.series:
+            self.series[labels] = Buckets(self._bounds, [0] * (len(self._bounds) + 1))
+        return self.series[labels]
 
     def observe(self, value: float, *labels: str) -> None:
-        buckets = self.series.get(labels)
-        if buckets is None:
-            buckets = self.series[labels] = _Buckets([0] * (len(self._bounds) + 1))
-        buckets.counts[bisect.bisect_left(self._bounds, value)] += 1
-        buckets.total += value
+        (self.series.get(labels) or self.of(*labels)).observe(value)
 
     def collect(self) -> Iterator[Metric]:
         family = HistogramMetricFamily(self._name, self._description, labels=self._labels)

@@ -1,6 +1,8 @@
 """A complete API server: the core, the HTTPS server and the kubelet client."""
 
 import asyncio
+import functools
+import ssl
 from collections.abc import Awaitable, Mapping
 from dataclasses import dataclass, field
 from random import Random
@@ -8,7 +10,7 @@ from typing import Any
 
 from prometheus_client import CollectorRegistry
 
-from podling.aiokit.clock import WallClock
+from podling.aiokit.clock import WallClock, system_wall_clock
 from podling.aiokit.ids import IdSource
 from podling.aiokit.links import ANY_ORIGIN, Origin
 from podling.aiokit.tasks import OnDeath
@@ -95,8 +97,9 @@ class ApiServer:
         await self.core.start()
 
     def _authenticate(self, certificate: Mapping[str, Any] | None, header: str) -> Awaitable[User]:
-        if certificate:
-            self.core.metrics.observe_certificate(certificate, self.core.clock.real())
+        if certificate and (expiry := _expiry(certificate["notAfter"])):
+            # TLS checks certificates by this clock, whatever the cluster's time is.
+            self.core.metrics.certificate_lifetimes.observe(expiry - system_wall_clock())
         return self.core.authentication.callers.request(certificate, header)
 
     def disconnect_revoked(self) -> None:
@@ -114,3 +117,11 @@ class ApiServer:
         await self.http.stop()
         await self._kubelets.stop()
         await self.core.stop()
+
+
+@functools.lru_cache(maxsize=1024)
+def _expiry(not_after: str) -> float | None:
+    try:
+        return float(ssl.cert_time_to_seconds(not_after))
+    except ValueError:  # OpenSSL accepts forms of a time that Python does not.
+        return None

@@ -1,14 +1,15 @@
 """The API server's Prometheus metrics, under upstream's names and with upstream's labels."""
 
-import functools
-import ssl
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 
 from prometheus_client import CollectorRegistry, Gauge
+from prometheus_client.core import CounterMetricFamily, Metric
+from prometheus_client.registry import Collector
 
 from podling.aiokit import metrics_text
-from podling.aiokit.metrics import Counters, Histograms, Labels, register
+from podling.aiokit.metrics import Buckets, Counters, Histograms, Labels, register
 from podling.controlplane.apiserver.accounting import Account
 from podling.controlplane.apiserver.request.messages import ApiRequest
 from podling.controlplane.apiserver.request.negotiation import PatchType
@@ -34,8 +35,6 @@ _HEALTH_PATHS = frozenset({"/healthz", "/livez", "/readyz"})
 _USAGE_GROUP = "metrics.k8s.io"
 """Upstream leaves it to another server. Here a request may take a second to measure a rate."""
 
-_parse_expiry = functools.lru_cache(maxsize=1024)(ssl.cert_time_to_seconds)
-
 
 def _labels(request: ApiRequest, route: Route, *, known: bool) -> Labels:
     """Return the values of `_LABELS`. `known` says whether the request's resource is served."""
@@ -53,16 +52,22 @@ def _labels(request: ApiRequest, route: Route, *, known: bool) -> Labels:
     return verb, route.group, route.version, route.resource, route.subresource, scope, "apiserver"
 
 
-class ApiMetrics:
+@dataclass(slots=True)
+class _Series:
+    """All that a request updates, so that one lookup finds it."""
+
+    by_code: dict[int, int]
+    durations: Buckets
+    own_durations: Buckets | None
+
+
+class ApiMetrics(Collector):
     """One server's metrics, kept in the process's own registry."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
         self.registry = registry
-        self._requests = Counters(
-            "apiserver_request_total",
-            "Number of completed requests.",
-            (*_LABELS, "dry_run", "code"),
-        )
+        self._series: dict[tuple[Labels, str], _Series] = {}
+        """By the values of `_LABELS` and of `dry_run`."""
         self._terminations = Counters(
             "apiserver_request_terminations_total",
             "Number of requests that were refused because of overload, or timed out.",
@@ -80,13 +85,14 @@ class ApiMetrics:
             _LABELS,
             _SECONDS[2:],
         )
-        self._certificates = Histograms(
+        certificates = Histograms(
             "apiserver_client_certificate_expiration_seconds",
             "Seconds left on the client certificate of a request.",
             bounds=[3600 * hours for hours in _LIFETIME_HOURS],
         )
-        self._by_resource = self._requests, self._terminations, self._durations, self._own_durations
-        register(registry, *self._by_resource, self._certificates)
+        self.certificate_lifetimes = certificates.of()
+        self._by_resource = self._terminations, self._durations, self._own_durations
+        register(registry, self, *self._by_resource, certificates)
         self.in_flight = Gauge(
             "apiserver_current_inflight_requests",
             "Number of requests in flight.",
@@ -117,25 +123,45 @@ class ApiMetrics:
         if dry_run and dry_run != "All":
             dry_run = "invalid"
         labels = _labels(request, route, known=known)
-        self._requests.add(*labels, dry_run, str(status))
-        self._durations.observe(seconds, *labels, dry_run)
-        if (known and route.group != _USAGE_GROUP) or route.path in _HEALTH_PATHS:
-            self._own_durations.observe(seconds - account.waited, *labels)
+        series = self._series.get((labels, dry_run))
+        if series is None:
+            has_objective = route.group != _USAGE_GROUP if known else route.path in _HEALTH_PATHS
+            series = self._add_series(labels, dry_run, has_objective=has_objective)
+        series.by_code[status] += 1
+        series.durations.observe(seconds)
+        if series.own_durations:
+            series.own_durations.observe(seconds - account.waited)
         if account.is_terminated:
             self._terminations.add(*labels, str(status))
 
-    def observe_certificate(self, certificate: Mapping[str, Any], now: float) -> None:
-        """Record a request's client certificate, which is a result of `getpeercert`."""
-        try:
-            expiry = _parse_expiry(certificate["notAfter"])
-        except ValueError:  # OpenSSL accepts forms of a time that Python does not.
-            return
-        self._certificates.observe(expiry - now)
+    def _add_series(self, labels: Labels, dry_run: str, *, has_objective: bool) -> _Series:
+        own_durations = self._own_durations.of(*labels) if has_objective else None
+        series = _Series(defaultdict(int), self._durations.of(*labels, dry_run), own_durations)
+        self._series[labels, dry_run] = series
+        # Prometheus sees no increase in a series that appears with the first burst of refusals.
+        self._terminations.add(*labels, "429", amount=0)
+        return series
+
+    def collect(self) -> Iterator[Metric]:
+        requests = CounterMetricFamily(
+            "apiserver_request",
+            "Number of completed requests.",
+            labels=(*_LABELS, "dry_run", "code"),
+        )
+        for (labels, dry_run), series in self._series.items():
+            for code, count in series.by_code.items():
+                requests.add_metric((*labels, dry_run, str(code)), count)
+        yield requests
+
+    describe = collect  # The registry learns our names from it.
 
     def follow_catalogue(self, old: Iterable[Resource], new: Iterable[Resource]) -> None:
         """Drop the series of resources that are no longer served."""
         kinds = {each.kind for each in old} - {each.kind for each in new}
         gone = {(kind.group, kind.version, kind.plural) for kind in kinds}
+        for labels, dry_run in list(self._series):
+            if labels[1:4] in gone:
+                del self._series[labels, dry_run]
         for family in self._by_resource:
             for labels in [labels for labels in family.series if labels[1:4] in gone]:
                 del family.series[labels]

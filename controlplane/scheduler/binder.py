@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 
 from podling.controlplane.scheduler.device_binder import DeviceBinder
+from podling.controlplane.scheduler.metrics import SchedulerMetrics
 from podling.controlplane.scheduler.node_info import NodeFacts
 from podling.controlplane.scheduler.plugins.dynamic_resources import DynamicResources
 from podling.controlplane.scheduler.plugins.plugin import Change, ClaimChange
@@ -28,11 +29,16 @@ class Binder:
     """
 
     def __init__(
-        self, client: Client, informers: InformerFactory, notify: Callable[[Change], None]
+        self,
+        client: Client,
+        informers: InformerFactory,
+        notify: Callable[[Change], None],
+        metrics: SchedulerMetrics | None = None,
     ) -> None:
         """`notify` is called with each change that may help a pod that waits for a claim."""
         self._client = client
         self._notify = notify
+        self._metrics = metrics or SchedulerMetrics()
         self.volumes = VolumeBinder(client, informers)
         self.devices = DeviceBinder(client, informers, notify)
         self.listers = Listers(
@@ -65,7 +71,8 @@ class Binder:
             bindings = self.volumes.assume(self.volumes.prefilter(pod), node)
             if bindings is not None:
                 seconds = profile.volume_bind_timeout
-                steps.append(partial(self.volumes.bind, bindings, node, obstacle, seconds))
+                bind = partial(self.volumes.bind, bindings, node, obstacle, seconds)
+                steps.append(partial(self._metrics.time_volumes, bind))
         return steps
 
     async def pre_bind(self, steps: list[PreBind]) -> None:

@@ -1,5 +1,6 @@
 """The scheduler's Prometheus metrics, under upstream's names."""
 
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 from prometheus_client import CollectorRegistry
@@ -45,7 +46,20 @@ class SchedulerMetrics:
             ("attempts",),
             exponential(0.01, 2, 20),
         )
-        register(registry, self._decisions, self._attempts, self._pods)
+        self._volumes = Histograms(  # Upstream has dropped it, but dashboards still show it.
+            "scheduler_volume_scheduling_duration_seconds",
+            "Seconds taken to provision and bind a pod's volumes.",
+            ("operation",),
+            exponential(0.001, 2, 15),
+        )
+        register(registry, self._decisions, self._attempts, self._pods, self._volumes)
+
+    async def time_volumes(self, bind: Callable[[], Awaitable[None]]) -> None:
+        began = self._stopwatch()
+        try:
+            await bind()
+        finally:
+            self._volumes.observe(self._stopwatch() - began, "bind")
 
     def begin(self, attempts: Attempts) -> None:
         attempts.last = self._stopwatch()

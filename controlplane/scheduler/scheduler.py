@@ -101,7 +101,7 @@ class Scheduler:
         )
         budgets = informers.informer(kinds.POD_DISRUPTION_BUDGET)
         self._preemptor = Preemptor(client, self._pods, budgets, events, wall_clock)
-        self._binder = Binder(client, informers, self._notify)
+        self._binder = Binder(client, informers, self._notify, self._metrics)
         self._services = ServiceLabels(informers.informer(kinds.SERVICE))
         self._cluster = Cluster()
         self._batch = Batch(self._cluster, rng)

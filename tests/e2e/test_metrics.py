@@ -50,6 +50,7 @@ STANDARD = {
         scheduler_pod_scheduling_sli_duration_seconds_count
         scheduler_scheduling_algorithm_duration_seconds_count
         scheduler_scheduling_attempt_duration_seconds_count
+        scheduler_volume_scheduling_duration_seconds_count apiserver_request_terminations_total
         workqueue_adds_total workqueue_depth workqueue_queue_duration_seconds_count
     """,
     f"{NODE}/metrics": """
@@ -78,3 +79,6 @@ def test_every_component_has_the_series_that_standard_dashboards_use(podling_nam
     seconds = values(text, "kubelet_certificate_manager_client_ttl_seconds")[""]
     assert round(seconds / (365 * 86400)) == 10
     assert "200 GET" in values(text, "rest_client_requests_total", "code", "method")
+    text = kubectl("get", "--raw", "/metrics")
+    lifetimes = values(text, "apiserver_client_certificate_expiration_seconds_bucket", "le")
+    assert lifetimes["0"] == 0 < lifetimes["+Inf"]

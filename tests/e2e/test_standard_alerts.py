@@ -138,7 +138,7 @@ def test_no_alert_is_even_pending_until_a_node_dies(podling, tmp_path, load):
 
         run_workload(partial(podling, "kubectl"), tmp_path)
         wait_for("min(count_over_time(up[5m])) >= 8")
-        wait_for("apiserver_request:burnrate5m")
+        wait_for("apiserver_request:availability30d > 0.99")
         assert query("up == 0") == []
         assert {alert["alertname"] for alert in query("ALERTS")} == {"Watchdog"}
         podling("chaos", "kill", "node-2")

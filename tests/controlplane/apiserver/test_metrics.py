@@ -36,12 +36,6 @@ async def test_webhooks_that_are_called_together_count_as_one_wait():
     assert account.waited == pytest.approx(5, abs=0.01)
 
 
-async def test_a_certificate_counts_with_the_time_that_it_has_left(api):
-    api.core.metrics.observe_certificate({"notAfter": "Jan  2 00:00:00 1970 GMT"}, now=400)
-    name = "apiserver_client_certificate_expiration_seconds_sum"
-    assert values(api.core.metrics.registry, name) == {"": 86000}
-
-
 async def test_the_build_is_that_of_the_version_path(api):
     version = (await api.get("/version")).json["gitVersion"]
     build = values(api.core.metrics.registry, "kubernetes_build_info", "git_version", "minor")
