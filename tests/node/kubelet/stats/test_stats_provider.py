@@ -16,6 +16,7 @@ from tests.node.kubelet.node_harness import Node
 MIB = 1024 * 1024
 BOOT = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 WORKING_SET = "container_memory_working_set_bytes"
+COUNTS_IO = Path("/proc/self/io").exists()
 
 
 async def get(node: Node, path: str) -> str:
@@ -50,7 +51,7 @@ async def test_usage_has_the_names_of_the_kubelet_and_of_cadvisor(real: Node) ->
         assert 30 * MIB < found[WORKING_SET] < 40 * MIB
         assert found["container_cpu_usage_seconds_total"] > 0
     assert "container_fs_usage_bytes" not in brief
-    assert "container_fs_writes_bytes_total" in detailed or not Path("/proc/self/io").exists()
+    assert "container_fs_writes_bytes_total" in detailed or not COUNTS_IO
     assert json.loads(await get(real, "/stats/summary"))["node"]["nodeName"] == "node-1"
     assert brief["container_start_time_seconds"] == detailed["container_start_time_seconds"]
     assert detailed["container_spec_memory_limit_bytes"] == 64 * MIB
