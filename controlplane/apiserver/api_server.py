@@ -1,12 +1,16 @@
 """A complete API server: the core, the HTTPS server and the kubelet client."""
 
 import asyncio
+import functools
+import ssl
+from collections.abc import Awaitable, Mapping
 from dataclasses import dataclass, field
 from random import Random
+from typing import Any
 
 from prometheus_client import CollectorRegistry
 
-from podling.aiokit.clock import WallClock
+from podling.aiokit.clock import WallClock, system_wall_clock
 from podling.aiokit.ids import IdSource
 from podling.aiokit.links import ANY_ORIGIN, Origin
 from podling.aiokit.tasks import OnDeath
@@ -21,6 +25,7 @@ from podling.controlplane.apiserver.rest.handlers.node_client import (
 )
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.storage.interface import Storage
+from podling.controlplane.apiserver.users import User
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +85,7 @@ class ApiServer:
         self.http = HttpServer(
             config.http,
             self.core.handler.handle,
-            self.core.authentication.callers.request,
+            self._authenticate,
             dependencies.on_death,
             dependencies.grpc_relay,
         )
@@ -90,6 +95,12 @@ class ApiServer:
         # The endpoint is advertised only once the listener accepts.
         await self.http.start()
         await self.core.start()
+
+    def _authenticate(self, certificate: Mapping[str, Any] | None, header: str) -> Awaitable[User]:
+        if certificate and (expiry := _expiry(certificate["notAfter"])):
+            # TLS checks certificates by this clock, whatever the cluster's time is.
+            self.core.metrics.certificate_lifetimes.observe(expiry - system_wall_clock())
+        return self.core.authentication.callers.request(certificate, header)
 
     def disconnect_revoked(self) -> None:
         """End the watches and streams of certificates that were revoked after they began."""
@@ -106,3 +117,11 @@ class ApiServer:
         await self.http.stop()
         await self._kubelets.stop()
         await self.core.stop()
+
+
+@functools.lru_cache(maxsize=1024)
+def _expiry(not_after: str) -> float | None:
+    try:
+        return float(ssl.cert_time_to_seconds(not_after))
+    except ValueError:  # OpenSSL accepts forms of a time that Python does not.
+        return None

@@ -21,8 +21,9 @@ from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.planning.pod_plan import Start
 from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.planning.start_failures import RETRY
-from podling.node.kubelet.pods.node_tools import WARNING, ActionFailedError, NodeTools
+from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
 from podling.node.kubelet.pods.start_objects import RESTART_PATIENCE
+from podling.node.kubelet.volumes import own_host_paths
 
 
 class PodVolumes:
@@ -53,6 +54,7 @@ class PodVolumes:
         self._objects = tools.objects.follow(
             meta.namespace(pod), tools.volume_references(pod), self._object_changed
         )
+        self._reported_redirects: set[str] = set()
         self._tokens = tools.tokens()
         self._certificates = tools.certificates()
 
@@ -143,6 +145,7 @@ class PodVolumes:
         self._tools.csi.release(
             self._uid, partial(self._tools.event, pod, WARNING, "FailedUnmount")
         )
+        self._tools.volumes.metrics.forget(self._uid)
         if self._tools.volumes.exist(self._uid):
             remove = partial(self._tools.volumes.tear_down, self._uid, only_volumes=True)
             await asyncio.get_running_loop().run_in_executor(None, remove)
@@ -157,6 +160,7 @@ class PodVolumes:
                 self._certificates.read(pod),
                 self._tools.claims.read(pod),
             )
+            self._tools.volumes.metrics.want(pod, claimed)
             outcomes = await self._tools.csi.publish(pod, claimed)
             failed = {name: one for name, one in outcomes.items() if isinstance(one, VolumeError)}
             published = {n: one for n, one in outcomes.items() if isinstance(one, PublishedVolume)}
@@ -168,7 +172,11 @@ class PodVolumes:
             if fields := unsupported_fields.of_volumes(claimed.values()):
                 message = unsupported_fields.message(fields, "")
                 self._tools.event(pod, WARNING, "FieldsNotApplied", message)
-            await self._tools.volumes.prepare(others, sources, self._tools.pod_facts(()))
+            facts = self._tools.pod_facts(())
+            for redirect in await self._tools.volumes.prepare(others, sources, facts):
+                if redirect not in self._reported_redirects:
+                    self._reported_redirects.add(redirect)
+                    self._tools.event(pod, NORMAL, own_host_paths.REASON, redirect)
             for failure in failed.values():
                 raise failure
         except (MissingReferenceError, ApiError, TransportError) as error:
