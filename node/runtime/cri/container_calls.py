@@ -101,7 +101,8 @@ class ContainerCalls:
         if config.log_path and sandbox.config.log_directory:
             log_path = posixpath.join(sandbox.config.log_directory, config.log_path)
         record = ContainerRecord(
-            id=self._ids().replace("-", ""),
+            # Log shippers recognize the name of a log only by an ID of 64 characters.
+            id=(self._ids() + self._ids()).replace("-", ""),
             sandbox_id=sandbox.id,
             config=config,
             created_at=self._table.now(),
