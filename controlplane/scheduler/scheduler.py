@@ -330,7 +330,7 @@ class Scheduler:
         if pod.group is None and (labels := self._services.of(pod)):
             pod = replace(pod, service_labels=labels)
         elif pod.group is not None and not pod.spread:
-            pod = replace(pod, peers=self._peers.of(pod, self._services.of(pod)))
+            pod = replace(pod, peers=self._peers.of(pod))
         profile = self._profiles[pod.scheduler_name]
         uses_devices = pod.resource_claims and profile.filters_by(DynamicResources.name)
         if uses_devices and not has_claims(pod, self._binder.devices.get):

@@ -1,9 +1,11 @@
 """Finds the pods from which a workload's replica is spread by default.
 
+Unlike upstream, the selectors of Services do not narrow them. Otherwise, replicas that each have
+their own Service, as brokers often do, would not be spread at all.
+
 Source: pkg/scheduler/framework/plugins/helper, `DefaultSelector`.
 """
 
-from collections.abc import Mapping
 from typing import Final
 
 from podling.controlplane.scheduler.pod_info import Peers, PodInfo
@@ -30,14 +32,14 @@ class WorkloadPeers:
         for informer in self._workloads:
             informer.add_index(INDEX, _by_uid)
 
-    def of(self, pod: PodInfo, service_labels: Mapping[str, str]) -> Peers | None:
-        """Return the pods that both the owner and the Services select; None without an owner."""
+    def of(self, pod: PodInfo) -> Peers | None:
+        """Return the pods that the owner selects; None without an owner."""
         written = self._selector(str(pod.group))
         if written is None:
             return None
-        labels = {**service_labels, **(written.get("matchLabels") or {})}
+        labels = written.get("matchLabels") or {}
         if written.get("matchExpressions"):
-            selector = label_selectors.readable({**written, "matchLabels": labels})
+            selector = label_selectors.readable(written)
             return Peers(selector, are_group=False)
         return Peers(
             label_selectors.from_map(labels), self._cluster.selects_just_group(pod, labels)

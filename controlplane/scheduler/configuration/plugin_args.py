@@ -158,7 +158,7 @@ class NodeAffinityArgs(Args, frozen=True):
 
 
 class Constraint(Fields, frozen=True):
-    """A default topology spread constraint. Its selector comes from a pod's owner and Services."""
+    """A default topology spread constraint. Its selector comes from a pod's owner or Services."""
 
     max_skew: Positive
     topology_key: Name

@@ -1,6 +1,6 @@
 """The PodTopologySpread plugin, which spreads pods evenly over nodes, zones or any node label.
 
-A pod without constraints is spread apart from the pods that its workload and its Services
+A pod without constraints is spread apart from the pods that its workload or else its Services
 select, by node and by zone, so that losing one node or zone loses few of them.
 
 Source: the Kubernetes document "Pod Topology Spread Constraints".

@@ -1,4 +1,4 @@
-"""Default spreading counts the pods that a workload and its Services select."""
+"""Default spreading counts the pods that a workload selects."""
 
 import pytest
 
@@ -27,14 +27,14 @@ def test_a_replica_avoids_a_foreign_pod_that_its_owner_selects(bench, selector):
     assert bench.get("Pod/new")["spec"]["nodeName"] == "node-b"
 
 
-@pytest.mark.parametrize(("selector", "node"), [(a.WEB, "node-b"), ({"role": "main"}, "node-a")])
+@pytest.mark.parametrize("selector", [a.WEB, {"role": "main"}])
 @on_bench("scheduler")
-def test_a_replica_avoids_only_the_replicas_of_its_services(bench, selector, node):
+def test_replicas_are_spread_even_if_one_has_its_own_service(bench, selector):
     prefer_node_a(bench)
     bench.create(a.replica_set(2), a.service(selector=selector))
     bench.create(a.meta(a.pod("old", nodeName="node-a"), **OWNED))
     bench.create(a.meta(a.pod("new", labels=a.WEB | {"role": "main"}), **OWNED))
-    assert bench.get("Pod/new")["spec"]["nodeName"] == node
+    assert bench.get("Pod/new")["spec"]["nodeName"] == "node-b"
 
 
 def test_the_quick_count_of_replicas_is_used_while_no_other_pod_has_their_labels():
