@@ -60,10 +60,13 @@ def test_static_tokens_are_restored_unless_all_credentials_are_replaced(
     podling("backup", str(saved))
     podling("down", "--purge")
 
-    podling("up", f"--restore={saved}", *["--new-keys"] * new_keys)
+    podling(
+        "up", f"--restore={saved}", *["--new-keys", "--service-account-algorithm=RS256"] * new_keys
+    )
 
     found = cluster_file.load(Layout(podling.root).cluster_file)
     assert ("jane" in found.static_tokens) != new_keys
+    assert ("RS256" in podling("kubectl", "get", "--raw=/openid/v1/jwks")) == new_keys
 
 
 @pytest.mark.release

@@ -250,6 +250,9 @@ def restore(
         listener.close()
         if new_keys:
             former = dataclasses.replace(former, static_tokens="")
+        if new_keys and "service_account_algorithm" in given:
+            algorithm = cluster.service_account_algorithm
+            former = dataclasses.replace(former, service_account_algorithm=algorithm)
         cluster = inheritance.settings(cluster, former, given)
         cluster = dataclasses.replace(cluster, real_images=_real_images(scratch / SNAPSHOT, former))
         if cluster.etcd_servers:

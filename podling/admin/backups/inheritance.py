@@ -68,7 +68,7 @@ def settings(cluster: Cluster, former: Cluster, given: Set[str]) -> Cluster:
     if cluster.service_account_algorithm != former.service_account_algorithm:
         raise LauncherError(
             f"the backup's key signs tokens with {former.service_account_algorithm}, and another "
-            "one would invalidate them: leave out --service-account-algorithm"
+            "one would invalidate them: leave out --service-account-algorithm, or add --new-keys"
         )
     for entry in published_ports.parse(cluster.publish):
         if not entry.fits([node.name for node in cluster.nodes]):
