@@ -1,16 +1,16 @@
 """The API server's Prometheus metrics, under upstream's names and with upstream's labels."""
 
-import bisect
-import itertools
-import math
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
-from prometheus_client import CollectorRegistry, Gauge, generate_latest
-from prometheus_client.core import CounterMetricFamily, HistogramMetricFamily, Metric
+from prometheus_client import CollectorRegistry, Gauge
+from prometheus_client.core import CounterMetricFamily, Metric
 from prometheus_client.registry import Collector
 
+from podling.aiokit import metrics_text
+from podling.aiokit.metrics import Buckets, Counters, Histograms, Labels, register
+from podling.controlplane.apiserver.accounting import Account
 from podling.controlplane.apiserver.request.messages import ApiRequest
 from podling.controlplane.apiserver.request.negotiation import PatchType
 from podling.controlplane.apiserver.request.routes import Route
@@ -19,9 +19,9 @@ from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 
 _SECONDS = (
     *(0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5),
-    *(2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60, math.inf),
+    *(2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60),
 )
-_BOUNDS = (*map(str, _SECONDS[:-1]), "+Inf")
+_LIFETIME_HOURS = (0, 0.5, 1, 2, 6, 12, 24, 48, 96, 168, 720, 2160, 4320, 8640)
 _LABELS = ("verb", "group", "version", "resource", "subresource", "scope", "component")
 _VERBS = {
     **{verb: verb.upper() for verb in ("get", "list", "watch", "post", "put", "patch", "delete")},
@@ -32,8 +32,8 @@ _VERBS = {
 }
 _CONNECTIONS = frozenset({"log", "exec", "portforward", "attach", "proxy"})
 _HEALTH_PATHS = frozenset({"/healthz", "/livez", "/readyz"})
-
-Labels = tuple[str, ...]
+_USAGE_GROUP = "metrics.k8s.io"
+"""Upstream leaves it to another server. Here a request may take a second to measure a rate."""
 
 
 def _labels(request: ApiRequest, route: Route, *, known: bool) -> Labels:
@@ -54,21 +54,45 @@ def _labels(request: ApiRequest, route: Route, *, known: bool) -> Labels:
 
 @dataclass(slots=True)
 class _Series:
-    """The requests with one set of labels, in plain numbers, which are the cheapest to update."""
+    """All that a request updates, so that one lookup finds it."""
 
-    by_code: Counter[int] = field(default_factory=Counter)
-    by_duration: list[int] = field(default_factory=lambda: [0] * len(_SECONDS))
-    seconds: float = 0.0
+    by_code: dict[int, int]
+    durations: Buckets
+    own_durations: Buckets | None
 
 
 class ApiMetrics(Collector):
     """One server's metrics, kept in the process's own registry."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
-        self._registry = registry
-        self._series: defaultdict[Labels, _Series] = defaultdict(_Series)
+        self.registry = registry
+        self._series: dict[tuple[Labels, str], _Series] = {}
         """By the values of `_LABELS` and of `dry_run`."""
-        registry.register(self)
+        self._terminations = Counters(
+            "apiserver_request_terminations_total",
+            "Number of requests that were refused because of overload, or timed out.",
+            (*_LABELS, "code"),
+        )
+        self._durations = Histograms(
+            "apiserver_request_duration_seconds",
+            "Seconds from a request's arrival to the start of its response.",
+            (*_LABELS, "dry_run"),
+            _SECONDS,
+        )
+        self._own_durations = Histograms(
+            "apiserver_request_sli_duration_seconds",
+            "Seconds to the start of a response, without the time in webhooks and queues.",
+            _LABELS,
+            _SECONDS[2:],
+        )
+        certificates = Histograms(
+            "apiserver_client_certificate_expiration_seconds",
+            "Seconds left on the client certificate of a request.",
+            bounds=[3600 * hours for hours in _LIFETIME_HOURS],
+        )
+        self.certificate_lifetimes = certificates.of()
+        self._by_resource = self._terminations, self._durations, self._own_durations
+        register(registry, self, *self._by_resource, certificates)
         self.in_flight = Gauge(
             "apiserver_current_inflight_requests",
             "Number of requests in flight.",
@@ -86,42 +110,61 @@ class ApiMetrics(Collector):
         )
 
     def observe(
-        self, request: ApiRequest, route: Route, known: bool, status: int, seconds: float
+        self,
+        request: ApiRequest,
+        route: Route,
+        known: bool,
+        status: int,
+        seconds: float,
+        account: Account,
     ) -> None:
         """Record a finished request. `known` says whether its resource is served."""
         dry_run = request.query.get("dryRun", "")
         if dry_run and dry_run != "All":
             dry_run = "invalid"
-        series = self._series[*_labels(request, route, known=known), dry_run]
+        labels = _labels(request, route, known=known)
+        series = self._series.get((labels, dry_run))
+        if series is None:
+            has_objective = route.group != _USAGE_GROUP if known else route.path in _HEALTH_PATHS
+            series = self._add_series(labels, dry_run, has_objective=has_objective)
         series.by_code[status] += 1
-        series.by_duration[bisect.bisect_left(_SECONDS, seconds)] += 1
-        series.seconds += seconds
+        series.durations.observe(seconds)
+        if series.own_durations:
+            series.own_durations.observe(seconds - account.waited)
+        if account.is_terminated:
+            self._terminations.add(*labels, str(status))
+
+    def _add_series(self, labels: Labels, dry_run: str, *, has_objective: bool) -> _Series:
+        own_durations = self._own_durations.of(*labels) if has_objective else None
+        series = _Series(defaultdict(int), self._durations.of(*labels, dry_run), own_durations)
+        self._series[labels, dry_run] = series
+        # Prometheus sees no increase in a series that appears with the first burst of refusals.
+        self._terminations.add(*labels, "429", amount=0)
+        return series
+
+    def collect(self) -> Iterator[Metric]:
+        requests = CounterMetricFamily(
+            "apiserver_request",
+            "Number of completed requests.",
+            labels=(*_LABELS, "dry_run", "code"),
+        )
+        for (labels, dry_run), series in self._series.items():
+            for code, count in series.by_code.items():
+                requests.add_metric((*labels, dry_run, str(code)), count)
+        yield requests
+
+    describe = collect  # The registry learns our names from it.
 
     def follow_catalogue(self, old: Iterable[Resource], new: Iterable[Resource]) -> None:
         """Drop the series of resources that are no longer served."""
         kinds = {each.kind for each in old} - {each.kind for each in new}
         gone = {(kind.group, kind.version, kind.plural) for kind in kinds}
-        for labels in [labels for labels in self._series if labels[1:4] in gone]:
-            del self._series[labels]
-
-    def collect(self) -> Iterator[Metric]:
-        names = (*_LABELS, "dry_run")
-        requests = CounterMetricFamily(
-            "apiserver_request", "Number of completed requests.", labels=(*names, "code")
-        )
-        durations = HistogramMetricFamily(
-            "apiserver_request_duration_seconds",
-            "Seconds from a request's arrival to the start of its response.",
-            labels=names,
-        )
-        for labels, series in self._series.items():
-            for code, count in series.by_code.items():
-                requests.add_metric((*labels, str(code)), count)
-            buckets = zip(_BOUNDS, itertools.accumulate(series.by_duration), strict=True)
-            durations.add_metric(labels, list(buckets), series.seconds)
-        yield from (requests, durations)
-
-    describe = collect  # The registry learns our names from it.
+        for labels, dry_run in list(self._series):
+            if labels[1:4] in gone:
+                del self._series[labels, dry_run]
+        for family in self._by_resource:
+            for labels in [labels for labels in family.series if labels[1:4] in gone]:
+                del family.series[labels]
 
     def measure(self, cache: WatchCache, resources: Iterable[Resource]) -> None:
         """Bring the gauges of the watch cache up to date."""
@@ -136,5 +179,5 @@ class ApiMetrics(Collector):
 
     def text(self, name: str = "") -> bytes:
         """Return the metrics, or only the samples with a name, in Prometheus text format."""
-        registry = self._registry
-        return generate_latest(registry.restricted_registry([name]) if name else registry)
+        registry = self.registry
+        return metrics_text.render(registry.restricted_registry([name]) if name else registry)

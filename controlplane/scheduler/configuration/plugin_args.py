@@ -158,9 +158,7 @@ class NodeAffinityArgs(Args, frozen=True):
 
 
 class Constraint(Fields, frozen=True):
-    """A default topology spread constraint. It has no selector, and counts the pods of the same
-    owner.
-    """
+    """A default topology spread constraint. Its selector comes from a pod's owner or Services."""
 
     max_skew: Positive
     topology_key: Name
@@ -173,6 +171,15 @@ class Constraint(Fields, frozen=True):
 class PodTopologySpreadArgs(Args, frozen=True):
     defaulting_type: Literal["System", "List"] = "System"
     default_constraints: tuple[Constraint, ...] = ()
+
+    def check_unique(self, path: str) -> None:
+        pairs = [
+            f"{one.topology_key}, {one.when_unsatisfiable}" for one in self.default_constraints
+        ]
+        for index, pair in enumerate(pairs):
+            if pair in pairs[:index]:
+                problem = f'Duplicate value: "{{{pair}}}"'
+                raise ConfigurationError(f"{path}.defaultConstraints[{index}]", problem)
 
     def apply(self, profile: Profile, path: str) -> Profile:
         if self.defaulting_type == "List":
