@@ -31,8 +31,8 @@ EXCUSES = {
     "Kubernetes 1.34 takes a negative step": r'validRange\.step = "-1": 20. .* / 422',
     "Upstream's sum of a pod's limits overflows": r'Pod/limited, .* = "9Ei": 201 .* / 403',
     # Only Kubernetes refuses these.
-    "Resource names in a pod's status are not compared with its spec": (
-        r"status Pod/.*(allocatedResourcesStatus|requestMappings).*: 422 .*must match .* / 200"
+    "The extended resources in a pod's status are not compared with its spec": (
+        r"status Pod/.*requestMappings.*: 422 .*must match .* / 200"
     ),
     "An empty alternative of a device or a constraint counts as absent": (
         r'/gated, spec\.devices.*(allNodes = false|matchAttribute = ""): 422 .* / 20'
