@@ -178,13 +178,15 @@ def _type(types: Mapping[str, AnyOpenApi], name: str) -> Type:
     schema = types[name]
     properties = schema.get("properties", {})
     required = tuple(schema.get("required", ()))
-    fields = {key: _field(types, one, required=key in required) for key, one in properties.items()}
+    omitted = frozenset(_table()["omitempty"].get(name, "").split())
+    written = set(required) - omitted
+    fields = {key: _field(types, one, required=key in written) for key, one in properties.items()}
     return Type(
         name,
         fields,
         required,
         schema.get("x-kubernetes-map-type", ""),
-        frozenset(_table()["omitempty"].get(name, "").split()) - _EMPTY_IS_A_VALUE.get(name, set()),
+        omitted - _EMPTY_IS_A_VALUE.get(name, set()),
         bool(schema.get("x-kubernetes-preserve-unknown-fields")),
         frozenset(
             key for key, one in fields.items() if one.form is Form.STRING and one.enum is None

@@ -7,6 +7,7 @@ Errors have the words of kube-apiserver, which people search for. Source: k8s.io
 import asyncio
 import base64
 import contextlib
+import math
 import re
 import ssl
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -125,9 +126,18 @@ class WebhookClient:
             return WebhookError(f"the response is not JSON: {error}")
 
     async def exchange(
-        self, config: Mapping[str, Any], body: bytes, seconds: int, limit: int
+        self,
+        config: Mapping[str, Any],
+        body: bytes,
+        seconds: int,
+        limit: int,
+        remaining: float = math.inf,
     ) -> bytes:
-        """Post JSON, and return a response of at most `limit` bytes. Raises WebhookError."""
+        """Post JSON, and return a response of at most `limit` bytes. Raises WebhookError.
+
+        The webhook is told if the client has fewer seconds `remaining`. They do not end the call,
+        since a client could then make a webhook fail open.
+        """
         if stand_in := self._stand_in.attached:
             return orjson.dumps(stand_in(config, orjson.loads(body)))
         service, bundle = config.get("service"), config.get("caBundle") or ""
@@ -137,7 +147,8 @@ class WebhookClient:
             host = f"{service['name']}.{service['namespace']}.svc"
             address = f"https://{host}:{service.get('port') or HTTPS}{service.get('path') or ''}"
         try:
-            target, context = _target(address, seconds), _context(bundle)
+            target = _target(address, max(1, math.ceil(min(seconds, remaining))))
+            context = _context(bundle)
         except (OSError, ValueError) as error:
             raise WebhookError(f"unable to load root certificates or the URL: {error}") from None
         request = b"%b%d\r\n\r\n%b" % (target.head, len(body), body)

@@ -1,5 +1,6 @@
 """The attributes of a request, as admission plugins see them."""
 
+import math
 from collections.abc import Callable, Sequence
 
 from msgspec import Struct
@@ -53,6 +54,8 @@ class Admission(Struct):
     """True if `name` was made from `generateName`. Mutating webhooks do not see such a name."""
     is_mutated: bool = False
     """True once a webhook or policy has changed the object."""
+    deadline: float = math.inf
+    """The time of the event loop at which the client's `?timeout=` ends."""
 
     @property
     def dry_run(self) -> bool:

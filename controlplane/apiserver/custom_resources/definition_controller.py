@@ -208,6 +208,8 @@ class DefinitionController:
                     turn,
                     only_unchanged=True,
                 )
+                await self._cache.refresh(REFRESH_SECONDS)
+                entries = self._cache.of(stored).snapshot(stored.storage_range())
             elif entries:
                 await asyncio.sleep(HELD_SECONDS)
             if entries:

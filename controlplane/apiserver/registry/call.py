@@ -1,5 +1,6 @@
 """The state that one request carries through the write pipeline."""
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
@@ -49,6 +50,8 @@ class Call:
     """True if webhooks and policies do not see the writes of this call."""
     origin: tuple[ApiRequest, Route] | None = None
     """The request that this call serves; None for the server's own writes."""
+    deadline: float = math.inf
+    """The time of the event loop at which the client's `?timeout=` ends."""
 
     def warn(self, texts: Sequence[str]) -> None:
         """Add warnings to the response, skipping those that an earlier attempt already added."""
@@ -95,4 +98,5 @@ class Call:
             warnings=self.warnings,
             weight=self.weight,
             is_exempt=self.is_exempt,
+            deadline=self.deadline,
         )

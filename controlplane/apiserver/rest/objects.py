@@ -1,6 +1,8 @@
 """Implements the API verbs: decodes a request, calls the registry, and renders the result."""
 
+import asyncio
 import dataclasses
+import math
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -32,6 +34,7 @@ from podling.controlplane.apiserver.request.options import (
     check_get,
     delete_options,
     list_options,
+    timeout,
     write_options,
 )
 from podling.controlplane.apiserver.request.routes import Route
@@ -221,11 +224,16 @@ class RestObjects:
             if not call.warnings:
                 object_meta.check_identity(request.hub.kind, obj, request.namespace, request.name)
                 change = partial(_replace_with, orjson.dumps(obj))
+        warnings_if_missing = call.warnings.copy()
         call.warnings.clear()
         # Some kinds are created by a PUT; not if it is meant for an object that was there.
         known = meta.uid(obj) or meta.resource_version(obj)
         creates = request.resource.strategy.allow_create_on_update and not known
-        return await self._upsert(request, change, call, creates=creates)
+        try:
+            return await self._upsert(request, change, call, creates=creates)
+        except errors.NotFound:
+            call.warn(warnings_if_missing)
+            raise
 
     async def _upsert(
         self,
@@ -394,6 +402,8 @@ class RestObjects:
     def _delete_call(self, request: ObjectRequest, options: DeleteOptions) -> Call:
         call = self._registry.call(request.http.user, WriteOptions(dry_run=options.dry_run))
         call.origin = request.http, request.route
+        if "timeout" in request.http.query:
+            call.deadline = _deadline(request.http)
         if request.resource.conversion is not None:
             call.version = request.resource
         return call
@@ -402,6 +412,8 @@ class RestObjects:
         options = write_options(request.http.query, options_kind)
         call = self._registry.call(request.http.user, options, request.http.header("user-agent"))
         call.origin = request.http, request.route
+        if "timeout" in request.http.query:
+            call.deadline = _deadline(request.http)
         call.warnings = request.warnings
         call.weight = WAITS if request.resource.waits else 0
         if request.resource.conversion is not None:
@@ -436,6 +448,10 @@ class RestObjects:
         weight = bodies.weigh(content_type, body)
         given = await self._heavy.run(weight, bodies.decode_optional, content_type, body)
         return delete_options(request.http.query, given)
+
+
+def _deadline(http: ApiRequest) -> float:
+    return asyncio.get_running_loop().time() + timeout(http.query, math.inf)
 
 
 def _accept_again(request: ObjectRequest, call: Call, old: Object | None) -> Object:

@@ -29,7 +29,7 @@ from podling.controlplane.apiserver.request.negotiation import (
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage import encoded
-from podling.controlplane.apiserver.tables.scales import SCALES
+from podling.controlplane.apiserver.tables.scales import CUSTOM_SCALES, SCALES
 from podling.controlplane.apiserver.tables.table import row
 from podling.controlplane.apiserver.watch_cache.object_lists import Page
 from podling.controlplane.apiserver.watch_cache.watchers import WatchFormat
@@ -136,7 +136,8 @@ def read_service(value: bytes) -> bytes:
 
 def render_scale(form: Form, scale: Object) -> bytes:
     """Render a Scale, which has its own Table columns."""
-    resource = replace(form.resource, printer=SCALES, conversion=None, versions=None)
+    printer = SCALES if form.resource.versions is None else CUSTOM_SCALES
+    resource = replace(form.resource, printer=printer, conversion=None, versions=None)
     return render_object(structs.replace(form, resource=resource), orjson.dumps(scale))
 
 

@@ -1,5 +1,6 @@
 """Table columns for the Scale subresource."""
 
+from dataclasses import replace
 from typing import Any
 
 from podling.controlplane.apiserver.tables import ages
@@ -27,3 +28,4 @@ SCALES = Printer(
     ),
     cells=_scale,
 )
+CUSTOM_SCALES = replace(SCALES, columns=(*SCALES.columns[:-1], replace(AGE, type="date")))

@@ -50,8 +50,14 @@ BEHAVIOR = {
     "Wrong types in embedded metadata are found by validation": (
         r"code: 400 .*\.metadata: Invalid value.* / 422 "
     ),
-    "Webhooks see no managers in a Scale or a Binding": (
-        r"/(scale|binding) .* -> reviews\[\]\.\w+\.metadata\.managedFields: .* / '<absent>'"
+    "Webhooks see no time for the new manager of a Scale": (
+        r"/scale .* -> reviews\[\]\.object\.metadata\.managedFields\[\]\.time: .* / '<absent>'"
+    ),
+    "A write that changes nothing is accepted, whatever the schema says about its version": (
+        r"^merge .* -> code: 422 .*apiVersion in body should match.* / 200"
+    ),
+    "A write to the status takes no field of the spec from a manager of another version": (
+        r"^edit widgets/a/status \{spec: \{a: 9\}\} -> body\.metadata\.(managed|resourceV)"
     ),
     "Webhooks learn the name of each object of a deleted collection": (
         r"^delete .* -> reviews\[\]\.name: '<absent>'"

@@ -12,7 +12,8 @@ A target is a path, or `PLURAL[.VERSION][/NAME[/SUBRESOURCE]][?QUERY]` in the ca
 These verbs set a case up, so only their code and any warning or refusal are compared:
 
     define widgets BODY        defines the kind anew; the body has a `schema` and further fields
-                               of each version, and may have `versions`, `spec` and `metadata`
+                               of each version, and may have `versions`, `spec` and `metadata`;
+                               `convert` is a webhook with a JSON patch by version, or an `answer`
     mutate RESOURCES BODY      registers a webhook, which gives the body's `answer` or `patch`
     validate RESOURCES BODY
     policy RESOURCES BODY      creates an admission policy with that spec, and its `binding`
@@ -41,6 +42,7 @@ PATCHES = {
     "strategic": "application/strategic-merge-patch+json",
     "json": "application/json-patch+json",
 }
+CONFIGURATIONS = ("crd", "customresourcedefinitions", "validating", "mutating")
 ANYTHING = {"x-kubernetes-preserve-unknown-fields": True}
 
 
@@ -76,7 +78,8 @@ class Player:
             shown = None if is_setup and response.status < 300 else self._answers[-1]
             results.append(outcomes.of(response, shown, self._reviews))
             self._reviews.clear()
-            await self._server.pass_a_second(reconfigured=is_setup or target.startswith("crd"))
+            reconfigured = is_setup or (verb != "get" and target.startswith(CONFIGURATIONS))
+            await self._server.pass_a_second(reconfigured)
         return results
 
     async def _step(self, verb, target, headers, body):
@@ -122,7 +125,8 @@ class Player:
         request = _request(method, url, body, headers)
         while True:
             response = await self._server.transport.request(request, timeout=TIMEOUT)
-            if b"storage is (re)initializing" not in response.body:
+            is_starting = b"storage is (re)initializing" in response.body
+            if not is_starting or b"conversion webhook" in response.body:
                 return response
 
     async def _watch(self, url, headers, count):
@@ -143,6 +147,8 @@ class Player:
 
     async def _define(self, body):
         group = self._widgets.group
+        if "convert" in body:
+            body.setdefault("spec", {})["conversion"] = self._conversion(body.pop("convert"))
         definition = _definition(group, body)
         is_namespaced = definition["spec"]["scope"] == "Namespaced"
         self._widgets = Kind(group, "v1", "Widget", "widgets", is_namespaced)
@@ -157,6 +163,21 @@ class Player:
         if response.status == 201:
             await until(is_established, seconds=TIMEOUT, pause=self._server.poll_seconds)
         return response
+
+    def _conversion(self, fields):
+        def convert(request):
+            version = request["desiredAPIVersion"]
+            patch = fields.get(version.partition("/")[2], [])
+            objects = [json_patch.apply(obj, patch) for obj in request["objects"]]
+            converted = [obj | {"apiVersion": version} for obj in objects]
+            answer = {"result": {"status": "Success"}, "convertedObjects": converted}
+            return answer | fields.get("answer", {})
+
+        webhook = {
+            "clientConfig": self._hooks.webhook(convert)["clientConfig"],
+            "conversionReviewVersions": [fields.get("review", "v1")],
+        }
+        return {"strategy": "Webhook", "webhook": webhook}
 
     async def _register(self, verb, resources, fields):
         name = f"step{len(self._answers) + 1}"

@@ -1,6 +1,7 @@
 """Podling answers the cases of upstream's tests as kube-apiserver has answered them."""
 
 import asyncio
+import re
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import cache
@@ -78,7 +79,7 @@ class OwnServer:
 async def test_the_answers_are_those_of_kubernetes(topic, cases, tmp_path_factory):
     steps = [step for case in cases for step in case.steps]
     server = OwnServer(needs_roles=any("Impersonate-User" in step for step in steps))
-    has_webhooks = any(step.startswith(("mutate", "validate")) for step in steps)
+    has_webhooks = any(re.match("mutate|validate|define .*convert:", step) for step in steps)
     webhooks = running_hooks(tmp_path_factory.mktemp("hooks")) if has_webhooks else nullcontext()
     report = []
     async with webhooks as hooks, server.api:

@@ -14,6 +14,7 @@ import orjson
 from podling.controlplane.apiserver.admission.attributes import CONNECT, CREATE, DELETE, Admission
 from podling.controlplane.apiserver.request.options import WARN, DeleteOptions
 from podling.controlplane.apiserver.resources.record import Resource
+from podling.controlplane.apiserver.strategies.autoscaling import scale
 from podling.controlplane.apiserver.users import User
 from podling.kube import schema
 from podling.kube.cel.admission import Inputs
@@ -53,7 +54,7 @@ def view(admission: Admission, resource: Resource, *, mutating: bool) -> View:
     if resource.versions is not None and resource.kind != admission.kind:
         obj, old = (each and _custom_in(resource.kind, resource, each) for each in (obj, old))
     if admission.subresource == "scale":
-        obj, old = (each and resource.scaling.scale_of(each) for each in (obj, old))
+        obj, old = (each and scale.with_managers(each, resource.scaling) for each in (obj, old))
     elif kind != resource.kind or not resource.is_stored:
         obj = obj and {**obj, "apiVersion": kind.api_version, "kind": kind.kind}
     elif resource.conversion is not None:

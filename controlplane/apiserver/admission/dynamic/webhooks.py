@@ -1,5 +1,6 @@
 """The admission plugins MutatingAdmissionWebhook and ValidatingAdmissionWebhook."""
 
+import asyncio
 import itertools
 import logging
 from collections.abc import Callable, Coroutine, Iterable, Mapping
@@ -107,6 +108,7 @@ class _Webhooks:
             orjson.dumps({**sent, "request": request}),
             spec.get("timeoutSeconds") or 10,
             RESPONSE_MAX,
+            admission.deadline - asyncio.get_running_loop().time(),
         )
         response = responses.read(body, uid, hook.version, mutating=self._is_mutating)
         for key, value in (response.audit_annotations or {}).items():

@@ -8,6 +8,9 @@ from typing import Any
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy, new_errors, restore
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
+from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
+    finalizer_warnings,
+)
 from podling.kube.cel.rules import blocked_by
 from podling.kube.custom import pruning, subresources, validation
 from podling.kube.custom.version_schema import VersionSchema
@@ -52,6 +55,12 @@ class CustomResourceStrategy(BaseStrategy):
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         return new_errors(super().validate, new, old) + self._violations(new, old)
+
+    def warnings(self, obj: Object) -> list[str]:
+        return finalizer_warnings(meta.finalizers(obj))
+
+    def update_warnings(self, new: Object, old: Object) -> list[str]:
+        return finalizer_warnings(set(meta.finalizers(new)).difference(meta.finalizers(old)))
 
     def prepare_status(self, new: Object, old: Object, context: WriteContext) -> None:
         """Keep only the status from the request, and everything else from the stored object."""

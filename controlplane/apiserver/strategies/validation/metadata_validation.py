@@ -3,7 +3,7 @@
 Source: k8s.io/apimachinery `api/validation/objectmeta.go`, its texts included.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 
 import orjson
@@ -163,6 +163,18 @@ def finalizer_domain_errors(name: str) -> list[str]:
     if "/" in name or name in _STANDARD_FINALIZERS:
         return []
     return ["name is neither a standard finalizer name nor is it fully qualified"]
+
+
+def finalizer_warnings(added: Iterable[str]) -> list[str]:
+    """Return the warnings for new finalizers of a custom resource, which need no domain."""
+    warnings = []
+    for name in sorted(filter(finalizer_domain_errors, added)):
+        path = " including a path (/)" if "." in name else ""
+        warnings.append(
+            f'metadata.finalizers: "{name}": prefer a domain-qualified finalizer name{path} '
+            "to avoid accidental conflicts with other finalizer writers"
+        )
+    return warnings
 
 
 def _validate_finalizers(obj: Object, kind: Kind) -> list[FieldError]:

@@ -46,6 +46,17 @@ async def test_a_webhook_is_in_force_at_once_and_until_it_is_deleted(api: Api, h
     await api.create(CONFIG_MAPS, config_map("a"))
 
 
+async def test_a_webhook_learns_of_a_shorter_timeout_of_the_client(api: Api, hooks: Hooks) -> None:
+    await register(api, "validating", hooks.webhook(ALLOWED, timeoutSeconds=30))
+    await api.create(f"{CONFIG_MAPS}?timeout=25s", config_map("a"))
+    await api.delete(f"{CONFIG_MAPS}/a?timeout=25s")
+    await api.create(f"{CONFIG_MAPS}?timeout=10m", config_map("a"))
+    created, deleted, patient = (int(http.query["timeout"].rstrip("s")) for http in hooks.http)
+    assert 1 < created <= 25
+    assert 1 < deleted <= 25
+    assert patient == 30
+
+
 async def test_a_response_is_read_as_leniently_as_go_reads_it(api: Api, hooks: Hooks) -> None:
     # Kubernetes ignores what precedes the first slash of a path.
     answer = patch(add("ignored/data/added", "x" * 100))
