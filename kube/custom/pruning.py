@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
-from podling.kube import schema
+from podling.kube import schema, schema_table
 from podling.kube.custom.embedded import OBJECT_META
 from podling.kube.custom.structural import Path, Structural, dotted
 from podling.kube.objects.meta import Object
@@ -37,10 +37,13 @@ def prune(node: Structural, obj: Object, *, keep_nulls: bool = False) -> list[st
 
 
 def prune_value(node: Structural, value: Any) -> list[str]:
-    """Like `prune`, for a value that is not a whole resource, such as a default."""
+    """Like `prune`, for a value that is not a whole resource, such as a default.
+
+    The unknown fields of embedded metadata are dropped without being returned.
+    """
     walk = _Walk([], [])
     _prune(node, value, None, walk)
-    return sorted(walk.unknown + walk.in_metadata)
+    return sorted(walk.unknown)
 
 
 def _prune(node: Structural | None, value: Any, path: Path, walk: _Walk) -> None:
@@ -131,12 +134,18 @@ def _default_fields(node: Structural, obj: Object) -> None:
             found = obj.get(name)
             if found is None and child.default is not None and not (child.nullable and name in obj):
                 found = obj[name] = _copy(child.default)
+                if child.has_embedded:
+                    prune_value(child, found)
             if type(found) in (dict, list):
                 default(child, found)
     if node.additional is not None and node.additional.has_defaults:
         for name in obj:
             if name not in node.properties:
                 obj[name] = _defaulted_item(node.additional, obj[name])
+    if node.embedded and type(metadata := obj.get("metadata")) is dict:
+        # Only the defaults of metadata may have unknown fields.
+        for name in metadata.keys() - schema_table.find(OBJECT_META).fields.keys():
+            del metadata[name]
 
 
 def _defaulted_item(node: Structural, item: Any) -> Any:

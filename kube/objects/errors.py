@@ -83,7 +83,7 @@ class ApiError(Exception):
         }
         if self.reason:
             status["reason"] = self.reason
-        if self.details:
+        if self.details or self.reason == NotFound.REASON:
             status["details"] = self.details
         status["code"] = self.code
         return status

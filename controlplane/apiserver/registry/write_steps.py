@@ -101,7 +101,9 @@ def manage(
 
     Later changes by admission or the strategy have no field manager, and neither has a binding.
     """
-    call.warn(object_meta.deduplicate_owners(new))
+    # Upstream looks at the owners of a patched object only after admission, and says so.
+    is_patch = call.origin is not None and call.origin[1].verb == "patch"
+    call.warn(object_meta.deduplicate_owners(new, is_mutated=is_patch))
     resource.strategy.default(new)
     resource.structure.fill_zeros(new, ("status",) if subresource in STATUS_WRITES else None)
     if old is not None and subresource != "binding":

@@ -194,4 +194,7 @@ def _resource(
 def _reset(strategy: Strategy) -> Mapping[str, FieldSet]:
     """Return the fields that a write to the object, and a write to its status, cannot change."""
     kept = (f"metadata.{name}" for name in STATUS_METADATA if name not in strategy.status_metadata)
-    return {"": field_set("status"), "status": field_set("spec", *kept)}
+    return {
+        "": field_set("status"),
+        "status": field_set("spec", "metadata.deletionTimestamp", *kept),
+    }

@@ -13,6 +13,13 @@ from podling.kube.objects.meta import Object
 CallWebhook = Callable[[Mapping[str, Any], Object], Any]
 
 
+class ConversionFailed(errors.InternalError):
+    """As upstream, its Status has only a code and a message."""
+
+    def __init__(self, message: str) -> None:
+        errors.ApiError.__init__(self, message, reason="")
+
+
 class WebhookConversion:
     """The conversion webhook of one CRD. Calls block, so run them with `heavy_work.WAITS`."""
 
@@ -37,11 +44,11 @@ class WebhookConversion:
             review = conversion.review_request(others, api_version, self._versions, self._new_id())
             done = iter(conversion.converted(review, self._call_webhook(self._client, review)))
         except conversion.ConversionError as error:
-            raise errors.InternalError(str(error)) from error
+            raise ConversionFailed(str(error)) from error
         except WebhookError as error:
             group, _, version = others[0]["apiVersion"].partition("/")
             text = f"conversion webhook for {group}/{version}, Kind={others[0]['kind']} failed"
-            raise errors.InternalError(f"{text}: {error}") from error
+            raise ConversionFailed(f"{text}: {error}") from error
         return [obj if _has_version(obj, api_version) else next(done) for obj in objects]
 
 

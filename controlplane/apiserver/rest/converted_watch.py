@@ -3,7 +3,9 @@
 import asyncio
 from collections import deque
 from collections.abc import Hashable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+
+import orjson
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.heavy_work import HeavyWork, weigh
@@ -17,7 +19,7 @@ from podling.kube.encoding import watch_frames
 from podling.kube.encoding.watch_frames import FrameDecoder, WatchEvent
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
-from podling.kube.objects.errors import ApiError
+from podling.kube.objects.errors import ApiError, Expired, Timeout
 from podling.kube.objects.field_selectors import FieldSelector
 
 _OBJECTS = (watch_frames.ADDED, watch_frames.MODIFIED, watch_frames.DELETED)
@@ -50,22 +52,28 @@ class StoredFrames:
 class Judge:
     """Applies a field selector to watch events whose fields exist only after conversion."""
 
-    def __init__(self, resource: Resource, selector: FieldSelector, seen: set[str]) -> None:
-        """`seen` holds the UIDs of the objects that the client already knows."""
+    def __init__(self, resource: Resource, selector: FieldSelector, seen: dict[str, bytes]) -> None:
+        """`seen` holds the objects that the client already knows, as stored, by their UID."""
         self._resource = resource
         self._selector = selector
         self._seen = seen
 
-    def change(self, event: WatchEvent) -> str | None:
-        """Return the event type that the client should see, or None. Blocks on the webhook."""
+    def change(self, event: WatchEvent) -> tuple[str, bytes] | None:
+        """Return the event type and the stored object that the client should see, or None.
+
+        An object that leaves the selection is shown as it last matched. Blocks on the webhook.
+        """
         uid = meta.uid(event.object)
         fields = self._resource.selectable.values(self._resource.from_stored(event.object))
-        known = uid in self._seen
+        known = self._seen.pop(uid, None)
         if event.type != watch_frames.DELETED and self._selector.matches(fields):
-            self._seen.add(uid)
-            return watch_frames.MODIFIED if known else watch_frames.ADDED
-        self._seen.discard(uid)
-        return watch_frames.DELETED if known else None
+            self._seen[uid] = event.encoded
+            return watch_frames.MODIFIED if known else watch_frames.ADDED, event.encoded
+        if known is None:
+            return None
+        last = orjson.loads(known)
+        last["metadata"]["resourceVersion"] = meta.resource_version(event.object)
+        return watch_frames.DELETED, orjson.dumps(last)
 
 
 async def judge_for(
@@ -77,13 +85,19 @@ async def judge_for(
     selector = (await lists.select(resource, namespace, options)).converted
     if not selector.requirements:
         return None
-    seen: set[str] = set()
+    seen: dict[str, bytes] = {}
     if options.resource_version not in ("", "0") and not options.send_initial_events:
         wanted = ListOptions(
             label_selector=options.label_selector, field_selector=options.field_selector
         )
-        page = await lists.page(resource, namespace, wanted)
-        seen = {meta.uid(entry.decode()) for entry in page.entries}
+        known = replace(
+            wanted, resource_version=options.resource_version, resource_version_match="Exact"
+        )
+        try:
+            page = await lists.page(resource, namespace, known)
+        except (Expired, Timeout):  # The watch itself decides whether it can begin there.
+            page = await lists.page(resource, namespace, wanted)
+        seen = {meta.uid(entry.decode()): entry.value for entry in page.entries}
     return Judge(resource, selector, seen)
 
 
@@ -127,15 +141,18 @@ class ConvertedWatch:
         (event,) = FrameDecoder().feed(frame)
         if event.type not in _OBJECTS:
             return frame
-        # An object that needs no conversion must not queue behind the calls of a slow webhook.
-        weight = weigh(event.encoded, waits=not encoded.has_version(self._kind, event.encoded))
-        change: str | None = event.type
+        change: tuple[str, bytes] | None = (event.type, event.encoded)
         if self._judge is not None:
-            change = await self._heavy.run(weight, self._judge.change, event)
+            change = await self._heavy.run(self._weigh(event.encoded), self._judge.change, event)
         if change is None:
             return b""
         form, self._form = self._form, self._form.later
-        return await self._heavy.run(weight, form.frame, change, event.encoded)
+        event_type, value = change
+        return await self._heavy.run(self._weigh(value), form.frame, event_type, value)
+
+    def _weigh(self, value: bytes) -> int:
+        """An object that needs no conversion must not queue behind the calls of a slow webhook."""
+        return weigh(value, waits=not encoded.has_version(self._kind, value))
 
 
 class _Relay:

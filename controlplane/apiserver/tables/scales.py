@@ -21,11 +21,11 @@ def _scale(obj: Object, now: float) -> list[Any]:
 
 SCALES = Printer(
     columns=(
-        NAME,
+        replace(NAME, format=""),
         number("Desired", "Pods that there should be."),
         number("Available", "Pods that there are."),
         AGE,
     ),
     cells=_scale,
 )
-CUSTOM_SCALES = replace(SCALES, columns=(*SCALES.columns[:-1], replace(AGE, type="date")))
+CUSTOM_SCALES = replace(SCALES, columns=(NAME, *SCALES.columns[1:-1], replace(AGE, type="date")))

@@ -20,6 +20,12 @@ WORDING = {
     "Upstream shows an invalid struct or list as Go has it": (
         r'causes\[\]: .(\S+): Invalid value: (\[?\{"[A-Z].*[]}]|null): (.*). / .\1: .*: \3.$'
     ),
+    "A single converted object is described like an item of a list": (
+        r"body\.message: .* returned invalid object: (.*) / .* at index 0: \1$"
+    ),
+    "A missing upgrade is noticed before a missing node": (
+        r"does not have a host assigned' / 'Upgrade request required"
+    ),
     "Supported values are sorted here, and a strategy's error names its type": (
         r"causes\[\]: 'spec\.(restartPolicy|strategy): Unsupported value"
     ),
@@ -30,6 +36,7 @@ LATER_VERSIONS = {
     "A failed rule shows the value instead of its type": (
         r'(causes|warnings)\[\]: .(\S+): Invalid value: "\w+": (.*). / .\2: Invalid value: .*\3.$'
     ),
+    "An address may not have leading zeros": r"code: 201 accepted / 422 .*must not have leading 0s",
     "Other formats than those of strings are checked, and those of names are known": (
         r"type: (integer|number|boolean|string, format: k8s).* -> warnings: .*unrecognized format"
     ),
@@ -39,19 +46,35 @@ LATER_VERSIONS = {
 BEHAVIOR = {
     "Upstream reports a client's mistake as an internal error": r"code: 500 .* / 4\d\d ",
     "Removing the last finalizer returns the revision of the deletion": (
-        r"finalizers: null.* -> body\.metadata\.resourceVersion"
+        r"finalizers: (null|\[\]).* -> body\.metadata\.resourceVersion"
     ),
     "A patch with another UID is a conflict, on which nodes of earlier releases rely": (
         r"code: 422 .*metadata\.uid.* / 409 "
     ),
     "Checks of the authorizer cost nothing, so that stored policies keep admitting": (
-        r"code: .*authorizer.*(cost limit exceeded|cost budget).* / 20"
+        r"code: .*(authorizer.*cost limit exceeded|forbidden: .*cost budget).* / 20"
     ),
     "Wrong types in embedded metadata are found by validation": (
         r"code: 400 .*\.metadata: Invalid value.* / 422 "
     ),
     "Webhooks see no time for the new manager of a Scale": (
         r"/scale .* -> reviews\[\]\.object\.metadata\.managedFields\[\]\.time: .* / '<absent>'"
+    ),
+    "Rules for the items of an object are ignored, so that its stored objects stay writable": (
+        r"code: 422 .*rule compiler initialization error.* / 200"
+        r"|causes: .*rules were not checked.*must be of type object: \"array\".* / "
+    ),
+    "A custom resource may leave out its kind, as programs for earlier releases do": (
+        r"code: 400 .*Object 'Kind' is missing.* / 422 "
+    ),
+    "Webhooks see no empty fields and no identity in a TokenRequest": (
+        r"/token .* -> reviews\[\]\.object\.(status|spec\.bound|metadata\.(uid|creat)).*'<absent>'$"
+    ),
+    "A stream has stdout and stderr by default, as programs for earlier releases expect": (
+        r"/(attach|exec) -> reviews\[\]\.object\.std(out|err): '<absent>' / True"
+    ),
+    "Validating webhooks see the options of a namespace's deletion as they were sent": (
+        r"^delete namespaces/.* -> reviews\[\]\.options\.preconditions: .* / '<absent>'"
     ),
     "A write that changes nothing is accepted, whatever the schema says about its version": (
         r"^merge .* -> code: 422 .*apiVersion in body should match.* / 200"
@@ -72,5 +95,6 @@ BEHAVIOR = {
 
 
 def is_excused(line):
+    line = line.replace("\\'", "'")  # `repr` escapes these only beside double quotes.
     patterns = (WORDING | LATER_VERSIONS | BEHAVIOR).values()
     return any(re.search(pattern, line, re.DOTALL) for pattern in patterns)

@@ -3,6 +3,7 @@ r"""Reads the files in `cases`. An indented line continues the line before it.
     let NAME = TEXT            `$NAME` stands for the text; those of `common.txt` hold in all files
     == TITLE                   begins a case
     for NAME = A | B           repeats the case for each value; several such lines multiply
+    for ONE, TWO = A ; B | ... the same for values that belong together
     VERB TARGET [Header=value]... [BODY]
 
 `player` describes the verbs and targets. A body is YAML and is sent as JSON, unless it begins with
@@ -58,12 +59,14 @@ def _variants(title, lines):
     choices = {}
     steps = []
     for line in lines:
-        if loop := re.fullmatch(r"for (\w+) =(.*)", line):
+        if loop := re.fullmatch(r"for ([\w, ]+?) =(.*)", line):
             choices[loop[1]] = [value.strip() for value in loop[2].split(" | ")]
         else:
             steps.append(line)
     for values in itertools.product(*choices.values()):
-        chosen = dict(zip(choices, values, strict=True))
+        chosen = {}
+        for names, value in zip(choices, values, strict=True):
+            chosen.update(zip(names.split(", "), value.split(" ; "), strict=True))
         variant = " / ".join(value[:60] for value in values)
         yield Case(title, variant, tuple(_substitute(step, chosen) for step in steps))
 

@@ -18,6 +18,8 @@ FOLDER = Path(__file__).with_name("answers")
 NUMBERED = {
     "resourceVersion": "revision",
     "time": "time",
+    "token": "token",
+    "caBundle": "bundle",
     "clusterIP": "address",
     "nodePort": "port",
     "healthCheckNodePort": "port",
@@ -86,6 +88,8 @@ def _stable(obj):
         chosen = {"resourceVersion", "continue"}
         metadata = {key: bool(v) if key in chosen else v for key, v in obj["metadata"].items()}
         return obj | {"metadata": metadata}
+    if obj.get("kind") in ("CustomResourceDefinition", "ValidatingAdmissionPolicy"):
+        return _without_own_writes(obj) if "metadata" in obj else obj
     if obj.get("kind") == "APIResourceList":
         resources = [entry | {"verbs": sorted(entry["verbs"])} for entry in obj["resources"]]
         return obj | {"resources": sorted(resources, key=itemgetter("name"))}
@@ -98,6 +102,16 @@ def _stable(obj):
         heading = obj["message"].partition(" is invalid: ")[0]
         return obj | {"message": heading, "details": obj["details"] | {"causes": sorted(texts)}}
     return obj
+
+
+def _without_own_writes(obj):
+    """The server writes a status at a time of its own, and upstream's leaves that of a policy to
+    the controller manager, which does not run here.
+    """
+    entries = obj["metadata"].get("managedFields", ())
+    clients = [entry for entry in entries if entry["manager"] != "kube-apiserver"]
+    status = obj.get("status") if obj["kind"] == "CustomResourceDefinition" else None
+    return obj | {"metadata": obj["metadata"] | {"managedFields": clients}, "status": status}
 
 
 def load(topic):

@@ -13,7 +13,8 @@ These verbs set a case up, so only their code and any warning or refusal are com
 
     define widgets BODY        defines the kind anew; the body has a `schema` and further fields
                                of each version, and may have `versions`, `spec` and `metadata`;
-                               `convert` is a webhook with a JSON patch by version, or an `answer`
+                               `convert` is a webhook with a JSON patch by version, an `answer`
+                               or an HTTP `code`
     mutate RESOURCES BODY      registers a webhook, which gives the body's `answer` or `patch`
     validate RESOURCES BODY
     policy RESOURCES BODY      creates an admission policy with that spec, and its `binding`
@@ -24,6 +25,7 @@ from urllib.parse import parse_qsl
 
 import orjson
 import yaml
+from aiohttp import web
 
 from podling.kube.client.client import JSON
 from podling.kube.client.transport import HttpRequest, HttpResponse
@@ -62,6 +64,7 @@ class Player:
         """Return the outcome of each step."""
         namespace = {"name": self._case.id, "labels": {"case": self._case.id}}
         await self._send("POST", "/api/v1/namespaces", {"metadata": namespace})
+        await self._server.pass_a_second(reconfigured=False)
         outcomes = Outcomes(self._case)
         results = []
         for step in self._case.steps:
@@ -93,7 +96,9 @@ class Player:
         if verb == "watch":
             return await self._watch(url, headers, body)
         if verb == "edit":
-            stored = decode(await self._send("GET", url.partition("?")[0]))
+            stored = decode(
+                await self._send("GET", url.partition("?")[0].removesuffix("/finalize"))
+            )
             patch = json_patch if isinstance(body, list) else merge_patch
             return await self._send("PUT", url, patch.apply(stored, body or {}), headers)
         if verb in ("post", "put", "apply") and not isinstance(body, bytes) and identity:
@@ -166,6 +171,8 @@ class Player:
 
     def _conversion(self, fields):
         def convert(request):
+            if "code" in fields:
+                return web.Response(status=fields["code"])
             version = request["desiredAPIVersion"]
             patch = fields.get(version.partition("/")[2], [])
             objects = [json_patch.apply(obj, patch) for obj in request["objects"]]

@@ -12,6 +12,7 @@ import tempfile
 from pathlib import Path
 
 from podling.kube.client import kubeconfig
+from podling.kube.kinds import EVENT
 from tests.controlplane.apiserver.admission.dynamic.hooks import running_hooks
 from tests.twin import sides
 from tests.twin.upstream import notation, outcomes
@@ -25,7 +26,7 @@ class RealServer:
 
     def __init__(self, transport, kinds):
         self.transport = transport
-        self.kinds = {kind.plural: kind for kind in kinds.values()}
+        self.kinds = {kind.plural: kind for kind in kinds.values()} | {"events": EVENT}
 
     async def pass_a_second(self, reconfigured):
         """Give each step its own time. Nothing shows when a new configuration is in force."""

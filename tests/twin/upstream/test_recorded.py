@@ -14,6 +14,7 @@ from podling.controlplane.apiserver.frontends.inprocess_transport import InProce
 from podling.controlplane.apiserver.storage.interface import TooLarge
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
+from podling.kube.kinds import EVENT
 from podling.kube.versions import Version
 from podling.tools.simulate.api_server import ADMIN, STANDALONE, MemoryApiServer
 from tests.controlplane.apiserver.admission.dynamic.hooks import running_hooks
@@ -57,7 +58,7 @@ class OwnServer:
             lambda: self._now, random_uuid, LIKE_THE_REAL_ONE, storage=LimitedStorage()
         )
         self.transport = InProcessTransport(self._handle, ADMIN)
-        self.kinds = {}
+        self.kinds = {"events": EVENT}
         for resource in self.api.core.catalogue:
             self.kinds.setdefault(resource.kind.plural, resource.kind)
 

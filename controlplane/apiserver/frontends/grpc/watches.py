@@ -53,7 +53,8 @@ async def watch(
             if judge and event.type not in _BOOKMARKS:
                 if not (change := await _selected_change(core, judge, event)):
                     continue
-                event.type = getattr(cluster_pb2.WatchEvent, change)
+                event_type, event.object = change
+                event.type = getattr(cluster_pb2.WatchEvent, event_type)
             if resource.converts and event.type not in _BOOKMARKS:
                 (event.object,) = await cached_reads.converted(core, resource, [event.object])
             if request.bookmarks or event.type not in _BOOKMARKS:
@@ -78,8 +79,8 @@ def _options(request: cluster_pb2.WatchRequest) -> ListOptions:
 
 async def _selected_change(
     core: ApiCore, judge: Judge, event: cluster_pb2.WatchEvent
-) -> str | None:
-    """Return the type that an event has under a selector of converted fields, if any."""
+) -> tuple[str, bytes] | None:
+    """Return the type and object that an event has under a selector of converted fields, if any."""
     change = cluster_pb2.WatchEvent.Type.Name(event.type)
     stored = WatchEvent(change, orjson.loads(event.object), event.object)
     return await core.heavy.run(weigh(event.object, waits=True), judge.change, stored)

@@ -5,10 +5,12 @@ from functools import partial
 from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.request.structure import accept
 from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjects
-from podling.kube import schema
+from podling.kube import schema, schema_table
 from podling.kube.kinds import Kind
-from podling.kube.objects import errors, meta
+from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.meta import Object
+from podling.kube.patches import managed_fields
+from podling.kube.patches.granular import Schema
 
 
 async def own_body(objects: RestObjects, request: ObjectRequest, call: Call) -> Object:
@@ -29,6 +31,14 @@ async def own_body(objects: RestObjects, request: ObjectRequest, call: Call) -> 
     )
     call.warn(found)
     return decoded.obj
+
+
+def with_manager(kind: Kind, body: Object, call: Call, subresource: str) -> Object:
+    """Return a body that is never stored as webhooks see it, where its sender owns its fields."""
+    typed = body | {"apiVersion": kind.api_version}
+    fields = Schema(schema.type_of(kind), schema_table.find)
+    now = timestamps.format_time(call.now)
+    return managed_fields.update(None, typed, fields, call.manager, now, subresource)
 
 
 def check_names(request: ObjectRequest, body: Object) -> None:

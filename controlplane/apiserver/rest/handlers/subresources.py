@@ -20,7 +20,11 @@ from podling.controlplane.apiserver.request.options import WriteOptions, delete_
 from podling.controlplane.apiserver.resources.record import Resource, Subresource
 from podling.controlplane.apiserver.rest.handlers.evictions import Evictions
 from podling.controlplane.apiserver.rest.handlers.logs import RestLogs
-from podling.controlplane.apiserver.rest.handlers.own_bodies import check_names, own_body
+from podling.controlplane.apiserver.rest.handlers.own_bodies import (
+    check_names,
+    own_body,
+    with_manager,
+)
 from podling.controlplane.apiserver.rest.handlers.proxy import RestProxy
 from podling.controlplane.apiserver.rest.handlers.scales import RestScales
 from podling.controlplane.apiserver.rest.handlers.streams import SUBRESOURCES as CONNECTED
@@ -30,18 +34,16 @@ from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjec
 from podling.controlplane.apiserver.strategies.base import restore
 from podling.controlplane.apiserver.strategies.certificates import certificate_requests
 from podling.controlplane.apiserver.strategies.pod import binding
-from podling.kube import schema_table
-from podling.kube.objects import errors, meta, names, timestamps
+from podling.kube.kinds import Kind
+from podling.kube.objects import errors, meta, names
 from podling.kube.objects.meta import Object
-from podling.kube.patches import managed_fields
-from podling.kube.patches.granular import Schema
 
 PARTS = ("status", "ephemeralcontainers", "resize")
 """The subresources whose body is the whole object; the strategy decides what a write changes."""
 
 Handler = Callable[[ObjectRequest], Awaitable[ApiResponse]]
 
-BINDING = Schema("io.k8s.api.core.v1.Binding", schema_table.find)
+BINDING = Kind("", "v1", "Binding", "bindings", True)
 EVICTION_VERSIONS = ("policy/v1", "policy/v1beta1")
 
 
@@ -121,7 +123,7 @@ class RestSubresources:
 
     async def _bind(self, request: ObjectRequest) -> ApiResponse:
         call = self._objects.call(request, "CreateOptions")
-        body = _with_manager(await own_body(self._objects, request, call), call, "binding")
+        body = with_manager(BINDING, await own_body(self._objects, request, call), call, "binding")
         await self._review(request, body, call)
         return await self._bind_pod(request, body, call)
 
@@ -139,7 +141,7 @@ class RestSubresources:
         body.
         """
         call = self._objects.call(request, "CreateOptions")
-        body = _with_manager(await self._objects.body(request, call), call, "")
+        body = with_manager(BINDING, await self._objects.body(request, call), call, "")
         await self._review(request, body, call)
         if not meta.name(body):
             raise errors.BadRequest("Name parameter required.")
@@ -209,13 +211,6 @@ class RestSubresources:
             request.hub, "", request.name, change, call, subresource="finalize", settle=settle
         )
         return await self._objects.written(request, updated, call)
-
-
-def _with_manager(body: Object, call: Call, subresource: str) -> Object:
-    """Return a Binding as webhooks see it upstream, where its sender owns its fields."""
-    now = timestamps.format_time(call.now)
-    typed = body | {"apiVersion": "v1"}
-    return managed_fields.update(None, typed, BINDING, call.manager, now, subresource)
 
 
 def _success(call: Call) -> ApiResponse:

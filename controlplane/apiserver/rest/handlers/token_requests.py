@@ -8,6 +8,7 @@ from podling.controlplane.apiserver.authorization.authz import Objects
 from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
+from podling.controlplane.apiserver.rest.handlers.own_bodies import with_manager
 from podling.controlplane.apiserver.rest.objects import ObjectRequest
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.users import InvalidToken
@@ -16,9 +17,11 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.field_errors import FieldError
 from podling.kube.objects.meta import Object
+from podling.kube.patches import manager_entries
 
 SECONDS, SECONDS_MIN, SECONDS_MAX = 3600, 600, 1 << 32
 """The default, shortest and longest lifetime of a token, in seconds."""
+TOKEN_REQUEST = Kind("authentication.k8s.io", "v1", "TokenRequest", "tokenrequests", True)
 _BOUND = {"Pod": kinds.POD, "Secret": kinds.SECRET, "Node": kinds.NODE}
 
 
@@ -46,6 +49,8 @@ class TokenRequests:
         namespace, name = request.namespace, request.name
         body["spec"] = {"expirationSeconds": SECONDS, **(body.get("spec") or {})}
         body["metadata"] = {"name": name, "namespace": namespace, **meta.metadata(body)}
+        body = with_manager(TOKEN_REQUEST, body, call, "token")
+        managers = manager_entries.of(body)
         admission = call.admission(CREATE, request.kind, namespace, name, body, None, "token")
         await self._registry.admit(admission)
         account = await self._get(request.kind, namespace, name)
@@ -63,9 +68,11 @@ class TokenRequests:
             "metadata": {
                 "name": name,
                 "namespace": namespace,
+                "uid": meta.uid(account),
+                "managedFields": managers,
                 "creationTimestamp": timestamps.format_time(call.now),
             },
-            "spec": spec,
+            "spec": {"boundObjectRef": None, **spec},
             "status": {"token": token, "expirationTimestamp": timestamps.format_time(expires)},
         }
 
