@@ -178,16 +178,16 @@ class ServiceAddresses:
         """
         spec, family = service["spec"], f"IPv{self._range.network.version}"
         requested = spec.get("ipFamilies") or []
+        wrong = []
         if spec.get("ipFamilyPolicy") == "RequireDualStack":
             text = "this cluster is not configured for dual-stack services"
-            wrong = FieldError.invalid("spec.ipFamilyPolicy", "RequireDualStack", text)
-        elif "IPv6" in requested and family != "IPv6":  # IPv4 may be just the strategy's default
+            wrong.append(FieldError.invalid("spec.ipFamilyPolicy", "RequireDualStack", text))
+        if "IPv6" in requested and family != "IPv6":  # IPv4 may be just the strategy's default
             path = f"spec.ipFamilies[{requested.index('IPv6')}]"
-            wrong = FieldError.invalid(path, "IPv6", "not configured on this cluster")
-        else:
-            spec["ipFamilies"] = [family]
-            return
-        raise errors.Invalid(kind=SERVICE, name=meta.name(service), errors=[wrong])
+            wrong.append(FieldError.invalid(path, "IPv6", "not configured on this cluster"))
+        if wrong:
+            raise errors.Invalid(kind=SERVICE, name=meta.name(service), errors=wrong)
+        spec["ipFamilies"] = [family]
 
     async def released(self, old: Object) -> None:
         address = address_of(old)

@@ -26,6 +26,7 @@ WORDING = {
     "A missing upgrade is noticed before a missing node": (
         r"does not have a host assigned' / 'Upgrade request required"
     ),
+    "A pod without an address is called so": r"'address not allowed' / 'pod a has no address yet'",
     "Supported values are sorted here, and a strategy's error names its type": (
         r"causes\[\]: 'spec\.(restartPolicy|strategy): Unsupported value"
     ),
@@ -37,6 +38,10 @@ LATER_VERSIONS = {
         r'(causes|warnings)\[\]: .(\S+): Invalid value: "\w+": (.*). / .\2: Invalid value: .*\3.$'
     ),
     "An address may not have leading zeros": r"code: 201 accepted / 422 .*must not have leading 0s",
+    "Webhooks see the newest form of an object": (
+        r"(statefulsets|autoscalers.v.|csidrivers|csinodes)/.* -> reviews\[\]\S+"
+        r"\.(maxUnavailable|generation|preventPodSchedulingIfMissing|status): '<absent>'"
+    ),
     "Other formats than those of strings are checked, and those of names are known": (
         r"type: (integer|number|boolean|string, format: k8s).* -> warnings: .*unrecognized format"
     ),
@@ -75,6 +80,13 @@ BEHAVIOR = {
     ),
     "Validating webhooks see the options of a namespace's deletion as they were sent": (
         r"^delete namespaces/.* -> reviews\[\]\.options\.preconditions: .* / '<absent>'"
+    ),
+    "An empty list of a slice is the same as none": (
+        r"endpointslices/.* -> \S+\b(endpoints|ports): (\[\] / None|\{\} / '<absent>')"
+        r"|resourceslices/.* -> \S+\.devices: None / '<absent>'"
+    ),
+    "A write to the status of a ResourceClaim does not own the metadata that it cannot change": (
+        r"resourceclaims/\S+/status.* -> body\.metadata\.(managedFields|resourceVersion)"
     ),
     "A write that changes nothing is accepted, whatever the schema says about its version": (
         r"^merge .* -> code: 422 .*apiVersion in body should match.* / 200"

@@ -96,9 +96,8 @@ class Player:
         if verb == "watch":
             return await self._watch(url, headers, body)
         if verb == "edit":
-            stored = decode(
-                await self._send("GET", url.partition("?")[0].removesuffix("/finalize"))
-            )
+            readable = url.partition("?")[0].removesuffix("/finalize")
+            stored = decode(await self._send("GET", readable))
             patch = json_patch if isinstance(body, list) else merge_patch
             return await self._send("PUT", url, patch.apply(stored, body or {}), headers)
         if verb in ("post", "put", "apply") and not isinstance(body, bytes) and identity:

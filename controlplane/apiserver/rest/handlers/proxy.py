@@ -122,15 +122,15 @@ class RestProxy:
     async def _forward(
         self, http: ApiRequest, route: Route, resource: Resource, body: Body | None, tail: str
     ) -> ApiResponse:
+        wanted = proxy_targets.parse_name(route.name)
+        kv = await self._registry.get(resource, route.namespace, wanted.name)
+        target = await self._target(encoded.load(resource.kind, kv), resource, wanted)
+        target = replace(target, port=actual_port(target.host, target.port))
         query = f"?{http.raw_query}" if http.raw_query else ""
         if not tail and http.method in ("GET", "HEAD"):
             # Relative links in the answer lead to the server behind only if the path ends so.
             headers = {"Location": f"{http.path}/{query}"}
             return ApiResponse(HTTPStatus.MOVED_PERMANENTLY, headers=headers)
-        wanted = proxy_targets.parse_name(route.name)
-        kv = await self._registry.get(resource, route.namespace, wanted.name)
-        target = await self._target(encoded.load(resource.kind, kv), resource, wanted)
-        target = replace(target, port=actual_port(target.host, target.port))
         headers = {
             name: value for name, value in http.headers.items() if _is_forwarded_header(name)
         }
