@@ -44,7 +44,9 @@ PATCHES = {
     "strategic": "application/strategic-merge-patch+json",
     "json": "application/json-patch+json",
 }
-CONFIGURATIONS = ("crd", "customresourcedefinitions", "validating", "mutating")
+DEFINITIONS = ("crd", "customresourcedefinitions")
+UNSETTLED = re.compile(rb'"conditions":null|Installing|InstanceDeletionPending')
+CONFIGURATIONS = (*DEFINITIONS, "validating", "mutating")
 ANYTHING = {"x-kubernetes-preserve-unknown-fields": True}
 
 
@@ -81,9 +83,20 @@ class Player:
             shown = None if is_setup and response.status < 300 else self._answers[-1]
             results.append(outcomes.of(response, shown, self._reviews))
             self._reviews.clear()
+            if target.startswith(DEFINITIONS):
+                await self._wait_for_status(target)
             reconfigured = is_setup or (verb != "get" and target.startswith(CONFIGURATIONS))
             await self._server.pass_a_second(reconfigured)
         return results
+
+    async def _wait_for_status(self, definition):
+        """A busy server may take long to react to a definition."""
+        url, _ = self._locate(definition, "get")
+
+        async def is_settled():
+            return not UNSETTLED.search((await self._send("GET", url)).body)
+
+        await until(is_settled, seconds=TIMEOUT, pause=self._server.poll_seconds)
 
     async def _step(self, verb, target, headers, body):
         if verb == "define":

@@ -3,7 +3,8 @@
     export KUBERNETES_PROGRAMS=$(scripts/kubernetes_programs)
     python -m tests.twin.upstream.record [TOPIC]...
 
-To record a topic again, first delete its file in `answers`.
+To record a topic again, first delete its file in `answers`. Use an idle machine, because the
+server gets only a few seconds to put a configuration in force.
 """
 
 import asyncio
