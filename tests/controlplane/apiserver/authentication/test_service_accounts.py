@@ -35,7 +35,11 @@ async def review(api: Api, text: str, **spec: Any) -> Object:
 
 async def test_a_token_stands_for_its_account(api: Api, account: Object) -> None:
     issued = await api.create(f"{ACCOUNTS}/robot/token", {"spec": {}})
-    assert issued["spec"] == {"audiences": [ISSUER], "expirationSeconds": 3600}
+    assert issued["spec"] == {
+        "audiences": [ISSUER],
+        "expirationSeconds": 3600,
+        "boundObjectRef": None,
+    }
     assert issued["status"]["expirationTimestamp"] == "2023-11-14T23:13:20Z"
     status = await review(api, issued["status"]["token"])
     assert status["audiences"] == [ISSUER]
