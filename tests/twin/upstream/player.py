@@ -12,7 +12,9 @@ A target is a path, or `PLURAL[.VERSION][/NAME[/SUBRESOURCE]][?QUERY]` in the ca
 These verbs set a case up, so only their code and any warning or refusal are compared:
 
     define widgets BODY        defines the kind anew; the body has a `schema` and further fields
-                               of each version, and may have `versions`, `spec` and `metadata`
+                               of each version, and may have `versions`, `spec` and `metadata`;
+                               `convert` is a webhook with a JSON patch by version, an `answer`
+                               or an HTTP `code`
     mutate RESOURCES BODY      registers a webhook, which gives the body's `answer` or `patch`
     validate RESOURCES BODY
     policy RESOURCES BODY      creates an admission policy with that spec, and its `binding`
@@ -23,6 +25,7 @@ from urllib.parse import parse_qsl
 
 import orjson
 import yaml
+from aiohttp import web
 
 from podling.kube.client.client import JSON
 from podling.kube.client.transport import HttpRequest, HttpResponse
@@ -41,6 +44,9 @@ PATCHES = {
     "strategic": "application/strategic-merge-patch+json",
     "json": "application/json-patch+json",
 }
+DEFINITIONS = ("crd", "customresourcedefinitions")
+UNSETTLED = re.compile(rb'"conditions":null|Installing|InstanceDeletionPending')
+CONFIGURATIONS = (*DEFINITIONS, "validating", "mutating")
 ANYTHING = {"x-kubernetes-preserve-unknown-fields": True}
 
 
@@ -60,6 +66,7 @@ class Player:
         """Return the outcome of each step."""
         namespace = {"name": self._case.id, "labels": {"case": self._case.id}}
         await self._send("POST", "/api/v1/namespaces", {"metadata": namespace})
+        await self._server.pass_a_second(reconfigured=False)
         outcomes = Outcomes(self._case)
         results = []
         for step in self._case.steps:
@@ -76,8 +83,20 @@ class Player:
             shown = None if is_setup and response.status < 300 else self._answers[-1]
             results.append(outcomes.of(response, shown, self._reviews))
             self._reviews.clear()
-            await self._server.pass_a_second(reconfigured=is_setup or target.startswith("crd"))
+            if target.startswith(DEFINITIONS):
+                await self._wait_for_status(target)
+            reconfigured = is_setup or (verb != "get" and target.startswith(CONFIGURATIONS))
+            await self._server.pass_a_second(reconfigured)
         return results
+
+    async def _wait_for_status(self, definition):
+        """A busy server may take long to react to a definition."""
+        url, _ = self._locate(definition, "get")
+
+        async def is_settled():
+            return not UNSETTLED.search((await self._send("GET", url)).body)
+
+        await until(is_settled, seconds=TIMEOUT, pause=self._server.poll_seconds)
 
     async def _step(self, verb, target, headers, body):
         if verb == "define":
@@ -90,7 +109,8 @@ class Player:
         if verb == "watch":
             return await self._watch(url, headers, body)
         if verb == "edit":
-            stored = decode(await self._send("GET", url.partition("?")[0]))
+            readable = url.partition("?")[0].removesuffix("/finalize")
+            stored = decode(await self._send("GET", readable))
             patch = json_patch if isinstance(body, list) else merge_patch
             return await self._send("PUT", url, patch.apply(stored, body or {}), headers)
         if verb in ("post", "put", "apply") and not isinstance(body, bytes) and identity:
@@ -122,7 +142,8 @@ class Player:
         request = _request(method, url, body, headers)
         while True:
             response = await self._server.transport.request(request, timeout=TIMEOUT)
-            if b"storage is (re)initializing" not in response.body:
+            is_starting = b"storage is (re)initializing" in response.body
+            if not is_starting or b"conversion webhook" in response.body:
                 return response
 
     async def _watch(self, url, headers, count):
@@ -143,6 +164,8 @@ class Player:
 
     async def _define(self, body):
         group = self._widgets.group
+        if "convert" in body:
+            body.setdefault("spec", {})["conversion"] = self._conversion(body.pop("convert"))
         definition = _definition(group, body)
         is_namespaced = definition["spec"]["scope"] == "Namespaced"
         self._widgets = Kind(group, "v1", "Widget", "widgets", is_namespaced)
@@ -157,6 +180,23 @@ class Player:
         if response.status == 201:
             await until(is_established, seconds=TIMEOUT, pause=self._server.poll_seconds)
         return response
+
+    def _conversion(self, fields):
+        def convert(request):
+            if "code" in fields:
+                return web.Response(status=fields["code"])
+            version = request["desiredAPIVersion"]
+            patch = fields.get(version.partition("/")[2], [])
+            objects = [json_patch.apply(obj, patch) for obj in request["objects"]]
+            converted = [obj | {"apiVersion": version} for obj in objects]
+            answer = {"result": {"status": "Success"}, "convertedObjects": converted}
+            return answer | fields.get("answer", {})
+
+        webhook = {
+            "clientConfig": self._hooks.webhook(convert)["clientConfig"],
+            "conversionReviewVersions": [fields.get("review", "v1")],
+        }
+        return {"strategy": "Webhook", "webhook": webhook}
 
     async def _register(self, verb, resources, fields):
         name = f"step{len(self._answers) + 1}"

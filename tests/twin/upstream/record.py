@@ -3,7 +3,8 @@
     export KUBERNETES_PROGRAMS=$(scripts/kubernetes_programs)
     python -m tests.twin.upstream.record [TOPIC]...
 
-To record a topic again, first delete its file in `answers`.
+To record a topic again, first delete its file in `answers`. Use an idle machine, because the
+server gets only a few seconds to put a configuration in force.
 """
 
 import asyncio
@@ -12,6 +13,7 @@ import tempfile
 from pathlib import Path
 
 from podling.kube.client import kubeconfig
+from podling.kube.kinds import EVENT
 from tests.controlplane.apiserver.admission.dynamic.hooks import running_hooks
 from tests.twin import sides
 from tests.twin.upstream import notation, outcomes
@@ -25,7 +27,7 @@ class RealServer:
 
     def __init__(self, transport, kinds):
         self.transport = transport
-        self.kinds = {kind.plural: kind for kind in kinds.values()}
+        self.kinds = {kind.plural: kind for kind in kinds.values()} | {"events": EVENT}
 
     async def pass_a_second(self, reconfigured):
         """Give each step its own time. Nothing shows when a new configuration is in force."""

@@ -1,6 +1,7 @@
 """Podling answers the cases of upstream's tests as kube-apiserver has answered them."""
 
 import asyncio
+import re
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import cache
@@ -13,6 +14,7 @@ from podling.controlplane.apiserver.frontends.inprocess_transport import InProce
 from podling.controlplane.apiserver.storage.interface import TooLarge
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
+from podling.kube.kinds import EVENT
 from podling.kube.versions import Version
 from podling.tools.simulate.api_server import ADMIN, STANDALONE, MemoryApiServer
 from tests.controlplane.apiserver.admission.dynamic.hooks import running_hooks
@@ -56,7 +58,7 @@ class OwnServer:
             lambda: self._now, random_uuid, LIKE_THE_REAL_ONE, storage=LimitedStorage()
         )
         self.transport = InProcessTransport(self._handle, ADMIN)
-        self.kinds = {}
+        self.kinds = {"events": EVENT}
         for resource in self.api.core.catalogue:
             self.kinds.setdefault(resource.kind.plural, resource.kind)
 
@@ -78,7 +80,7 @@ class OwnServer:
 async def test_the_answers_are_those_of_kubernetes(topic, cases, tmp_path_factory):
     steps = [step for case in cases for step in case.steps]
     server = OwnServer(needs_roles=any("Impersonate-User" in step for step in steps))
-    has_webhooks = any(step.startswith(("mutate", "validate")) for step in steps)
+    has_webhooks = any(re.match("mutate|validate|define .*convert:", step) for step in steps)
     webhooks = running_hooks(tmp_path_factory.mktemp("hooks")) if has_webhooks else nullcontext()
     report = []
     async with webhooks as hooks, server.api:

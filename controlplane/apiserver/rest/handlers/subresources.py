@@ -20,7 +20,11 @@ from podling.controlplane.apiserver.request.options import WriteOptions, delete_
 from podling.controlplane.apiserver.resources.record import Resource, Subresource
 from podling.controlplane.apiserver.rest.handlers.evictions import Evictions
 from podling.controlplane.apiserver.rest.handlers.logs import RestLogs
-from podling.controlplane.apiserver.rest.handlers.own_bodies import check_names, own_body
+from podling.controlplane.apiserver.rest.handlers.own_bodies import (
+    check_names,
+    own_body,
+    with_manager,
+)
 from podling.controlplane.apiserver.rest.handlers.proxy import RestProxy
 from podling.controlplane.apiserver.rest.handlers.scales import RestScales
 from podling.controlplane.apiserver.rest.handlers.streams import SUBRESOURCES as CONNECTED
@@ -30,6 +34,7 @@ from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjec
 from podling.controlplane.apiserver.strategies.base import restore
 from podling.controlplane.apiserver.strategies.certificates import certificate_requests
 from podling.controlplane.apiserver.strategies.pod import binding
+from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta, names
 from podling.kube.objects.meta import Object
 
@@ -38,6 +43,7 @@ PARTS = ("status", "ephemeralcontainers", "resize")
 
 Handler = Callable[[ObjectRequest], Awaitable[ApiResponse]]
 
+BINDING = Kind("", "v1", "Binding", "bindings", True)
 EVICTION_VERSIONS = ("policy/v1", "policy/v1beta1")
 
 
@@ -117,7 +123,7 @@ class RestSubresources:
 
     async def _bind(self, request: ObjectRequest) -> ApiResponse:
         call = self._objects.call(request, "CreateOptions")
-        body = await own_body(self._objects, request, call)
+        body = with_manager(BINDING, await own_body(self._objects, request, call), call, "binding")
         await self._review(request, body, call)
         return await self._bind_pod(request, body, call)
 
@@ -135,7 +141,7 @@ class RestSubresources:
         body.
         """
         call = self._objects.call(request, "CreateOptions")
-        body = await self._objects.body(request, call)
+        body = with_manager(BINDING, await self._objects.body(request, call), call, "")
         await self._review(request, body, call)
         if not meta.name(body):
             raise errors.BadRequest("Name parameter required.")
