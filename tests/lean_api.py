@@ -21,11 +21,9 @@ class LeanStart:
         self._users = set()
         bootstrap = core._bootstrap
         bootstrap._objects = [each for each in bootstrap._objects if each.kind not in LEFT_OUT]
-        bootstrap._ensure_policy = self._create_no_roles
+        # If the cache lacked the first objects, the server would pause for a supposed rival.
+        bootstrap._ensure_policy = bootstrap._new._refresh
         core.access.authorizer._authorizers["rbac"] = self
-
-    async def _create_no_roles(self):
-        pass
 
     def authorize(self, attributes):
         self._users.add(attributes.user.name)
