@@ -21,7 +21,7 @@ PRIVATE = "kubernetes.io"
 BOUND_KINDS = {"Pod": "pods", "Secret": "secrets", "Node": "nodes"}
 """The kinds that a token can be bound to, with their plurals."""
 SECRET_ISSUER = "kubernetes/serviceaccount"
-"""The issuer of legacy tokens in Secrets, and the prefix of their claim names."""
+"""The issuer of legacy tokens in Secrets, and the prefix of the claims that all releases write."""
 DELETION_LEEWAY = 60
 """Seconds that a token stays valid after the `deletionTimestamp` of its object."""
 _EXTRA = "authentication.kubernetes.io/"

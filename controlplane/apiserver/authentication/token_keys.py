@@ -4,8 +4,6 @@ The public keys are published as OpenID Connect Discovery 1.0 documents, so that
 the cluster can verify the tokens.
 """
 
-import base64
-import hashlib
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -13,18 +11,14 @@ from typing import Any
 import jwt
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from cryptography.hazmat.primitives.asymmetric import ec
 from jwt.algorithms import ECAlgorithm, RSAAlgorithm
 
 from podling.controlplane.apiserver.users import InvalidToken
+from podling.kube.signing_keys import CURVES, PrivateKey, PublicKey, algorithm_of, key_id
 
 CACHE_SIZE = 1024
 """The number of verified tokens that are cached, to skip verifying their signatures again."""
-
-PrivateKey = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
-PublicKey = ec.EllipticCurvePublicKey | rsa.RSAPublicKey
-
-_CURVES = {"secp256r1": "ES256", "secp384r1": "ES384", "secp521r1": "ES512"}
 
 
 class TokenKeys:
@@ -40,7 +34,7 @@ class TokenKeys:
         publics = [self._private.public_key(), *map(_public, accepted)]
         self._public = {key_id(key): key for key in publics}
         self._key_id = key_id(publics[0])
-        self._jws = jwt.PyJWS([*_CURVES.values(), "RS256"])
+        self._jws = jwt.PyJWS([*CURVES.values(), "RS256"])
         self._verified: dict[str, Mapping[str, Any]] = {}
 
     def sign(self, claims: Mapping[str, Any]) -> str:
@@ -82,21 +76,6 @@ class TokenKeys:
         return {"keys": [_jwk(name, key) for name, key in self._public.items()]}
 
 
-def key_id(key: PublicKey) -> str:
-    """Return a key's ID: a hash of its DER form, which is the same on every server."""
-    der = key.public_bytes(
-        serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
-    )
-    return base64.urlsafe_b64encode(hashlib.sha256(der).digest()).rstrip(b"=").decode()
-
-
-def algorithm_of(key: PrivateKey | PublicKey) -> str:
-    """The algorithm's name in a token (RFC 7518, section 3.1)."""
-    if isinstance(key, ec.EllipticCurvePrivateKey | ec.EllipticCurvePublicKey):
-        return _CURVES[key.curve.name]
-    return "RS256"
-
-
 def _jwk(name: str, key: PublicKey) -> dict[str, Any]:
     if isinstance(key, ec.EllipticCurvePublicKey):
         jwk = ECAlgorithm.to_jwk(key, as_dict=True)
@@ -127,4 +106,4 @@ def _public(pem: bytes) -> PublicKey:
 
 def _has_name(key: PrivateKey | PublicKey) -> bool:
     curve = getattr(key, "curve", None)
-    return curve is None or curve.name in _CURVES
+    return curve is None or curve.name in CURVES

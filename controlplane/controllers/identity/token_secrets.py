@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.deletion import delete_if_present
-from podling.kube import kinds
+from podling.kube import kinds, signing_keys
 from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
@@ -27,6 +27,8 @@ ACCOUNT_NAME = "kubernetes.io/service-account.name"
 ACCOUNT_UID = "kubernetes.io/service-account.uid"
 ISSUER = "kubernetes/serviceaccount"
 """The issuer of legacy tokens."""
+CLAIM_PREFIXES = "kubernetes.io/serviceaccount", ISSUER
+"""Other programs read the first, as in Kubernetes. Podling's API servers read the second."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,14 +59,14 @@ def plan(secret: Object, account: Object | None, ca: str) -> Object | Delete | N
 def claims(secret: Object, account: Object) -> Object:
     """Return the JWT claims of the token for `secret`."""
     namespace, name = meta.namespace(account), meta.name(account)
-    return {
-        "iss": ISSUER,
-        f"{ISSUER}/namespace": namespace,
-        f"{ISSUER}/secret.name": meta.name(secret),
-        f"{ISSUER}/service-account.name": name,
-        f"{ISSUER}/service-account.uid": meta.uid(account),
-        "sub": f"system:serviceaccount:{namespace}:{name}",
+    names = {
+        "namespace": namespace,
+        "secret.name": meta.name(secret),
+        "service-account.name": name,
+        "service-account.uid": meta.uid(account),
     }
+    private = {f"{prefix}/{key}": names[key] for prefix in CLAIM_PREFIXES for key in names}
+    return {"iss": ISSUER, **private, "sub": f"system:serviceaccount:{namespace}:{name}"}
 
 
 class TokenSecretsController(KeyController):
@@ -82,7 +84,8 @@ class TokenSecretsController(KeyController):
         loaded = serialization.load_pem_private_key(key, password=None)
         assert isinstance(loaded, rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey)
         self._key = loaded
-        self._algorithm = "RS256" if isinstance(loaded, rsa.RSAPrivateKey) else "ES256"
+        self._algorithm = signing_keys.algorithm_of(loaded)
+        self._header = {"kid": signing_keys.key_id(loaded.public_key())}
         self._accounts = context.informers.informer(kinds.SERVICE_ACCOUNT)
         self._secrets = context.informers.informer(
             kinds.SECRET, field_selector=f"type={SECRET_TYPE}"
@@ -118,7 +121,9 @@ class TokenSecretsController(KeyController):
         elif wanted is not None:
             assert account is not None
             if not wanted["data"].get("token"):
-                token = jwt.encode(claims(secret, account), self._key, self._algorithm)
+                token = jwt.encode(
+                    claims(secret, account), self._key, self._algorithm, self._header
+                )
                 wanted["data"]["token"] = base64.b64encode(token.encode()).decode()
             await self._client.update(kinds.SECRET, wanted)
         return DONE

@@ -7,6 +7,7 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
+from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
 from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
@@ -83,14 +84,25 @@ def test_a_token_is_signed_with_either_kind_of_key(algorithm):
         bench.create(a.thing("ServiceAccount", "robot"), secret("robot") | {"kind": "Secret"})
         data = bench.get("Secret")["data"]
         assert data.keys() == {"namespace", "token"}
-        assert jwt.decode(base64.b64decode(data["token"]), key.public_key(), [algorithm]) == {
-            "iss": "kubernetes/serviceaccount",
-            "kubernetes/serviceaccount/namespace": "default",
-            "kubernetes/serviceaccount/secret.name": "robot-token",
-            "kubernetes/serviceaccount/service-account.name": "robot",
-            "kubernetes/serviceaccount/service-account.uid": meta.uid(bench.get("ServiceAccount")),
-            "sub": "system:serviceaccount:default:robot",
-        }
+        token = base64.b64decode(data["token"])
+        (published,) = TokenKeys(pem).key_set()["keys"]
+        assert jwt.get_unverified_header(token)["kid"] == published["kid"]
+        claims = jwt.decode(
+            token, key.public_key(), [algorithm], issuer="kubernetes/serviceaccount"
+        )
+        assert claims["sub"] == "system:serviceaccount:default:robot"
+
+
+@on_bench("serviceaccount-token", service_account_key=TOKEN_KEY)
+def test_a_token_has_the_claims_of_kubernetes_and_those_that_earlier_replicas_read(bench):
+    bench.create(a.thing("ServiceAccount", "robot"), secret("robot") | {"kind": "Secret"})
+    token = base64.b64decode(bench.get("Secret")["data"]["token"])
+    claims = jwt.decode(token, options={"verify_signature": False})
+    for prefix in ("kubernetes.io/serviceaccount", "kubernetes/serviceaccount"):
+        assert claims[f"{prefix}/namespace"] == "default"
+        assert claims[f"{prefix}/secret.name"] == "robot-token"
+        assert claims[f"{prefix}/service-account.name"] == "robot"
+        assert claims[f"{prefix}/service-account.uid"] == meta.uid(bench.get("ServiceAccount"))
 
 
 @on_bench("serviceaccount-token", service_account_key=TOKEN_KEY)
