@@ -35,6 +35,9 @@ class Stat:
     """User and system time of the process and of its children that were waited for."""
     start_ticks: int
     """Clock ticks between boot and the start of the process."""
+    system_ticks: int = 0
+    """The part of `cpu_ticks` that was spent in the kernel."""
+    threads: int = 1
 
 
 def stat(pid: int) -> Stat | None:
@@ -53,6 +56,8 @@ def stat(pid: int) -> Stat | None:
         session=int(fields[3]),
         cpu_ticks=sum(int(field) for field in fields[11:15]),
         start_ticks=int(fields[19]),
+        system_ticks=int(fields[12]) + int(fields[14]),
+        threads=int(fields[17]),
     )
 
 

@@ -126,7 +126,8 @@ def _of_cgroup(used: Usage, limits: Limits) -> Iterator[Value]:
     yield "spec_memory_limit_bytes", limits.memory
     yield "spec_memory_swap_limit_bytes", limits.memory + limits.swap
     yield "memory_usage_bytes", used.memory
-    yield "memory_max_usage_bytes", used.memory_peak
+    if used.memory_peak:  # Only a cgroup measures it.
+        yield "memory_max_usage_bytes", used.memory_peak
     yield "memory_working_set_bytes", used.working_set
     yield "memory_rss", used.rss
     yield "memory_cache", used.cache

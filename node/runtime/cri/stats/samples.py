@@ -140,8 +140,11 @@ def _usage(cgroup: Cgroup, pids: list[int], sizes: Iterable[int]) -> Usage:
     """Return the usage of a cgroup. Without the memory controller, `sizes` are summed instead."""
     used = replace(cgroup.usage(), processes=len(pids))
     if not cgroup:  # Of the living, and of those that they waited for.
-        ticks = sum(stat.cpu_ticks for stat in map(process_table.stat, pids) if stat)
-        used = replace(used, cpu=ticks * _TICK)
+        stats = [stat for stat in map(process_table.stat, pids) if stat]
+        cpu = sum(stat.cpu_ticks for stat in stats) * _TICK
+        system = sum(stat.system_ticks for stat in stats) * _TICK
+        threads = sum(stat.threads for stat in stats)
+        used = replace(used, cpu=cpu, cpu_user=cpu - system, cpu_system=system, threads=threads)
     if "memory" not in cgroup.controllers:
         resident = sum(sizes)
         used = replace(used, memory=resident, rss=resident)

@@ -273,6 +273,21 @@ async def test_usage_is_counted(node: Node) -> None:
     assert listed.stats[0].linux.process.process_count.value >= 1
 
 
+@pytest.mark.ci
+async def test_threads_and_both_kinds_of_cpu_time_are_measured_with_or_without_cgroups(node):
+    await node.run("sh", "-c", "while :; do : </dev/null; done")
+
+    async def measured():
+        answer = await node.cri.ListPodSandboxMetrics(cri.ListPodSandboxMetricsRequest())
+        (container,) = answer.pod_metrics[0].container_metrics
+        values = {one.name: one.value.value + one.fraction for one in container.metrics}
+        assert values.get("container_memory_max_usage_bytes") != 0, "a peak was made up"
+        names = "threads", "cpu_user_seconds_total", "cpu_system_seconds_total"
+        return all(values[f"container_{name}"] for name in names)
+
+    await until(measured, "threads, user time and system time")
+
+
 @pytest.mark.ci_root
 async def test_pods_see_their_own_names(node: Node) -> None:
     abilities.require(abilities.PRIVATE_MOUNTS)
