@@ -246,7 +246,10 @@ class _Merger:
             secret = self._secret(key)
             certificate = tls_secrets.certificate(secret)
         except ValueError as error:
-            self._report(ingress, "InvalidSecret", f"Secret {key} cannot serve TLS: {error}")
+            text = f"Secret {key} cannot serve TLS: {error}"
+            if key == self._settings.default_certificate:
+                text += "; `podling up --ingress-default-certificate` names it"
+            self._report(ingress, "InvalidSecret", text)
             return None
         if certificates.is_incomplete(certificate, base64.b64decode(secret["data"]["tls.crt"])):
             text = f"Secret {key} is served without a damaged certificate of its chain"

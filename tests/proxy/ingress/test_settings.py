@@ -70,7 +70,9 @@ async def test_the_default_certificate_serves_every_host_that_has_none(allowing)
 
 async def test_a_missing_default_certificate_is_reported(allowing):
     await allowing.create(ingress("web", "shop/ web", tls=[{"hosts": ["shop"]}]))
-    assert "kube-system/wildcard cannot serve TLS" in await allowing.event("web", "InvalidSecret")
+    message = await allowing.event("web", "InvalidSecret")
+    assert "kube-system/wildcard cannot serve TLS" in message
+    assert "--ingress-default-certificate" in message
 
 
 def test_an_ingress_without_hosts_cannot_replace_the_default_certificate():
