@@ -1,6 +1,7 @@
 """Finds the parts of a built-in object that have certain types. Pure."""
 
 from collections.abc import Collection, Iterator
+from functools import cache
 from typing import Any
 
 from podling.kube import schema_table
@@ -18,22 +19,28 @@ def type_name(short: str, package: str = "core.v1") -> str:
     return _PACKAGES.get(name.partition(".")[0], "io.k8s.api.") + name
 
 
+@cache
+def _users() -> dict[str, list[tuple[str, str, bool]]]:
+    """Return by type the fields that hold it: their own type and name, and if they are maps."""
+    users: dict[str, list[tuple[str, str, bool]]] = {}
+    for name, schema in schema_table.openapi_types().items():
+        for field, one in schema.get("properties", {}).items():
+            inner = one.get("items") or one.get("additionalProperties") or one
+            if "$ref" in inner:
+                is_map = "additionalProperties" in one
+                users.setdefault(inner["$ref"], []).append((name, field, is_map))
+    return users
+
+
 class Places:
     """Walks objects, descending only into the fields that can lead to one of the wanted types."""
 
     def __init__(self, wanted: Collection[str]) -> None:
         self._wanted = wanted
-        users: dict[str, list[tuple[str, str, bool]]] = {}
-        for name, schema in schema_table.openapi_types().items():
-            for field, one in schema.get("properties", {}).items():
-                inner = one.get("items") or one.get("additionalProperties") or one
-                if "$ref" in inner:
-                    is_map = "additionalProperties" in one
-                    users.setdefault(inner["$ref"], []).append((name, field, is_map))
         self._ways: dict[str, list[tuple[str, str, bool]]] = {name: [] for name in wanted}
         waiting = list(wanted)
         for inner_name in waiting:
-            for name, field, is_map in users.get(inner_name, ()):
+            for name, field, is_map in _users().get(inner_name, ()):
                 if name not in self._ways:
                     waiting.append(name)
                 self._ways.setdefault(name, []).append((field, inner_name, is_map))

@@ -10,7 +10,6 @@ from podling.controlplane.apiserver.request.negotiation import PatchType
 from podling.controlplane.apiserver.resources import selectable_fields
 from podling.controlplane.apiserver.resources.custom_versions import Convert, CustomVersions
 from podling.controlplane.apiserver.resources.record import (
-    ALL_VERBS,
     Names,
     Resource,
     Subresource,
@@ -38,6 +37,8 @@ from podling.kube.schema import Findings
 PATCH_TYPES = (PatchType.JSON_PATCH, PatchType.MERGE, PatchType.APPLY)
 """Custom resources have no strategic merge patch: no type says how their lists are merged."""
 RESET = {"": field_set("status"), "status": field_set("spec", "metadata")}
+_VERBS = ("delete", "deletecollection", "get", "list", "patch", "create", "update", "watch")
+"""In the order in which Kubernetes lists them for a custom resource."""
 _PART_VERBS = ("get", "patch", "update")
 
 
@@ -116,8 +117,8 @@ def _deprecation(kind: Kind, version: Mapping[str, Any], crd: Object) -> str:
 def _verbs(crd: Object) -> tuple[str, ...]:
     """Return the verbs of a custom resource; `create` is left out while the CRD is terminating."""
     if conditions.status_of(crd, TERMINATING) == conditions.TRUE:
-        return tuple(verb for verb in ALL_VERBS if verb != "create")
-    return ALL_VERBS
+        return tuple(verb for verb in _VERBS if verb != "create")
+    return _VERBS
 
 
 def _subresources(kind: Kind, parts: Mapping[str, Any]) -> dict[str, Subresource]:

@@ -17,7 +17,7 @@ class Column:
 
     name: str
     type: str
-    """OpenAPI type of the cells: string or integer."""
+    """OpenAPI type of the cells, such as string, integer or date."""
     description: str
     format: str = ""
     """`name` marks the column that identifies the row."""
@@ -65,5 +65,7 @@ def _created_at(obj: Object, now: float) -> list[Any]:
     return [meta.name(obj), meta.metadata(obj).get("creationTimestamp", "")]
 
 
-CREATED_AT = Printer((NAME, text("Created At", "When the object was created.")), _created_at)
+CREATED_AT = Printer(
+    (NAME, Column("Created At", "date", "When the object was created.")), _created_at
+)
 """The default printer, with name and creation time, for kinds without their own columns."""

@@ -43,7 +43,7 @@ def _served(api_version: str, resource: Object, *, preferred: bool) -> cluster_p
         kind=cluster_pb2.Kind(api_version=api_version, kind=resource["responseKind"]["kind"]),
         resource=resource["resource"],
         namespaced=resource["scope"] == "Namespaced",
-        verbs=resource["verbs"],
+        verbs=sorted(resource["verbs"]),
         subresources=[part["subresource"] for part in resource.get("subresources", ())],
         short_names=resource.get("shortNames"),
         preferred=preferred,
