@@ -9,6 +9,10 @@ WORDING = {
     "Each parser explains a malformed text in its own words": (
         r"body\.message: .*(max depth|strconv\.Parse|continue key is not valid|found '=')"
         r"|causes\[\]: 'patch: unrecognized type"
+        r"|causes\[\]: .*Syntax error: .* / .*Syntax error: "
+    ),
+    "Upstream reads a body of another version, and warns about its fields before refusing it": (
+        r"\{apiVersion: autoscaling/v1\} -> warnings: \['unknown field.* / \[\]$"
     ),
     "Upstream names its Go types": (r"body\.message: '(invalid object type|.* is registered for )"),
     "Upstream does not say why a JSON patch fails": (
@@ -45,6 +49,15 @@ LATER_VERSIONS = {
     "Other formats than those of strings are checked, and those of names are known": (
         r"type: (integer|number|boolean|string, format: k8s).* -> warnings: .*unrecognized format"
     ),
+    "Managers are dropped if more text follows the key of an item": (
+        r'(?<=[}"]) \{"a":"b"\}.* -> body\.metadata\.managedFields'
+    ),
+    "An object that an update creates is not being deleted": (
+        r"^(put|apply) .*deletionGracePeriodSeconds: 30.* -> body\.metadata\.\S*deletion"
+    ),
+    "A write to the status takes no field of the spec from a manager of another version": (
+        r"^(edit|merge) widgets/a/status\S* \{spec: \{a: .* -> body\.metadata\.(managed|resourceV)"
+    ),
 }
 """Podling follows Kubernetes 1.37 here, also where it acts as the recorded version."""
 
@@ -57,7 +70,7 @@ BEHAVIOR = {
         r"code: 422 .*metadata\.uid.* / 409 "
     ),
     "Checks of the authorizer cost nothing, so that stored policies keep admitting": (
-        r"code: .*(authorizer.*cost limit exceeded|forbidden: .*cost budget).* / 20"
+        r"code: .*((authorizer|composited).*cost limit exceeded|forbidden: .*cost budget).* / 20"
     ),
     "Wrong types in embedded metadata are found by validation": (
         r"code: 400 .*\.metadata: Invalid value.* / 422 "
@@ -91,8 +104,20 @@ BEHAVIOR = {
     "A write that changes nothing is accepted, whatever the schema says about its version": (
         r"^merge .* -> code: 422 .*apiVersion in body should match.* / 200"
     ),
-    "A write to the status takes no field of the spec from a manager of another version": (
-        r"^edit widgets/a/status \{spec: \{a: 9\}\} -> body\.metadata\.(managed|resourceV)"
+    "An empty list in discovery or in a table is the same as none": (
+        r"-> body\.(versions\[\]\.resources: '<absent>'|rows: None) / \[\]$"
+    ),
+    "A definition adds nothing to a built-in group, and is itself stored as v1": (
+        r"^(pick|get) /apis.*apiextensions\.k8s\.io\S* -> body\.(preferredV|versions:|\S+Hash)"
+    ),
+    "The resources of the core group name their API version, as those of other groups do": (
+        r"^get /api/v1 -> body\.apiVersion: '<absent>'"
+    ),
+    "Two ports of a new Service may share a node port, as programs for earlier releases expect": (
+        r"^post .*nodePort: (\d+).*UDP, nodePort: \1.* -> code: 422 .*already allocated.* / 201"
+    ),
+    "Storage capacities keep the columns that earlier releases have shown": (
+        r"^get csistoragecapacities.* -> body\.columnDefinitions"
     ),
     "Webhooks learn the name of each object of a deleted collection": (
         r"^delete .* -> reviews\[\]\.name: '<absent>'"

@@ -8,6 +8,8 @@ A target is a path, or `PLURAL[.VERSION][/NAME[/SUBRESOURCE]][?QUERY]` in the ca
     merge, strategic, json     the other types of patches
     edit                       reads the object, changes it by a merge or JSON patch, and puts it
     watch TARGET COUNT         reads so many events
+    pick TARGET [KEY, ...]     gets a part of a shared document; in a list, a key is a name, 0
+                               or -1, and the last key may be `KEYS`
 
 These verbs set a case up, so only their code and any warning or refusal are compared:
 
@@ -17,7 +19,9 @@ These verbs set a case up, so only their code and any warning or refusal are com
                                or an HTTP `code`
     mutate RESOURCES BODY      registers a webhook, which gives the body's `answer` or `patch`
     validate RESOURCES BODY
-    policy RESOURCES BODY      creates an admission policy with that spec, and its `binding`
+    policy RESOURCES BODY      creates an admission policy with that spec, and its `binding`; it
+                               is a mutating one if it has `mutations`
+    bind POLICY BODY           gives a mutating policy a second binding with that spec
 """
 
 import re
@@ -46,7 +50,7 @@ PATCHES = {
 }
 DEFINITIONS = ("crd", "customresourcedefinitions")
 UNSETTLED = re.compile(rb'"conditions":null|Installing|InstanceDeletionPending')
-CONFIGURATIONS = (*DEFINITIONS, "validating", "mutating")
+CONFIGURATIONS = (*DEFINITIONS, "validating", "mutating", "apiservices")
 ANYTHING = {"x-kubernetes-preserve-unknown-fields": True}
 
 
@@ -79,7 +83,7 @@ class Player:
                 body = yaml.load(text, LOADER)
             response = await self._step(verb, target, headers, body)
             self._answers.append(decode(response))
-            is_setup = verb in ("define", "mutate", "validate", "policy")
+            is_setup = verb in ("define", "mutate", "validate", "policy", "bind")
             shown = None if is_setup and response.status < 300 else self._answers[-1]
             results.append(outcomes.of(response, shown, self._reviews))
             self._reviews.clear()
@@ -105,9 +109,15 @@ class Player:
             return await self._register(verb, target, body or {})
         if verb == "policy":
             return await self._enforce(target, body)
+        if verb == "bind":
+            url = self._server.kinds["mutatingadmissionpolicybindings"].path("")
+            binding = {"metadata": {"name": f"{target}-b"}, "spec": {"policyName": target, **body}}
+            return await self._send("POST", url, binding)
         url, identity = self._locate(target, verb)
         if verb == "watch":
             return await self._watch(url, headers, body)
+        if verb == "pick":
+            return _part(await self._send("GET", url, None, headers), body)
         if verb == "edit":
             readable = url.partition("?")[0].removesuffix("/finalize")
             stored = decode(await self._send("GET", readable))
@@ -220,7 +230,8 @@ class Player:
         policy = admission.policy(self._rule(resources, "CREATE UPDATE"), name=name, **spec)
         policy["spec"]["matchConstraints"] |= constraints
         for url, body in admission.bound(policy, **binding):
-            response = await self._send("POST", url, body)
+            kind = self._server.kinds[url.rpartition("/")[2]]
+            response = await self._send("POST", kind.path(""), body)
             if response.status != 201:
                 break
         return response
@@ -236,6 +247,18 @@ def _request(method, url, body, headers):
         body = b"" if body is None else orjson.dumps(body)
     headers = {"Accept": JSON, "Content-Type": JSON, "User-Agent": "twin", **dict(headers)}
     return HttpRequest(method, path, dict(parse_qsl(query)), headers, body)
+
+
+def _part(response, keys):
+    if response.status != 200:
+        return response
+    value = orjson.loads(response.body)  # Upstream calls some of these documents plain text.
+    for key in keys:
+        if isinstance(value, list):
+            named = {each.get("metadata", each).get("name"): each for each in value}
+            value = named | {0: value[0], -1: value[-1]}
+        value = sorted(value or ()) if key == "KEYS" else (value or {}).get(key)
+    return HttpResponse(200, {"content-type": JSON}, orjson.dumps(value))
 
 
 def _definition(group, body):

@@ -20,6 +20,10 @@ from tests.twin.upstream import notation, outcomes
 from tests.twin.upstream.player import Player
 
 CONCURRENCY = 40
+MUTATING_POLICIES = (
+    "--feature-gates=MutatingAdmissionPolicy=true",
+    "--runtime-config=admissionregistration.k8s.io/v1beta1=true",
+)
 
 
 class RealServer:
@@ -49,7 +53,10 @@ async def record(server, hooks, topic, slots):
 
 async def main(topics):
     slots = asyncio.Semaphore(CONCURRENCY)
-    with sides.real_cluster(controllers=False) as path, tempfile.TemporaryDirectory() as folder:
+    with (
+        sides.real_cluster(False, *MUTATING_POLICIES) as path,
+        tempfile.TemporaryDirectory() as folder,
+    ):
         transport = kubeconfig.transport(kubeconfig.load(path), settings=sides.PATIENT)
         try:
             server = RealServer(transport, (await sides.Side.of(transport)).kinds)

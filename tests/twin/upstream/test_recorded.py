@@ -51,12 +51,15 @@ class LimitedStorage(MemoryStorage):
 class OwnServer:
     poll_seconds = 0
 
-    def __init__(self, needs_roles):
+    def __init__(self, steps):
         self._now = 1_800_000_000.0
+        needs_roles = any("Impersonate-User" in step for step in steps)
         server = MemoryApiServer if needs_roles else LeanApiServer
-        self.api = server(
-            lambda: self._now, random_uuid, LIKE_THE_REAL_ONE, storage=LimitedStorage()
-        )
+        config = LIKE_THE_REAL_ONE
+        if any("mutations:" in step for step in steps):
+            # The recorded version has these policies as a beta, which Podling does not serve.
+            config = replace(config, kubernetes=Version(36))
+        self.api = server(lambda: self._now, random_uuid, config, storage=LimitedStorage())
         self.transport = InProcessTransport(self._handle, ADMIN)
         self.kinds = {"events": EVENT}
         for resource in self.api.core.catalogue:
@@ -79,7 +82,7 @@ class OwnServer:
 @pytest.mark.parametrize(("topic", "cases"), TITLES)
 async def test_the_answers_are_those_of_kubernetes(topic, cases, tmp_path_factory):
     steps = [step for case in cases for step in case.steps]
-    server = OwnServer(needs_roles=any("Impersonate-User" in step for step in steps))
+    server = OwnServer(steps)
     has_webhooks = any(re.match("mutate|validate|define .*convert:", step) for step in steps)
     webhooks = running_hooks(tmp_path_factory.mktemp("hooks")) if has_webhooks else nullcontext()
     report = []
