@@ -14,6 +14,7 @@ from podling.controlplane.apiserver.allocators.service_addresses import (
 )
 from podling.controlplane.apiserver.storage import interface as storage
 from podling.controlplane.apiserver.storage.compactor import KEY, Compactor
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube.kinds import SERVICE
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.allocators.services import SERVICES, claimed, service
@@ -67,6 +68,19 @@ async def test_a_service_that_is_refused_takes_no_address(api: Api) -> None:
     assert (await api.post(SERVICES, service("bad", ports=[{"port": 0}]))).status == 422
     assert (await api.post(f"{SERVICES}?dryRun=All", service("dry"))).status == 201
     assert await claimed(api) == before
+
+
+@pytest.mark.parametrize(("error", "kept"), [(storage.NoSpace, 0), (storage.OutcomeUnknown, 1)])
+async def test_a_failed_write_frees_its_address_only_if_the_service_cannot_exist(error, kept):
+    class Refusing(MemoryStorage):
+        async def put_all(self, puts, guard=None):
+            if any(put.key.endswith(b"/default/refused") for put in puts):
+                raise error("refused")
+            return await super().put_all(puts, guard)
+
+    async with running_api(storage=Refusing()) as api:
+        assert (await api.post(SERVICES, service("refused"))).status >= 500
+        assert len(await claimed(api)) == kept
 
 
 async def test_creating_an_existing_service_again_leaves_its_claim(api: Api) -> None:

@@ -199,6 +199,19 @@ async def test_the_past_is_listed_exactly(api: Api) -> None:
     assert (expired.status, expired.json["reason"]) == (410, "Expired")
 
 
+async def test_a_server_that_started_after_the_first_page_serves_the_rest_of_a_selection():
+    storage = MemoryStorage()
+    url = f"{CONFIG_MAPS}?labelSelector=n+in+(0,2,4)&limit=1"
+    async with running_api(storage=storage) as first:
+        await fill(first, 5)
+        pages = [(await first.get(url)).json]
+        await first.delete(f"{CONFIG_MAPS}/c2")
+    async with running_api(storage=storage) as second:
+        while token := pages[-1]["metadata"].get("continue"):
+            pages.append((await second.get(f"{url}&continue={token}")).json)
+    assert [names(page) for page in pages] == [["c0"], ["c2"], ["c4"]]
+
+
 async def test_a_revision_that_has_not_happened_is_too_large() -> None:
     async with running_api(config=replace(CONFIG, catch_up_seconds=0.05)) as api:
         for url in (

@@ -101,6 +101,15 @@ async def test_rules_exclusions_and_conditions_narrow_a_policy(api: Api) -> None
     assert [bool(await denial(api, config_map(name))) for name in "abcd"] == [1, 0, 0, 0]
 
 
+async def test_a_binding_can_admit_everything_until_its_parameter_exists(api):
+    body = policy(NEW_PODS, paramKind=CONFIG_MAP, validations=checks("false"))
+    await enforce(api, body, paramRef={"name": "param", "parameterNotFoundAction": "Allow"})
+    assert not await denial(api, pod("before"), PODS)
+    await api.create(CONFIG_MAPS, config_map("param"))
+    await api.reached()
+    assert await denial(api, pod("after"), PODS)
+
+
 async def test_every_selected_parameter_must_allow_the_request(api: Api) -> None:
     body = policy(
         NEW_PODS, paramKind=CONFIG_MAP, validations=checks("object.metadata.name != params.data.no")
