@@ -10,6 +10,7 @@ from podling.cluster.state.cluster_file import MachineEntry
 from podling.kube import kinds
 from podling.kube.objects import own_volumes, timestamps
 from podling.launcher import missing_volumes, stuck_objects
+from tests.manifests import pod
 from tests.podling.cluster.state.sample import CLUSTER
 
 NOW = 1_800_000_000.0
@@ -134,3 +135,57 @@ def test_a_volume_on_this_disk_is_named_if_its_node_is_gone(tmp_path, node, sett
     found = [problem.endswith(remedy) for problem in missing_volumes.stranded(*given)]
     assert found == ([True] if remedy else [])
     assert not any(missing_volumes.elsewhere(*given))
+
+
+def webhook(name, service, **fields):
+    rule = {
+        "operations": ["CREATE"],
+        "apiGroups": [""],
+        "apiVersions": ["*"],
+        "resources": ["pods"],
+    }
+    reference = {"service": {"namespace": "default", "name": service}}
+    return {"name": name, "clientConfig": reference, "rules": [rule], **fields}
+
+
+def test_the_webhooks_that_nothing_can_serve_are_named_and_no_others(served):
+    elsewhere = {"namespaceSelector": {"matchLabels": {"other": "namespace"}}}
+    hooks = [
+        webhook("gone.example", "gone"),
+        webhook("starved.example", "starved"),
+        webhook("optional.example", "gone", failurePolicy="Ignore"),
+        webhook("idle.example", "gone", rules=[]),
+        webhook("served.example", "served"),
+        webhook("excluding.example", "starved", **elsewhere),
+        webhook("outside.example", "", clientConfig={"url": "https://hook.example"}),
+    ]
+    served.api.add(kinds.VALIDATING_WEBHOOK_CONFIGURATION, named("guard", "", webhooks=hooks))
+    for name in ("starved", "served"):
+        served.api.add(kinds.SERVICE, named(name, "default", spec={"selector": {"app": name}}))
+    for name, app, fields in (
+        ("running", "served", {"phase": "Running"}),
+        ("failed", "starved", {"phase": "Failed"}),
+        ("leaving", "starved", {"phase": "Running", "deleting": True}),
+    ):
+        served.api.add(kinds.POD, pod(name, namespace="default", labels={"app": app}, **fields))
+    served.api.add(kinds.CLUSTER_ROLE, named("system:kube-scheduler", ""))
+    starved, gone, role = stuck_objects.problems(served.layout, served.cluster, NOW)
+    assert starved.startswith('webhook "starved.example" blocks the pods of its own Service')
+    assert '"gone.example" refuses every request' in gone and "Service default/gone" in gone
+    assert gone.endswith("delete validatingwebhookconfiguration guard")
+    assert "ClusterRoleBinding system:kube-scheduler is missing" in role
+
+
+def test_many_problems_are_counted_and_what_cannot_be_checked_is_one_too(served):
+    served.change(in_memory=True)
+    lost = [named(f"lost-{n}", spec={}, status={"phase": "Lost"}) for n in range(23)]
+    served.front.answers |= {
+        f"GET {kinds.INGRESS.path()}": (500, b"broken"),
+        f"GET {kinds.PERSISTENT_VOLUME_CLAIM.path()}": (200, {"items": lost}),
+    }
+    unchecked, *claims, rest = stuck_objects.problems(served.layout, served.cluster, NOW)
+    assert unchecked.startswith("the Ingresses could not be checked") and "broken" in unchecked
+    assert len(claims) == 20 and " 3 more " in rest
+    served.front.close()
+    (only,) = stuck_objects.problems(served.layout, served.cluster, NOW)
+    assert "does not answer" in only

@@ -35,3 +35,16 @@ def test_a_schedule_knows_its_command() -> None:
 
 def test_a_schedule_without_a_passphrase_has_only_the_keys_of_earlier_releases():
     assert "passphrase" not in Schedule(60, 2, "/backups", "a").encode()
+
+
+def test_only_the_oldest_backups_of_this_schedule_are_pruned(tmp_path: Path) -> None:
+    plain = Schedule(90, 2, str(tmp_path), "vm1")
+    encrypted = Schedule(90, 2, str(tmp_path), "vm1", passphrase_file="/my secret")
+    own = [plain.next_file(0), encrypted.next_file(60), plain.next_file(86400)]
+    others = [tmp_path / name for name in ("vm1-2-19700101T000000Z.tar.gz", "vm1-old.tar.gz")]
+    for path in (*own, *others):
+        path.touch()
+    plain.prune()
+    assert set(tmp_path.iterdir()) == {*own[1:], *others}
+    assert own[1].name == "vm1-19700101T000100Z.tar.gz.enc"
+    assert encrypted.command().endswith("--every 90s --keep 2 --passphrase-file '/my secret'")

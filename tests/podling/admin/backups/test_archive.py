@@ -1,0 +1,177 @@
+"""A restore brings back all that a backup saved, and neither destroys what is there."""
+
+import io
+import os
+import tarfile
+from dataclasses import replace
+
+import pytest
+
+from podling.admin.backups import archive, passphrases, schedule
+from podling.admin.backups.archive import BackupError
+from podling.admin.backups.schedule import Schedule
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.errors import LauncherError
+from podling.cluster.identity import secret_keys
+from podling.cluster.layout import RESTORING, Layout
+from podling.cluster.state import cluster_file
+from podling.launcher.forking import process_lock, running_code
+from tests.podling.admin.backups import stores
+
+DAILY = Schedule(86400, 7, "/backups", "a")
+TOKENS = "secret,alice,1\n"
+
+
+@pytest.fixture
+def backup(tmp_path):
+    return tmp_path / "backup.tar.gz"
+
+
+@pytest.fixture
+def target(tmp_path):
+    layout = Layout.at(tmp_path / "restored")
+    layout.create()
+    return layout
+
+
+def restore(layout, backup, *, new_keys=False, relocate=False, passphrase=b"", **given):
+    spec = ClusterSpec(user_ids="single", **given)
+    options = {"new_keys": new_keys, "relocate": relocate, "passphrase": passphrase}
+    return archive.restore(layout, backup, spec, set(given), **options)
+
+
+def members(backup):
+    with tarfile.open(backup) as packed:
+        return {each.name: packed.extractfile(each).read() for each in packed}
+
+
+def repack(backup, content):
+    with tarfile.open(backup, "w:gz") as packed:
+        for name, data in content.items():
+            member = tarfile.TarInfo(name)
+            member.size = len(data)
+            packed.addfile(member, io.BytesIO(data))
+
+
+def test_objects_keys_and_settings_come_back_under_a_new_identity(stopped, backup, target):
+    source = stopped.layout
+    stopped.change(static_tokens=TOKENS)
+    secret_keys.save(source, secret_keys.first_file())
+    source.images.write_text("version: 3\nimages: {}\n")
+    schedule.save(source, DAILY)
+    archive.save(source, backup, print)
+    assert not backup.stat().st_mode & 0o077, "it has all secrets"
+    assert restore(target, backup) == DAILY
+    assert not target.backup_schedule.exists(), "the schedule's directory may be gone"
+    for name in ("pki/ca.crt", "pki/ca.key", "pki/sa.key", "pki/encryption.yaml", "images.yaml"):
+        assert (target.root / name).read_bytes() == (source.root / name).read_bytes(), name
+    revision, objects = stores.read(target)
+    assert objects == stores.OBJECTS
+    assert revision > stores.read(source)[0] + 10**6, "clients may have seen later revisions"
+    old, new = stopped.cluster, cluster_file.load(target.cluster_file)
+    assert (new.api_url, new.network, new.static_tokens) == (old.api_url, old.network, TOKENS)
+    assert len(new.replicas) == len(new.nodes) == 1
+    assert new.cluster_id != old.cluster_id and not new.established
+    assert not (target.root / RESTORING).exists()
+
+
+def test_new_keys_leave_out_every_credential_but_not_the_keys_of_secrets(stopped, backup, target):
+    stopped.change(static_tokens=TOKENS)
+    secret_keys.save(stopped.layout, secret_keys.first_file())
+    archive.save(stopped.layout, backup, print, DAILY)
+    given = {"service_account_algorithm": "RS256", "replicas": 3}
+    assert restore(target, backup, new_keys=True, **given) == DAILY
+    assert {each.stem for each in target.pki.iterdir()} == {"encryption"}
+    new = cluster_file.load(target.cluster_file)
+    assert (new.static_tokens, new.service_account_algorithm) == ("", "RS256")
+    assert len({each.member_id for each in new.replicas}) == 3
+    assert stores.read(target, "replica-3")[1] == stores.OBJECTS
+
+
+def test_a_restore_can_be_repeated_only_until_its_cluster_has_run(stopped, backup, target):
+    archive.save(stopped.layout, backup, print)
+    (target.root / RESTORING).touch()
+    (target.data("replica-2") / "half").mkdir(parents=True)
+    assert restore(target, backup) is None
+    assert not target.data("replica-2").exists() and not target.encryption.exists()
+    first = cluster_file.load(target.cluster_file)
+    restore(target, backup)
+    assert cluster_file.load(target.cluster_file) == first
+    with pytest.raises(BackupError, match="there is a cluster in"):
+        restore(target, backup, new_keys=True)
+    cluster_file.save(replace(first, established=True), target.cluster_file)
+    (target.root / RESTORING).touch()
+    with pytest.raises(BackupError, match="there is a cluster in"):
+        restore(target, backup)
+    (target.root / RESTORING).unlink()
+    target.cluster_file.unlink()
+    with pytest.raises(BackupError, match="there is a cluster in"):
+        restore(target, backup)
+    assert stores.read(target)[1] == stores.OBJECTS
+
+
+def test_a_taken_address_is_left_only_on_request(stopped, backup, target):
+    archive.save(stopped.layout, backup, print)
+    stopped.front.open()
+    with pytest.raises(LauncherError, match="add --relocate"):
+        restore(target, backup)
+    restore(target, backup, relocate=True)
+    prefix = cluster_file.load(target.cluster_file).network.removesuffix(".0.0/16")
+    assert prefix != "127.1"
+    assert stores.read(target)[1][stores.SERVICE]["spec"]["clusterIP"] == f"{prefix}.0.20"
+
+
+def test_a_file_that_is_no_whole_backup_is_refused_before_a_cluster_exists(stopped, backup, target):
+    def refused(reason, **options):
+        with pytest.raises(LauncherError, match=reason):
+            restore(target, backup, **options)
+        assert not target.cluster_file.exists() and not target.has_data()
+
+    archive.save(stopped.layout, backup, print)
+    content = members(backup)
+    assert content["version"] == b"2\n", "a reader of format 1 would lose all Secrets"
+    refused("encrypts Secrets as the backup did", encrypt_secrets=False)
+    backup.write_bytes(backup.read_bytes()[:-4])
+    refused("is damaged, or not from")
+    backup.write_bytes(passphrases.NAME + b"2\n")
+    refused("is encrypted: add --passphrase-file")
+    refused("from a later version", passphrase=b"sesame")
+    for version in (b"3", b"next"):
+        repack(backup, content | {"version": version})
+        refused(f"has format {version.decode()}, and this version")
+    repack(backup, {name: data for name, data in content.items() if name != "pki/sa.key"})
+    refused("it has no pki/sa.key")
+    repack(backup, content | {"snapshot": content["snapshot"][:-1]})
+    refused("the backup cannot be restored")
+
+
+def test_a_backup_of_format_1_is_read_and_no_foreign_member_is_written(stopped, backup, target):
+    archive.save(stopped.layout, backup, print)
+    content = members(backup) | {"../stray": b"", "backups.json": b"{"}
+    del content["version"]
+    repack(backup, content)
+    assert restore(target, backup) is None
+    assert target.cluster_file.exists() and not list(target.root.rglob("stray"))
+
+
+def test_a_backup_that_would_be_useless_does_not_replace_the_last_one(served, backup):
+    def refused(reason):
+        with pytest.raises(LauncherError, match=reason):
+            archive.save(layout, backup, print)
+        assert backup.read_bytes() == b"the last one"
+
+    layout = served.layout
+    backup.write_bytes(b"the last one")
+    refused("cannot read the store")
+    with os.fdopen(process_lock.hold(layout.lock("replica-1"))):
+        refused("still runs an older version")
+    with os.fdopen(process_lock.hold(layout.lock("replica-1-store"))):
+        running_code.record(layout, "replica-1-store", os.getpid())
+        refused("there is no quorum")
+    layout.encryption_marker.touch()
+    refused("Secrets cannot be decrypted without it")
+    served.change(in_memory=True)
+    refused("has no store to back up")
+    served.join()
+    served.change(replicas=())
+    refused("only a node; run that on one with a replica: a, b")
