@@ -201,3 +201,47 @@ def test_advice_names_kinds_flags_and_the_right_cluster():
     assert advice.reworded(given, Path("/k/b")) == (
         "use another --name, or: podling --dir /k/b backup FILE; see `podling --dir /k/b logs a`"
     )
+
+
+def patched(kind, text):
+    return read(nodes=[{}, {"role": "worker"}], kubeadmConfigPatches=[f"kind: {kind}\n{text}"])
+
+
+def test_the_api_is_never_published_at_all_addresses():
+    plan = read(networking={"apiServerAddress": "0.0.0.0", "apiServerPort": -1})
+    assert [(each.address, each.port) for each in plan.ports] == [("127.0.0.1", 0)]
+    assert "instead of 0.0.0.0" in plan.warnings[0]
+    plan = read(networking={"apiServerAddress": "192.0.2.1", "kubeProxyMode": "ipvs"})
+    assert (plan.ports[0].address, plan.settings["tls_san"]) == ("192.0.2.1", "192.0.2.1")
+    assert plan.tuning == ["networking.kubeProxyMode"]
+
+
+@pytest.mark.parametrize(
+    ("fields", "named"),
+    [
+        ({"networking": {"ipFamily": "dual"}}, "ipFamily: dual"),
+        ({"networking": {"kubeProxyMode": "none"}}, "kubeProxyMode: none"),
+        ({"networking": {"dnsSearch": ["a"]}}, "dnsSearch"),
+        ({"nodes": [{"extraPortMappings": [{"protocol": "sctp"}]}]}, "protocol SCTP"),
+        ({"nodes": [{"image": "kindest/node:latest"}]}, "it needs a tag"),
+        ({"containerdConfigPatchesJSON6902": ["a"]}, "write them as"),
+    ],
+)
+def test_what_no_node_here_can_do_is_refused_by_its_name(fields, named):
+    with pytest.raises(LauncherError, match=named):
+        read(**fields)
+
+
+def test_the_kubelets_settings_are_taken_from_its_file_or_its_flags():
+    plan = patched("KubeletConfiguration", "maxPods: 1001\nallowedUnsafeSysctls: [a.b, c.d]")
+    assert (plan.settings["max_pods"], plan.settings["allowed_unsafe_sysctls"]) == (1000, "a.b,c.d")
+    assert "at most 1000 pods" in plan.warnings[0]
+    arguments = (
+        "{max-pods: '1', allowed-unsafe-sysctls: a.b, register-with-taints: 'a=b:NoExecute'}"
+    )
+    plan = patched("JoinConfiguration", f"nodeRegistration: {{kubeletExtraArgs: {arguments}}}")
+    assert (plan.settings["max_pods"], plan.settings["allowed_unsafe_sysctls"]) == (1, "a.b")
+    assert plan.nodes[1].taints == [{"key": "a", "value": "b", "effect": "NoExecute"}]
+    assert patched("InitConfiguration", "nodeRegistration: {taints: []}").first.taints == []
+    with pytest.raises(LauncherError, match="maxPods must be at least 1"):
+        patched("KubeletConfiguration", "maxPods: 0")
