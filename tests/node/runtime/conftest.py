@@ -17,8 +17,22 @@ def folder() -> Iterator[Path]:
         yield Path(path)
 
 
+@pytest.fixture(scope="package")
+def shared_shim() -> Iterator[ShimProcess]:
+    with tempfile.TemporaryDirectory(prefix="pr-") as path:
+        launched = ShimProcess(Path(path))
+        assert launched.start("no-cgroups"), launched.errors()
+        yield launched
+        launched.close()
+
+
 @pytest.fixture
-def shim(folder: Path) -> Iterator[ShimProcess]:
+def shim(request: pytest.FixtureRequest, folder: Path) -> Iterator[ShimProcess]:
+    if "shared_shim" in request.fixturenames:
+        shared = request.getfixturevalue("shared_shim")
+        yield shared
+        shared.clear()
+        return
     launched = ShimProcess(folder)
     assert launched.start(), launched.errors()
     yield launched

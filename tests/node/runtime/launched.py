@@ -3,18 +3,25 @@
 import os
 import random
 import signal
+import socket
 import subprocess
 import sys
 from pathlib import Path
+from typing import Any
+
+import pytest
 
 from podling.aiokit.tasks import TaskSet
 from podling.node.runtime.cri.shim_client import ShimClient
-from podling.node.runtime.shim import process_table
+from podling.node.runtime.shim import process_table, protocol
 from podling.node.runtime.shim.leftovers import kill_leftovers
 from podling.node.runtime.shim.protocol import ProcessRecord, ProcessSpec
 from tests.waiting import until
 
 PATH = "/usr/local/bin:/usr/bin:/bin"
+
+shares_shim = pytest.mark.usefixtures("shared_shim")
+"""Saves a test the start of a shim, which is most of its time. It must leave the shim running."""
 
 MAIN = """
 import ctypes, logging, os, sys
@@ -75,6 +82,25 @@ class ShimProcess:
         code = self.process.returncode
         self.process = None
         return code
+
+    def clear(self) -> None:
+        """End and forget all processes and sandboxes, so that the next test finds none."""
+        with socket.socket(socket.AF_UNIX) as connection, connection.makefile("rb") as answers:
+            connection.connect(str(self.socket))
+
+            def call(do: str, **values: object) -> dict[str, Any]:
+                connection.sendall(protocol.encode({"call": 1, "do": do, **values}))
+                while True:
+                    size = protocol.body_size(answers.read(protocol.HEADER_SIZE))
+                    if "call" in (message := protocol.decode(answers.read(size))):
+                        return message.get("result", {})
+
+            found = call("watch")
+            for process in found["processes"]:
+                call("stop", id=process["id"], signal=signal.SIGKILL, grace=0)
+                call("forget", id=process["id"])
+            for sandbox in found["sandboxes"]:
+                call("delete_sandbox", id=sandbox)
 
     def close(self) -> None:
         if self.process is not None:

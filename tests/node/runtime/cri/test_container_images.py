@@ -13,6 +13,7 @@ from tests import abilities
 from tests.node.images.made_images import MadeImage, image, index, layer, programs
 from tests.node.images.registry import TestRegistry, serving
 from tests.node.runtime.cri.image_calls import found, pull
+from tests.node.runtime.launched import shares_shim
 from tests.node.runtime.served import Node
 from tests.waiting import until
 
@@ -39,7 +40,7 @@ def shop() -> MadeImage:
     )
 
 
-@pytest.mark.ci
+@shares_shim
 async def test_a_container_runs_what_its_image_says(
     node: Node, registry: TestRegistry, shop: MadeImage
 ) -> None:
@@ -79,14 +80,14 @@ async def test_a_container_keeps_its_image_and_nothing_is_left_of_it(
     assert (await node.status(running)).exit_code == 7
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_an_image_that_is_not_there_is_an_error(node: Node, registry: TestRegistry) -> None:
     with pytest.raises(grpc.aio.AioRpcError, match=r"not found.*podling image map") as caught:
         await pull(node, f"{registry.address}/gone:1")
     assert caught.value.code() is grpc.StatusCode.NOT_FOUND
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_without_a_registry_a_command_runs_on_the_node(node: Node) -> None:
     await pull(node, "127.0.0.1:1/earlier:1")
     name = "127.0.0.1:1/shop:1"
@@ -102,7 +103,7 @@ async def test_without_a_registry_a_command_runs_on_the_node(node: Node) -> None
         await node.run(name="other", image=spec)
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_the_digest_of_an_index_names_an_image_and_moves_no_tag(
     node: Node, registry: TestRegistry, shop: MadeImage
 ) -> None:
@@ -113,7 +114,7 @@ async def test_the_digest_of_an_index_names_an_image_and_moves_no_tag(
     assert await found(node, name) is None
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_no_container_is_created_that_could_not_be_stopped(
     node: Node, registry: TestRegistry
 ) -> None:
@@ -158,7 +159,7 @@ async def test_a_directory_in_a_volume_of_the_image_can_be_renamed(
     assert (after, content) == (before, "seed")
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_a_command_never_runs_on_the_node_once_the_manifest_was_found(
     node: Node, shop: MadeImage
 ) -> None:
@@ -175,7 +176,7 @@ async def test_a_command_never_runs_on_the_node_once_the_manifest_was_found(
         await node.run("sh", "-c", "echo here", image=cri.ImageSpec(image=name))
 
 
-@pytest.mark.ci
+@shares_shim
 @pytest.mark.parametrize("has_holder", [True, False])
 async def test_a_replaced_image_goes_after_its_last_container(
     node: Node, registry: TestRegistry, has_holder: bool

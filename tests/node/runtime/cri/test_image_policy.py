@@ -10,6 +10,7 @@ from tests.node.images.made_images import image, layer
 from tests.node.images.registry import serving
 from tests.node.images.signing import Key, settings
 from tests.node.runtime.cri.image_calls import found, pull
+from tests.node.runtime.launched import shares_shim
 from tests.node.runtime.served import Node
 
 pytestmark = pytest.mark.also_as_root
@@ -19,7 +20,7 @@ ANN, BOB = (cri.AuthConfig(username=name, password="secret") for name in ("ann",
 Refusal = grpc.aio.AioRpcError
 
 
-@pytest.mark.ci
+@shares_shim
 async def test_a_policy_holds_at_the_level_that_cannot_run_images(node: Node) -> None:
     signed = {"images": "127.0.0.1:1", "keys": [Key().pem]}
     local = {"images": "docker.io/library/python", "local": True}
@@ -35,7 +36,7 @@ async def test_a_policy_holds_at_the_level_that_cannot_run_images(node: Node) ->
     assert await node.create(sandbox, "true", image=cri.ImageSpec(image="python"))
 
 
-@pytest.mark.ci
+@shares_shim
 @abilities.needs(abilities.CONTAINERS)
 async def test_programs_of_the_node_are_no_way_around_a_policy(node: Node) -> None:
     async with serving() as registry:
@@ -59,7 +60,7 @@ async def test_programs_of_the_node_are_no_way_around_a_policy(node: Node) -> No
     assert await node.create(sandbox, "true", image=cri.ImageSpec(image="python"))
 
 
-@pytest.mark.ci
+@shares_shim
 @abilities.needs(abilities.CONTAINERS)
 async def test_an_unreachable_registry_opens_a_private_image_to_nobody_else(node: Node) -> None:
     async with serving() as registry:

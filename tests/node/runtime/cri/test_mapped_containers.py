@@ -8,6 +8,7 @@ import pytest
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.mapped_images import MappedImage
 from tests import abilities
+from tests.node.runtime.launched import shares_shim
 from tests.node.runtime.served import Node
 
 pytestmark = [pytest.mark.also_as_root, abilities.needs(abilities.OTHER_USERS)]
@@ -25,7 +26,7 @@ async def output(node: Node, container: str, *command: str) -> str:
     return (result.stdout + result.stderr).decode()
 
 
-@pytest.mark.ci
+@shares_shim
 async def test_the_user_of_the_image_applies_unless_the_container_has_one(node: Node) -> None:
     await restart(node, MappedImage(["sleep", "60"], "65532:77"))
     status = await node.images.ImageStatus(cri.ImageStatusRequest(image=SPEC))
@@ -36,7 +37,7 @@ async def test_the_user_of_the_image_applies_unless_the_container_has_one(node: 
     assert await output(node, await node.run(name="b", image=SPEC, linux=linux), *script) == "5:0\n"
 
 
-@pytest.mark.ci_root
+@shares_shim
 @pytest.mark.parametrize("level", ["", "process"])
 async def test_a_path_stands_for_its_program_in_the_command_and_in_exec(node: Node, level) -> None:
     paths = {"/manager": [shutil.which("sleep")], "/bin2/say": ["echo", "$(WHO)"], "ask": ["echo"]}
@@ -50,7 +51,7 @@ async def test_a_path_stands_for_its_program_in_the_command_and_in_exec(node: No
     assert await output(node, container, "ask", "/manager") == "/manager\n"
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_scripts_find_the_paths_even_of_a_program_out_of_reach(node: Node, tmp_path) -> None:
     tmp_path.chmod(0o700)
     built = shutil.copy(shutil.which("echo"), tmp_path / "built")
@@ -60,7 +61,7 @@ async def test_scripts_find_the_paths_even_of_a_program_out_of_reach(node: Node,
     assert await output(node, container, "sh", "-c", "/opt/echo hi; /say c") == "hi\na  b c\n"
 
 
-@pytest.mark.ci
+@shares_shim
 @pytest.mark.parametrize("level", ["", "process"])
 async def test_a_variable_leads_to_its_volume_at_every_level(node: Node, tmp_path, level) -> None:
     await restart(node, MappedImage(["sleep", "60"]))

@@ -15,7 +15,7 @@ import pytest
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.shim.process_files import StateError
 from tests import abilities
-from tests.node.runtime.launched import ShimProcess, alive
+from tests.node.runtime.launched import ShimProcess, alive, shares_shim
 from tests.node.runtime.served import Node
 from tests.waiting import becomes, until
 
@@ -36,7 +36,7 @@ async def process_id(node: Node, container: str) -> int:
     return int(json.loads(response.info["info"])["pid"])
 
 
-@pytest.mark.ci
+@shares_shim
 async def test_it_says_who_it_is_and_what_it_can_do(node: Node) -> None:
     version = await node.cri.Version(cri.VersionRequest())
     assert (version.version, version.runtime_name, version.runtime_api_version) == (
@@ -50,7 +50,7 @@ async def test_it_says_who_it_is_and_what_it_can_do(node: Node) -> None:
     assert json.loads(status.info["capabilities"])["mount_namespace"] in ("root", "user", "none")
 
 
-@pytest.mark.ci
+@shares_shim
 async def test_statuses_and_lists_repeat_what_the_kubelet_has_asked_for(node: Node) -> None:
     """After a restart, the kubelet knows its containers only by these fields."""
     marks = {"labels": {"a": "b"}, "annotations": {"c": "d"}}
@@ -73,7 +73,7 @@ async def test_statuses_and_lists_repeat_what_the_kubelet_has_asked_for(node: No
             assert getattr(brief, field) == getattr(full, field), field
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_a_container_runs_from_creation_to_removal(node: Node) -> None:
     sandbox = await node.sandbox(labels={"app": "web"})
     container = await node.create(
@@ -105,7 +105,7 @@ async def test_a_container_runs_from_creation_to_removal(node: Node) -> None:
     )
 
 
-@pytest.mark.ci_root
+@shares_shim
 @pytest.mark.parametrize(
     ("command", "code", "reason"),
     [
@@ -121,7 +121,7 @@ async def test_ends_have_reasons(
     assert (ended.exit_code, ended.reason, ended.message) == (code, reason, "")
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_a_command_that_cannot_run_fails_the_start_and_says_so_later_too(node: Node) -> None:
     container = await node.create(await node.sandbox(), "no-such-program")
     text = 'exec: "no-such-program": executable file not found in \\$PATH'
@@ -135,7 +135,7 @@ async def test_a_command_that_cannot_run_fails_the_start_and_says_so_later_too(n
     )
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_images_are_commands(node: Node) -> None:
     sandbox = await node.sandbox()
     mapped = await node.create(sandbox, image=cri.ImageSpec(image="shop/web:7"))
@@ -161,7 +161,7 @@ async def test_images_are_commands(node: Node) -> None:
     )
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_stopping_is_graceful_then_not_and_may_be_repeated(node: Node) -> None:
     polite = await node.run(
         "sh", "-c", "trap 'exit 9' TERM; echo set; while :; do sleep 0.01; done"
@@ -177,7 +177,7 @@ async def test_stopping_is_graceful_then_not_and_may_be_repeated(node: Node) -> 
     await node.cri.StopContainer(cri.StopContainerRequest(container_id="unknown"))
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_removing_a_sandbox_ends_and_removes_what_runs_in_it(node: Node) -> None:
     container = await node.run("sleep", "60")
     pid = await process_id(node, container)
@@ -189,7 +189,7 @@ async def test_removing_a_sandbox_ends_and_removes_what_runs_in_it(node: Node) -
     await node.cri.RemovePodSandbox(cri.RemovePodSandboxRequest(pod_sandbox_id=sandbox))
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_sandboxes_have_addresses_of_the_range(node: Node) -> None:
     first, second = await node.sandbox("a"), await node.sandbox("b")
 
@@ -208,7 +208,7 @@ async def test_sandboxes_have_addresses_of_the_range(node: Node) -> None:
     )
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_lists_are_filtered(node: Node) -> None:
     one = await node.sandbox("a", labels={"app": "x"})
     two = await node.sandbox("b", labels={"app": "y"})
@@ -227,7 +227,7 @@ async def test_lists_are_filtered(node: Node) -> None:
     assert [item.id for item in (await node.cri.ListPodSandbox(request)).items] == [one]
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_what_exists_is_not_made_twice(node: Node) -> None:
     sandbox = await node.sandbox()
     await refused(node.sandbox(), grpc.StatusCode.ALREADY_EXISTS, f"exists as {sandbox}")
@@ -273,7 +273,7 @@ async def test_usage_is_counted(node: Node) -> None:
     assert listed.stats[0].linux.process.process_count.value >= 1
 
 
-@pytest.mark.ci
+@shares_shim
 async def test_threads_and_both_kinds_of_cpu_time_are_measured_with_or_without_cgroups(node):
     await node.run("sh", "-c", "while :; do : </dev/null; done")
 
@@ -288,7 +288,7 @@ async def test_threads_and_both_kinds_of_cpu_time_are_measured_with_or_without_c
     await until(measured, "threads, user time and system time")
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_pods_see_their_own_names(node: Node) -> None:
     abilities.require(abilities.PRIVATE_MOUNTS)
     dns = cri.DNSConfig(
@@ -330,7 +330,7 @@ echo thrown > /dev/null; test -c /dev/null && test -c /dev/pts/ptmx && test -k /
     assert node.folder.name not in os.listdir("/dev")
 
 
-@pytest.mark.ci
+@shares_shim
 async def test_the_server_restarts_without_touching_a_container(node: Node) -> None:
     before = await node.run("sh", "-c", "exit 6", name="before")
     await node.ended(before)
@@ -423,7 +423,7 @@ async def test_a_damaged_record_is_named(node: Node, name: str) -> None:
     assert alive(pid["process"]["pid"])
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_records_with_secrets_are_for_this_user_only(node: Node) -> None:
     await node.run("sleep", "60", envs=[cri.KeyValue(key="PASSWORD", value=b"hush")])
     for path in (node.folder / "cri.sock", *(node.folder / "runtime").rglob("*.json")):
@@ -455,7 +455,7 @@ async def test_containers_run_as_the_user_that_is_asked_for(node: Node) -> None:
     await until(lambda: not alive(pid), "the end of another user's process")
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_a_socket_left_by_a_killed_server_is_no_hindrance(node: Node) -> None:
     await node.stop()
     left = socket.socket(socket.AF_UNIX)
@@ -473,7 +473,7 @@ async def test_the_shim_stops_with_its_containers(node: Node, shim: ShimProcess)
     assert (await node.ended(container)).exit_code == 143
 
 
-@pytest.mark.ci
+@shares_shim
 async def test_an_id_may_be_abbreviated_as_crictl_prints_it(node: Node) -> None:
     container = await node.create(await node.sandbox(), "true")
     assert (await node.status(container[:13])).id == container

@@ -16,12 +16,10 @@ from tests import abilities
 from tests.node.images.made_images import image, layer
 from tests.node.images.registry import serving
 from tests.node.runtime.cri.image_calls import found, pull
+from tests.node.runtime.launched import shares_shim
 from tests.node.runtime.served import Node
 
-pytestmark = [
-    pytest.mark.ci_root,
-    abilities.needs(abilities.CONTAINERS),
-]
+pytestmark = [shares_shim, abilities.needs(abilities.CONTAINERS)]
 MADE = image([layer({})])
 
 

@@ -5,11 +5,12 @@ import os
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
+from tests.node.runtime.launched import shares_shim
 from tests.node.runtime.served import Node
 from tests.waiting import until
 
 
-@pytest.mark.ci
+@shares_shim
 @pytest.mark.parametrize("level", ["", "process"])
 async def test_its_files_go_at_the_stop_or_else_at_the_next_start(node: Node, level: str) -> None:
     sandbox, other = await node.sandbox("job", level), await node.sandbox("server", level)

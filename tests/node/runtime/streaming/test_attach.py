@@ -3,6 +3,7 @@
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
+from tests.node.runtime.launched import shares_shim
 from tests.node.runtime.served import Node
 from tests.node.runtime.streaming.sessions import connected
 from tests.waiting import until
@@ -15,7 +16,7 @@ async def url(node: Node, container: str, **wanted: bool) -> str:
     return (await node.cri.Attach(cri.AttachRequest(container_id=container, **wanted))).url
 
 
-@pytest.mark.ci
+@shares_shim
 async def test_what_is_typed_and_printed_until_the_process_ends(node: Node) -> None:
     script = "while read line; do echo got $line; echo no >&2; done; head -c 600000 /dev/zero"
     container = await node.run("sh", "-c", script, stdin=True, stdin_once=True)
@@ -46,7 +47,7 @@ async def test_input_outlives_a_client_unless_it_is_for_one(node: Node) -> None:
     assert (await node.status(container)).state == cri.CONTAINER_RUNNING
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_a_container_with_a_terminal(node: Node) -> None:
     container = await node.run("sh", stdin=True, stdin_once=True, tty=True)
     at = await url(node, container, stdin=True, stdout=True, tty=True)
@@ -58,7 +59,7 @@ async def test_a_container_with_a_terminal(node: Node) -> None:
     assert (await node.ended(container)).exit_code == 3
 
 
-@pytest.mark.ci
+@shares_shim
 async def test_it_ends_although_a_stream_was_closed_before_it_began(node: Node) -> None:
     container = await node.run("sh", "-c", "exec 2>&1; echo up; cat", stdin=True, stdin_once=True)
     await until(lambda: "up" in node.log())

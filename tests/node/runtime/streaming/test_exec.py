@@ -10,7 +10,7 @@ import pytest
 from podling.aiokit import http_upgrade
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.streaming import remote_command
-from tests.node.runtime.launched import marked
+from tests.node.runtime.launched import marked, shares_shim
 from tests.node.runtime.served import Node
 from tests.node.runtime.streaming.sessions import V5, connected
 from tests.node.runtime.streaming.spdy_client import SPDY, Client
@@ -32,7 +32,7 @@ async def run(node: Node, container: str, *command: str) -> tuple[dict[str, Any]
         return await session.status(), session.heard
 
 
-@pytest.mark.ci
+@shares_shim
 async def test_output_and_exit_code(node: Node) -> None:
     container = await node.run("sleep", "60", envs=[cri.KeyValue(key="A", value=b"b")])
     status, heard = await run(node, container, "sh", "-c", "echo $A; echo no >&2; exit 3")
@@ -45,7 +45,7 @@ async def test_output_and_exit_code(node: Node) -> None:
     assert 'exec: "no-such": executable file not found in $PATH' in status["message"]
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_input_ends_when_the_client_says_so(node: Node) -> None:
     container = await node.run("sleep", "60")
     at = await url(node, container, "sh", "-c", "cat; echo end", stdin=True, stdout=True)
@@ -57,7 +57,7 @@ async def test_input_ends_when_the_client_says_so(node: Node) -> None:
         assert session.heard[1] == b"typed\nend\n"
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_a_terminal_has_a_size_and_signals(node: Node) -> None:
     container = await node.run("sleep", "60")
     at = await url(node, container, "sh", stdin=True, stdout=True, tty=True)
@@ -90,7 +90,7 @@ async def test_a_client_with_a_terminal_leaves_nothing_behind(
         await until(lambda: not marked(f"sleep\0{seconds}"), "the command to be gone")
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_a_url_serves_one_client_who_speaks_its_protocol(node: Node) -> None:
     container = await node.run("sleep", "60")
     at = await url(node, container, "true")
@@ -105,14 +105,14 @@ async def test_a_url_serves_one_client_who_speaks_its_protocol(node: Node) -> No
             assert refused.value.status == status
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_no_url_for_what_does_not_run(node: Node) -> None:
     container = await node.create(await node.sandbox(), "sleep", "60")
     with pytest.raises(grpc.aio.AioRpcError, match="not running"):
         await url(node, container, "true")
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_a_spdy_client_may_ask_for_a_terminal_and_never_resize_it(node: Node) -> None:
     container = await node.run("sleep", "60")
     at = await url(node, container, "echo", "hello", stdout=True, tty=True)

@@ -12,6 +12,7 @@ import pytest
 from podling.aiokit import http_upgrade
 from podling.aiokit import spdy_frames as frames
 from podling.node.cripb import api_pb2 as cri
+from tests.node.runtime.launched import shares_shim
 from tests.node.runtime.served import Node
 from tests.node.runtime.streaming.sessions import connected
 from tests.node.runtime.streaming.spdy_client import SPDY, Client
@@ -46,7 +47,7 @@ async def shouting(node: Node, sandbox: str) -> AsyncIterator[int]:
         await until(lambda: not serving, "the pod's connections to end")
 
 
-@pytest.mark.ci
+@shares_shim
 @pytest.mark.parametrize("protocol", ["v4.channel.k8s.io", None])
 async def test_web_socket(node: Node, protocol: str | None) -> None:
     sandbox = await node.sandbox()
@@ -59,7 +60,7 @@ async def test_web_socket(node: Node, protocol: str | None) -> None:
             await session.hear(3, b"cannot connect to port 1 ")
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_spdy(node: Node) -> None:
     sandbox = await node.sandbox()
     async with shouting(node, sandbox) as port:
@@ -78,7 +79,7 @@ async def test_spdy(node: Node) -> None:
     assert client.heard[5].startswith(b"cannot connect to port 1 ")
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_no_url_for_a_pod_that_is_stopped(node: Node) -> None:
     sandbox = await node.sandbox()
     await node.cri.StopPodSandbox(cri.StopPodSandboxRequest(pod_sandbox_id=sandbox))

@@ -12,7 +12,7 @@ from podling.aiokit.tasks import TaskSet
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri.nri import ttrpc
 from podling.node.runtime.nripb import nri_pb2 as nri
-from tests.node.runtime.launched import ShimProcess
+from tests.node.runtime.launched import ShimProcess, shares_shim
 from tests.node.runtime.served import Node
 from tests.waiting import until
 
@@ -49,7 +49,7 @@ async def plugin(folder: Path, shim: ShimProcess) -> AsyncIterator[Plugin]:
     await node.stop()
 
 
-@pytest.mark.ci
+@shares_shim
 async def test_a_plugin_follows_and_adjusts_a_container(plugin: Plugin) -> None:
     (earlier,) = nri.SynchronizeRequest.FromString(plugin.requests["Synchronize"]).pods
     assert earlier.name == "earlier"
@@ -69,7 +69,7 @@ async def test_a_plugin_follows_and_adjusts_a_container(plugin: Plugin) -> None:
     ]  # fmt: skip
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_a_refusal_creates_nothing_and_a_crash_stops_nothing(plugin: Plugin) -> None:
     node, sandbox = plugin.node, await plugin.node.sandbox()
     rlimits = nri.ContainerAdjustment.FromString(b"\x3a\x00")
@@ -85,7 +85,7 @@ async def test_a_refusal_creates_nothing_and_a_crash_stops_nothing(plugin: Plugi
     await node.create(sandbox, "true")
 
 
-@pytest.mark.ci_root
+@shares_shim
 async def test_a_plugin_changes_resources(plugin: Plugin) -> None:
     node, container = plugin.node, await plugin.node.run("sleep", "60")
 

@@ -11,7 +11,7 @@ from podling.node.isolation_levels import MASKED_PATHS, READ_ONLY_PATHS
 from podling.node.runtime.shim.protocol import Bind, ExecSpec, Root, SandboxSpec, ShimError
 from tests import abilities
 from tests.node.images.made_images import layer, programs
-from tests.node.runtime.launched import Watcher, spec
+from tests.node.runtime.launched import Watcher, shares_shim, spec
 
 pytestmark = [pytest.mark.also_as_root, abilities.needs(abilities.CONTAINERS)]
 
@@ -74,6 +74,7 @@ async def test_a_process_sees_its_image_and_its_volumes_only(
     assert (folder / "data/x").read_text() == "kept\n"
 
 
+@shares_shim
 async def test_what_it_writes_stays_out_of_the_image(
     watcher: Watcher, folder: Path, image: tuple[str, ...]
 ) -> None:
@@ -82,6 +83,7 @@ async def test_what_it_writes_stays_out_of_the_image(
     assert (Path(image[0]) / "etc/motd").read_text() == "from the image\n"
 
 
+@shares_shim
 async def test_the_kernel_is_kept_from_it(
     watcher: Watcher, folder: Path, image: tuple[str, ...]
 ) -> None:
@@ -107,6 +109,7 @@ async def test_a_command_beside_it_sees_the_same(
     assert (await watcher.client.exec("c1", beside)).stdout == b"1\n"
 
 
+@shares_shim
 async def test_a_missing_working_directory_is_made(
     watcher: Watcher, folder: Path, image: tuple[str, ...]
 ) -> None:
@@ -114,6 +117,7 @@ async def test_a_missing_working_directory_is_made(
     assert await output(watcher, folder, root, 'echo "$PWD"', cwd="/srv/app") == "/srv/app"
 
 
+@shares_shim
 async def test_a_volume_that_is_not_there_is_a_failed_start(
     watcher: Watcher, folder: Path, image: tuple[str, ...]
 ) -> None:
@@ -124,6 +128,7 @@ async def test_a_volume_that_is_not_there_is_a_failed_start(
         )
 
 
+@shares_shim
 async def test_a_shim_that_would_show_deleted_files_is_not_asked(
     watcher: Watcher, folder: Path
 ) -> None:

@@ -15,7 +15,7 @@ import socket
 import struct
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from select import select
 from typing import Any
@@ -424,7 +424,10 @@ def outcome(call: Callable[[], object]) -> str:
         return errno.errorcode.get(error.errno or 0, "timeout")
 
 
-if __name__ == "__main__":
-    rows = table(*sys.argv[1:])
+def as_json(rows: Iterable["partial[object]"]) -> str:
     found = {" ".join([row.func.__name__, *map(str, row.args)]): outcome(row) for row in rows}
-    sys.stdout.write(json.dumps(found))
+    return json.dumps(found)
+
+
+if __name__ == "__main__":
+    sys.stdout.write(as_json(table(*sys.argv[1:])))

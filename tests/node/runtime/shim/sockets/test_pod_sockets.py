@@ -7,10 +7,16 @@ from pathlib import Path
 
 import pytest
 
+from podling.node.runtime.shim import linux
 from tests.node.runtime.shim.sockets import socket_calls
-
-pytestmark = pytest.mark.ci_root
-
+from tests.node.runtime.shim.sockets.kept_pods import (
+    NET_BIND_SERVICE,
+    OUTSIDE,
+    POD,
+    PRIVATE,
+    kept,
+    own_network,
+)
 
 #: Runs Python in a new network namespace, with the pod's address as the first argument. A loopback
 #: address gets a keeper that may not bind low ports. 192.0.2.1 is an address of that namespace.
@@ -76,6 +82,7 @@ OWN_ADDRESS = {
     "own_address None ::ffff:192.0.2.1": "('::ffff:POD', True, b'..', 28, '::')",
     "own_address None 2001:db8::1": "('::1', True, b'..', 28, '::')",
 }
+PARTS = 4
 
 
 def outcomes(folder: Path, pod: str, access: str = "") -> dict[str, str]:
@@ -87,6 +94,7 @@ def outcomes(folder: Path, pod: str, access: str = "") -> dict[str, str]:
     return dict(json.loads(ran.stdout.replace(pod, "POD")))
 
 
+@pytest.mark.ci_root
 @pytest.mark.parametrize("access", ["copied", "lent"])
 def test_socket_calls_end_as_in_a_network_namespace(tmp_path: Path, access: str) -> None:
     real = outcomes(tmp_path, "10.1.70.2")
@@ -97,3 +105,20 @@ def test_socket_calls_end_as_in_a_network_namespace(tmp_path: Path, access: str)
         shared = [row for row in real if row.startswith(("both 1", "restarted 1"))]
         expected |= dict.fromkeys(shared, "EADDRINUSE")
     assert {row: seen for row, seen in redirected.items() if seen != real[row]} == expected
+
+
+@pytest.mark.parametrize("part", range(PARTS))
+def test_socket_calls_end_as_in_a_network_namespace_without_the_receiver(tmp_path, part) -> None:
+    """This takes a fraction of the time, because only the pod is another process."""
+
+    async def play(address: str, *, is_kept: bool) -> dict[str, str]:
+        if is_kept:
+            linux.remove_capabilities([NET_BIND_SERVICE])
+        async with kept(tmp_path, address, is_kept=is_kept) as pod:
+            rows = f"list(table({address!r}, {OUTSIDE!r}))[{part}::{PARTS}]"
+            return json.loads((await pod.ask(f"as_json({rows})")).replace(address, "POD"))
+
+    real = own_network(play)(PRIVATE, is_kept=False)
+    assert "timeout" not in real.values()
+    expected = {row: (DIFFERENT | OWN_ADDRESS).get(row, seen) for row, seen in real.items()}
+    assert own_network(play)(POD, is_kept=True) == expected
