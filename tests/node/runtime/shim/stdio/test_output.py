@@ -112,3 +112,39 @@ def test_stamps_follow_the_clock_except_for_a_small_step_back(
     before, after = times_in(tmp_path / "0.log")
     assert before.timestamp() == NOON
     assert (after - before).total_seconds() == shown
+
+
+def test_a_log_goes_on_in_a_new_file_after_the_kubelet_has_moved_it(tmp_path: Path) -> None:
+    path = tmp_path / "new/folder/0.log"
+    file = LogFile(str(path), lambda: NOON, max_bytes=1000, files=2)
+    out, err = file.stream("stdout"), file.stream("stderr")
+    out.write(b"one\n")
+    old = path.rename(tmp_path / "old")
+    file.reopen()
+    out.end()
+    err.write(b"two")
+    err.end()
+    assert old.read_text() == "2026-01-31T12:00:00.000000000Z stdout F one\n"
+    assert path.read_text() == "2026-01-31T12:00:00.000001000Z stderr P two\n"
+    assert not path.stat().st_mode & 0o027, "a log may hold secrets"
+
+
+def test_an_existing_log_counts_toward_the_limit_and_a_single_file_starts_over(tmp_path) -> None:
+    path = tmp_path / "0.log"
+    path.write_text("x" * 50 + "\n")
+    file = LogFile(str(path), lambda: NOON, max_bytes=100, files=1)
+    file.append([b"one"])
+    assert len(path.read_text().splitlines()) == 2
+    file.append([b"two"])
+    assert [each.read_text().split()[1:] for each in tmp_path.iterdir()] == [["two"]]
+    for name in ("stdout", "stderr"):
+        file.stream(name).end()
+
+
+def test_a_full_disk_loses_output_and_says_so_once(tmp_path, caplog) -> None:
+    (tmp_path / "0.log").symlink_to("/dev/full")
+    file = LogFile(str(tmp_path / "0.log"), lambda: NOON, max_bytes=1 << 30, files=2)
+    for stream in map(file.stream, ("stdout", "stderr")):
+        stream.write(b"lost\n")
+        stream.end()
+    assert caplog.text.count("losing output, cannot write ") == 1
