@@ -84,3 +84,8 @@ def test_a_printed_selector_is_parsed_back(terms: list[tuple[str, str, str]]) ->
 def test_any_text_is_a_selector_or_a_selector_error(text: str) -> None:
     with contextlib.suppress(SelectorError):
         field_selectors.parse(text)
+
+
+def test_an_escaped_comma_or_equals_sign_is_a_part_of_the_value():
+    selector = field_selectors.parse(r"reason=a\,b\=c\\,type=Normal")
+    assert selector.matches({"reason": "a,b=c\\", "type": "Normal"})

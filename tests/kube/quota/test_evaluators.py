@@ -193,3 +193,14 @@ def test_the_status_of_a_claim_is_charged_only_if_it_allocates_more_storage() ->
     for evaluator in (volumes, devices):
         assert evaluator.is_charged(old, None, "")
         assert not evaluator.is_charged({"status": {"phase": "Bound"}}, old, "status")
+
+
+def test_a_deleted_pod_is_charged_until_its_grace_period_has_passed_once_more():
+    deleted = {"deletionTimestamp": timestamps.format_time(NOW - 30)}
+    spec = {"containers": [container("a", {"cpu": "1"})]}
+    assert "cpu" in used(
+        kinds.POD, metadata=deleted | {"deletionGracePeriodSeconds": 30}, spec=spec
+    )
+    assert "pods" not in used(
+        kinds.POD, metadata=deleted | {"deletionGracePeriodSeconds": 29}, spec=spec
+    )
