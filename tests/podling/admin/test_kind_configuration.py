@@ -245,3 +245,53 @@ def test_the_kubelets_settings_are_taken_from_its_file_or_its_flags():
     assert patched("InitConfiguration", "nodeRegistration: {taints: []}").first.taints == []
     with pytest.raises(LauncherError, match="maxPods must be at least 1"):
         patched("KubeletConfiguration", "maxPods: 0")
+
+
+def test_each_argument_of_the_control_plane_becomes_its_setting():
+    arguments = {
+        "disable-admission-plugins": "PodSecurity",
+        "service-account-issuer": "https://a.example",
+        "service-account-jwks-uri": "https://a.example/keys",
+        "api-audiences": "a,b",
+        "service-account-max-token-expiration": "2h",
+        "service-node-port-range": "80-90",
+    }
+    patch = {
+        "apiServer": {"extraArgs": arguments | {"anonymous-auth": "false"}},
+        "controllerManager": {"extraArgs": {"controllers": "*, -deployment"}},
+        "networking": {"dnsDomain": "example.test"},
+    }
+    spec = specs.of(patched("ClusterConfiguration", yaml.safe_dump(patch)), print)
+    assert {name: getattr(spec, name.replace("-", "_")) for name in arguments} == arguments
+    assert (spec.controllers, spec.cluster_domain) == ("*,-deployment", "example.test")
+    assert spec.anonymous_auth is False
+
+
+def test_each_file_of_the_api_server_becomes_its_setting():
+    names = (
+        *("admission-control-config-file", "audit-policy-file", "audit-webhook-config-file"),
+        *("audit-log-path", "encryption-provider-config", "oidc-ca-file", "token-auth-file"),
+    )
+    mounts = [{"hostPath": "/machine", "containerPath": "/node"}]
+    arguments = ", ".join(f"{name}: /node/{name}" for name in names)
+    plan = read(nodes=[{"extraMounts": mounts}], **flags(arguments))
+    for name in names:
+        assert str(plan.settings[name.replace("-", "_")]) == f"/machine/{name}"
+
+
+@pytest.mark.parametrize(
+    ("kind", "text"),
+    [
+        ("ClusterConfiguration", "apiServer: {extraArgs: {event-ttl: 2h}}"),
+        ("ClusterConfiguration", "scheduler: {extraArgs: {leader-elect: 'false'}}"),
+        ("ClusterConfiguration", "controllerManager: {extraArgs: {node-monitor-period: 2s}}"),
+        ("ClusterConfiguration", "imageRepository: mirror.example"),
+        ("InitConfiguration", "nodeRegistration: {kubeletExtraArgs: {fail-swap-on: 'false'}}"),
+        ("JoinConfiguration", "discovery: {timeout: 1m}"),
+        ("KubeletConfiguration", "serializeImagePulls: false"),
+        ("KubeProxyConfiguration", "conntrack: {maxPerCore: 0}"),
+    ],
+)
+def test_what_only_tunes_a_component_is_accepted_with_one_warning(kind, text):
+    (warning,) = patched(kind, text).warnings
+    assert warning.startswith("these settings only tune") and f"  {kind}." in warning

@@ -59,3 +59,30 @@ def test_the_mounts_that_a_node_left_are_a_trace_and_no_obstacle(tmp_path: Path,
 def test_another_programs_kubelet_directory_is_no_trace(tmp_path: Path) -> None:
     (tmp_path / "data/mine/kubelet").mkdir(parents=True)
     assert not Layout.at(tmp_path).has_traces()
+
+
+def test_the_files_that_other_releases_and_users_look_for_keep_their_names() -> None:
+    layout = Layout(Path("."))
+    names = {
+        "backups": layout.backups,
+        "backups.json": layout.backup_schedule,
+        "data/moved_ports.1": layout.moved_ports,
+        "data/new_addresses.1": layout.new_addresses,
+        "data/snapshots": layout.snapshots,
+        "logs/a-access.jsonl": layout.access_log("a"),
+        "logs/a-audit.jsonl": layout.audit_log("a"),
+        "logs/substitutes.1.jsonl": layout.substitute_log,
+        "machines.json": layout.roster,
+        "pki/encryption.required": layout.encryption_marker,
+        "run/a.paused": layout.paused("a"),
+        "run/a.ready": layout.ready("a"),
+        "run/a.receipt": layout.fault_receipt("a"),
+        "run/a.sightings": layout.sightings("a"),
+        "run/a.version": layout.version("a"),
+        "run/drill.busy": layout.drill_lock,
+        "run/faults.json": layout.faults,
+        "run/taken-ports": layout.taken_ports,
+        "service": layout.service,
+        "service.env": layout.service_environment,
+    }
+    assert list(map(str, names.values())) == list(names)

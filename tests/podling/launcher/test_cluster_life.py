@@ -142,7 +142,7 @@ def test_no_new_cluster_is_made_over_the_remains_of_another(served, stand_ins, t
 
 
 def test_a_new_cluster_is_saved_before_a_fork_server_that_fails_is_reported(stand_ins, tmp_path):
-    Path(sys.executable).write_text("#!/bin/sh\necho no such module\n")
+    Path(sys.executable).write_text("#!/bin/sh\necho no such module >&2\n")
     layout = Layout.at(tmp_path / "new")
     launcher = LocalCluster(layout, Random(), print)
     spec = ClusterSpec(replicas=1, nodes=2, network="loopback", user_ids=SINGLE_ID, tls_san="a.b")

@@ -8,7 +8,7 @@ from podling.cluster.state import faults
 from podling.cluster.state.faults import BY_DRILL, ChaosError, Fault
 from podling.kube import kinds
 from podling.launcher import health
-from podling.launcher.drill_traces import CLIENT_LABEL, DrillTraces
+from podling.launcher.drill_traces import CLIENT_LABEL, CORDON_ANNOTATION, DrillTraces
 from podling.launcher.fault_board import FaultBoard
 from tests import manifests
 from tests.podling.cluster.served import in_turn, node
@@ -74,3 +74,13 @@ def test_status_tells_a_running_drill_from_an_interrupted_one(served, drill):
     assert not drill.lost_nodes() and not served.front.requests
     with drill.abandoned() as is_abandoned:
         assert is_abandoned and drill.pid() == os.getpid()
+
+
+def test_a_cordon_that_could_not_be_lifted_is_not_forgotten(served, drill):
+    cordoned = {"metadata": {"name": "node-1", "annotations": {CORDON_ANNOTATION: "true"}}}
+    served.front.answers |= {
+        "GET /api/v1/nodes": (200, {"items": [cordoned]}),
+        "PATCH /api/v1/nodes/node-1": (403, b"denied by a webhook"),
+    }
+    with pytest.raises(ChaosError, match="denied by a webhook"):
+        drill.uncordon()
