@@ -53,6 +53,7 @@ async def test_a_path_stands_for_its_program_in_the_command_and_in_exec(node: No
 
 @shares_shim
 async def test_scripts_find_the_paths_even_of_a_program_out_of_reach(node: Node, tmp_path) -> None:
+    abilities.require(abilities.CONTAINERS)
     tmp_path.chmod(0o700)
     built = shutil.copy(shutil.which("echo"), tmp_path / "built")
     paths = {"/opt/echo": [str(built)], "/say": ["echo", "a  b"]}

@@ -144,7 +144,7 @@ async def test_images_are_commands(node: Node) -> None:
     await refused(
         node.create(sandbox, metadata=cri.ContainerMetadata(name="other")),
         grpc.StatusCode.NOT_FOUND,
-        'ErrImagePull: image "example.com/app:1" has no command .* give the container',
+        'ErrImagePull: .*image "example.com/app:1" has no command .* give the container',
     )
     pulled = await node.images.PullImage(
         cri.PullImageRequest(image=cri.ImageSpec(image="shop/web:7"))
