@@ -1,8 +1,13 @@
 """The report of a shim leads to all the limits that apply, and to no other."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 from podling.launcher import machine_limits
+from podling.launcher.mapping import mapping_checks
+from podling.launcher.node_handover import offering
+from podling.node.runtime.shim import protocol
 
 UNISOLATED = ["read the cluster's keys", "no ServiceAccount token", "images cannot run"]
 TRIED = {
@@ -31,3 +36,22 @@ def test_the_limits_of_a_private_network(changes, expected):
 def test_without_a_shim_no_limit_is_known():
     for say in (machine_limits.limits, machine_limits.problems, machine_limits.describe):
         assert say(None) == []
+
+
+@pytest.mark.parametrize("way", ["none", "root"])
+def test_the_abilities_are_those_that_a_running_shim_reports(served, way):
+    def greet():
+        for hello in (b"", *[protocol.encode({"capabilities": tried})] * 2):
+            with server.accept()[0] as connection:
+                connection.sendall(hello)
+
+    tried = TRIED | {"mount_namespace": way}
+    layout = served.layout
+    assert machine_limits.of_nodes(layout, served.cluster) is None
+    with offering(layout, "node-1-shim") as server, ThreadPoolExecutor() as pool:
+        server.settimeout(60)
+        pool.submit(greet)
+        assert machine_limits.of_nodes(layout, served.cluster) is None, "that shim was ending"
+        found = machine_limits.of_nodes(layout, served.cluster)
+        assert mapping_checks.lacks_namespaces(layout) == (way == "none")
+    assert (found.tried, found.loopback, found.ids_problem) == (tried, True, "")

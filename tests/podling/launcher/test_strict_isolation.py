@@ -20,7 +20,15 @@ def test_an_existing_loopback_cluster_cannot_become_strict(nodes):
         strict_isolation.check(replace(CLUSTER, strict=True, **nodes))
 
 
-@pytest.mark.parametrize("nodes", [{"nodes": 1}, {"nodes": 0, "max_nodes": 1}])
+@pytest.mark.parametrize(
+    "nodes",
+    [
+        {"nodes": 1},
+        {"nodes": 0, "max_nodes": 1},
+        {"nodes": 0, "node_names": "a-worker"},
+        {"nodes": 0, "advertise": "192.0.2.1"},
+    ],
+)
 def test_a_new_strict_cluster_cannot_have_the_loopback_network(nodes):
     with pytest.raises(LauncherError, match="leave out --network loopback"):
         strict_isolation.for_new(ClusterSpec(strict=True, network="loopback", **nodes))

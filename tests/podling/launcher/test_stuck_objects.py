@@ -189,3 +189,32 @@ def test_many_problems_are_counted_and_what_cannot_be_checked_is_one_too(served)
     served.front.close()
     (only,) = stuck_objects.problems(served.layout, served.cluster, NOW)
     assert "does not answer" in only
+
+
+def test_a_namespace_that_a_webhook_holds_back_is_named_at_once_with_that_webhook():
+    def problems(message):
+        failure = condition("NamespaceDeletionContentFailure", "True", message)
+        going = named("shop", "", status=failure)
+        going["metadata"]["deletionTimestamp"] = timestamps.format_time(NOW)
+        objects = {
+            kinds.NAMESPACE: [going, named("staying", "", status=failure)],
+            kinds.MUTATING_WEBHOOK_CONFIGURATION: [named("empty", "")],
+            kinds.VALIDATING_WEBHOOK_CONFIGURATION: [
+                named("guard", "", webhooks=[webhook("a.example", "a"), webhook("b.example", "a")])
+            ],
+            kinds.SERVICE: [named("a", "default")],
+        }
+        assert not list(stuck_objects.webhooks(lister(objects)))
+        return list(stuck_objects.namespaces(lister(objects), NOW))
+
+    (blocked,) = problems('failed calling webhook "b.example"')
+    assert blocked.endswith("delete validatingwebhookconfiguration guard")
+    (other,) = problems("x" * 5000)
+    assert other.endswith("describe namespace shop") and len(other) < 1000
+
+
+def test_gateways_are_read_where_their_api_is_installed():
+    group = "/apis/gateway.networking.k8s.io/v1"
+    lists = {f"{group}/gateways": [named("a", spec={})], f"{group}/gatewayclasses": []}
+    (problem,) = stuck_objects.gateways(lambda path: {"items": lists[path]})
+    assert "(there is none)" in problem

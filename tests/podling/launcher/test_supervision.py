@@ -1,5 +1,6 @@
 """The unit that `podling install` writes, judged by systemd."""
 
+import re
 import shutil
 import subprocess
 import sys
@@ -86,3 +87,34 @@ def test_a_unit_keeps_another_python_unless_that_is_outdated_or_gone(tmp_path):
     (tmp_path / "100%").touch()
     assert supervision.renewed_unit(layout, other, is_old=False) == other
     assert supervision.renewed_unit(layout, other, is_old=True) == unit
+
+
+@pytest.mark.parametrize("user", [False, True])
+def test_the_service_starts_at_boot_and_reaches_other_servers_as_the_shell_does(
+    tmp_path, monkeypatch, user
+):
+    proxies = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"]
+    kept = ["PATH", "SSL_CERT_DIR", *proxies, *map(str.lower, proxies)]
+    for name in (*kept, "API_TOKEN"):
+        monkeypatch.setenv(name, "/of/the/shell")
+    monkeypatch.setenv("PATH", "/home/me@example/bin")  # That is no password.
+    monkeypatch.setenv("SSL_CERT_FILE", "own.pem")
+    monkeypatch.chdir(tmp_path)
+    layout = Layout(tmp_path)
+    layout.service_environment.write_text("a former password")
+    supervision.save_private_environment(layout)
+    unit = supervision.unit(layout, user=user)
+    found = dict(re.findall(r'(?m)^Environment="(\w+)=(.*)"$', unit))
+    assert found.pop("SSL_CERT_FILE") == str(tmp_path / "own.pem") and set(found) == set(kept)
+    assert "EnvironmentFile" not in unit and not layout.service_environment.exists()
+    assert f"\nWantedBy={'default' if user else 'multi-user'}.target\n" in unit
+
+
+def test_systemd_expands_nothing_in_the_path_of_the_cluster(tmp_path, monkeypatch):
+    monkeypatch.setenv("http_proxy", "http://me:secret@proxy.example")
+    layout = Layout(Path('/srv/5%h $HOME "a\\b'))
+    (tmp_path / "unit").write_text(unit := supervision.unit(layout, user=False))
+    assert r'"--dir" "/srv/5%%h $$HOME \"a\\b" down' in unit
+    for key in ("PIDFile", "EnvironmentFile", "ConditionPathExists"):
+        assert f'\n{key}=/srv/5%%h $HOME "a\\b/' in unit
+    assert supervision.cluster_of(tmp_path / "unit") == layout.cluster_file

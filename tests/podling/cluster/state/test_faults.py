@@ -1,6 +1,7 @@
 """The file of the faults in force, and what they do to each link."""
 
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -65,3 +66,17 @@ def test_the_worst_of_several_faults_counts():
     both = Fault(DELAY, "a", EVERYBODY, delay=0.2), Fault(DELAY, "b", "a", delay=0.1, loss=0.5)
     assert faults.effect(both, "a", "b") == (0.2, 0.5)
     assert faults.effect(both, "a", "c") == (0.2, 0.0)
+
+
+def test_only_current_faults_that_no_helper_holds_are_announced():
+    link = Fault(faults.CUT, "node-1", "node-2", until=100.0)
+    quiet = [
+        replace(link, until=50.0),
+        replace(link, processes=("link-fault-b",)),
+        Fault(faults.KILL, "node-1"),
+        Fault(faults.PAUSE, "node-1", faults.EVERYBODY),
+    ]
+    lasting = [Fault(kind, "a") for kind in (faults.FULL_DISK, faults.LAG, faults.DRILL)]
+    content = faults.FaultFile(faults=(link, *quiet, *lasting))
+    assert content.announced(50.0).faults == (link, *lasting)
+    assert content.announced(50.0).links == [link] and not content.needs_process
