@@ -83,7 +83,7 @@ class ApiError(Exception):
         }
         if self.reason:
             status["reason"] = self.reason
-        if self.details or self.reason == NotFound.REASON:
+        if self.details or self.reason in (NotFound.REASON, MethodNotAllowed.REASON):
             status["details"] = self.details
         status["code"] = self.code
         return status

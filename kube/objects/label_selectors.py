@@ -198,6 +198,8 @@ class _Parser:
         self._at = 0
 
     def requirements(self) -> list[Requirement]:
+        if self._peek() in _SYMBOLS - {"!"}:
+            self._fail(self._peek(), "!, identifier, or 'end of string'")
         found = [self._requirement()]
         while (token := self._next()) != _END:
             if token != ",":
@@ -208,12 +210,18 @@ class _Parser:
         return found
 
     def _requirement(self) -> Requirement:
+        try:
+            return self._key_and_values()
+        except SelectorError as error:
+            raise SelectorError(f"unable to parse requirement: {error}") from None
+
+    def _key_and_values(self) -> Requirement:
         negated = self._peek() == "!"
         if negated:
             self._next()
         key = self._next()
         if key == _END or key in _SYMBOLS:
-            self._fail(key, "identifier" if negated else "!, identifier, or 'end of string'")
+            self._fail(key, "identifier")
         if negated:
             return _checked(key, DOES_NOT_EXIST, ())
         if self._peek() in (_END, ","):
@@ -263,4 +271,4 @@ class _Parser:
         return token
 
     def _fail(self, token: str, expected: str) -> NoReturn:
-        raise SelectorError(f"unable to parse requirement: found '{token}', expected: {expected}")
+        raise SelectorError(f"found '{token}', expected: {expected}")

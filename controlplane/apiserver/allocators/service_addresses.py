@@ -186,6 +186,7 @@ class ServiceAddresses:
             path = f"spec.ipFamilies[{requested.index('IPv6')}]"
             wrong.append(FieldError.invalid(path, "IPv6", "not configured on this cluster"))
         if wrong:
+            wrong = _foreign_addresses(spec, family) or wrong
             raise errors.Invalid(kind=SERVICE, name=meta.name(service), errors=wrong)
         spec["ipFamilies"] = [family]
 
@@ -223,7 +224,7 @@ class ServiceAddresses:
             raise _invalid(
                 service,
                 address,
-                f"failed to allocate IP {address}: the provided IP is already allocated",
+                f"failed to allocate IP {address}: provided IP is already allocated",
             )
         return claim is None
 
@@ -256,6 +257,17 @@ class ServiceAddresses:
         if within.first_drawn < within.end:
             for _ in range(DRAWS):
                 yield str(within.network[self._rng.randrange(within.first_drawn, within.end)])
+
+
+def _foreign_addresses(spec: Object, family: str) -> list[FieldError]:
+    """Blame the IPv6 addresses of a refused Service, from which its families may have come."""
+    addresses = spec.get("clusterIPs") or []
+    text = "IPv6 is not configured on this cluster"
+    return [
+        FieldError.invalid(f"spec.clusterIPs[{index}]", addresses, text)
+        for index, address in enumerate(addresses)
+        if ":" in address and family != "IPv6"
+    ]
 
 
 def _families_of_pods(service: Object) -> tuple[object, object] | None:

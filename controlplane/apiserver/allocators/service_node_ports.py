@@ -31,6 +31,16 @@ def wants_ports(service: Object) -> bool:
     return bool(spec.get("type") == "NodePort")
 
 
+def _shared_check_port(service: Object | None) -> int | None:
+    """Return the port of the health check, if a node would have to serve traffic on it too."""
+    spec = (service or {}).get("spec") or {}
+    number: int | None = spec.get(HEALTH_CHECK_PORT)
+    served = {
+        one.get("nodePort") for one in spec.get("ports") or () if one.get("protocol") == "TCP"
+    }
+    return number if number in served else None
+
+
 def _unallocated(service: Object) -> list[list[tuple[Object, str]]]:
     """Return the fields to set for each node port to allocate; TCP and UDP of a port share one."""
     spec = service["spec"]
@@ -67,6 +77,8 @@ class ServiceNodePorts:
                     "provided port is not in the valid range. "
                     f"The range of valid ports is {valid[0]}-{valid[-1]}",
                 )
+        if (shared := _shared_check_port(new)) and shared != _shared_check_port(old):
+            raise _invalid(new, shared, _ALLOCATED)
         missing = _unallocated(new)
         if dry_run:
             used = await self._ports.used() if wanted or missing else set()
@@ -102,8 +114,7 @@ class _Taken:
 
 def _invalid(service: Object, port: int, detail: str) -> errors.Invalid:
     ports = service["spec"].get("ports") or ()
-    index = next((i for i, one in enumerate(ports) if one.get("nodePort") == port), 0)
-    is_check = service["spec"].get(HEALTH_CHECK_PORT) == port
-    path = f"spec.{HEALTH_CHECK_PORT}" if is_check else f"spec.ports[{index}].nodePort"
+    index = next((i for i, one in enumerate(ports) if one.get("nodePort") == port), None)
+    path = f"spec.{HEALTH_CHECK_PORT}" if index is None else f"spec.ports[{index}].nodePort"
     wrong = FieldError.invalid(path, port, detail)
     return errors.Invalid(kind=SERVICE, name=meta.name(service), errors=[wrong])

@@ -166,7 +166,8 @@ class Discovery:
         if remote := self._remote.all.get((group, version)):
             freshness = "Stale" if remote.stale else "Current"
             return {"version": version, "resources": remote.resources, "freshness": freshness}
-        resources = list(map(_aggregated_resource, self._of(group, version)))
+        by_name = sorted(self._of(group, version), key=lambda each: each.kind.plural)
+        resources = list(map(_aggregated_resource, by_name))
         return {"version": version, "resources": resources, "freshness": "Current"}
 
 
@@ -244,6 +245,6 @@ def _aggregated_resource(resource: Resource) -> Object:
                 "responseKind": {"group": part.group, "version": part.version, "kind": part.kind},
                 "verbs": list(part.verbs),
             }
-            for part in resource.served_subresources
+            for part in sorted(resource.served_subresources, key=lambda part: part.name)
         ]
     return shown

@@ -156,6 +156,8 @@ def _encode(media_type: str, body: bytes) -> bytes:
 def _is_indented(request: ApiRequest) -> bool:
     if pretty := request.query.get("pretty"):
         return is_true(pretty)
+    if "pretty=1" in request.header("accept"):
+        return True
     return request.header("user-agent").startswith(_INDENTED_FOR)
 
 

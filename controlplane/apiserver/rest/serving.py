@@ -42,6 +42,8 @@ def require(resource: Resource | None, route: Route) -> Resource:
     verbs = ALL_VERBS if is_custom else resource.verbs
     if route.verb not in verbs or (route.verb == "create" and route.name):
         raise _not_allowed(resource, route)
+    if route.verb in ("update", "patch") and not route.name and not is_custom:
+        raise _not_allowed(resource, route)
     return resource
 
 

@@ -3,7 +3,7 @@
 from typing import Any
 
 from podling.controlplane.apiserver.tables import ages
-from podling.controlplane.apiserver.tables.columns import AGE, NAME, Printer, number, text, wide
+from podling.controlplane.apiserver.tables.columns import AGE, NAME, Printer, text, wide
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
 
@@ -109,7 +109,7 @@ SECRETS = Printer(
     cells=_secret,
 )
 SERVICE_ACCOUNTS = Printer(
-    columns=(NAME, number("Secrets", "Count of secrets listed in the account."), AGE),
+    columns=(NAME, text("Secrets", "Count of secrets listed in the account."), AGE),
     cells=_service_account,
 )
 LEASES = Printer(

@@ -17,7 +17,7 @@ class Column:
 
     name: str
     type: str
-    """OpenAPI type of the cells, such as string, integer or date."""
+    """OpenAPI type of the cells, such as string or date. Upstream calls some counts strings."""
     description: str
     format: str = ""
     """`name` marks the column that identifies the row."""

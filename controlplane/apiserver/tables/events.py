@@ -54,7 +54,7 @@ EVENTS = Printer(
         wide("Source", "Who reported it."),
         text("Message", "What happened, for people."),
         wide("First Seen", "Time since this was seen first."),
-        wide("Count", "How often it was seen.", "integer"),
+        wide("Count", "How often it was seen."),
         Column("Name", "string", "Name of the event.", format="name", priority=1),
     ),
     cells=_event,

@@ -110,8 +110,8 @@ DEPLOYMENTS = Printer(
     columns=(
         NAME,
         text("Ready", "Pods that are ready, of all that should be."),
-        number("Up-to-date", "Pods of the current template."),
-        number("Available", "Pods that have been ready for at least minReadySeconds."),
+        text("Up-to-date", "Pods of the current template."),
+        text("Available", "Pods that have been ready for at least minReadySeconds."),
         AGE,
         *WIDE,
     ),

@@ -45,10 +45,12 @@ def app_protocol(name: str, path: str) -> list[FieldError]:
     return recent(values_validation.qualified_name(name, path))
 
 
-_RULES = (
+_FAMILY_RULES = (
     unique("ipFamilies"),
     values("ipFamilies", choice("IPv4", "IPv6")),
     maybe_one_of("ipFamilyPolicy", "PreferDualStack", "RequireDualStack", SINGLE_STACK),
+)
+_RULES = (
     values("externalIPs", ip_validation.endpoint_address),
     maybe_one_of("trafficDistribution", "PreferClose", "PreferSameNode", "PreferSameZone"),
     matches("loadBalancerClass", names.qualified_name_errors),
@@ -77,9 +79,13 @@ def validate_service_spec(spec: Object) -> list[FieldError]:
     elif kind in (NODE_PORT, LOAD_BALANCER) and headless:
         text = f"may not be set to 'None' for {kind} services"
         errors.append(FieldError.invalid("spec.clusterIPs[0]", HEADLESS, text))
+    malformed = [
+        *check(_FAMILY_RULES, spec, "spec"),
+        *_validate_addresses(spec),
+        *_validate_families(spec),
+    ]
+    errors += malformed or _validate_single_stack(spec)
     errors += check(_RULES, spec, "spec")
-    errors += _validate_addresses(spec)
-    errors += _validate_families(spec)
     errors += _validate_load_balancer(spec)
     errors += _validate_affinity(spec)
     errors += _validate_ports(spec)
@@ -161,7 +167,8 @@ def _validate_families(spec: Object) -> list[FieldError]:
     path, addresses = "spec.clusterIPs", spec.get("clusterIPs") or []
     if HEADLESS in addresses:
         text = "'None' must be the first and only value"
-        return [FieldError.invalid(path, addresses, text)] if len(addresses) > 1 else []
+        is_followed = addresses[0] == HEADLESS and len(addresses) > 1
+        return [FieldError.invalid(path, addresses, text)] if is_followed else []
     found = ["IPv6" if ":" in address else "IPv4" for address in addresses]
     if len(found) > len(set(found)):
         text = "may specify no more than one IP for each IP family"
@@ -175,7 +182,10 @@ def _validate_families(spec: Object) -> list[FieldError]:
 
 
 def _validate_external_name(spec: Object) -> list[FieldError]:
-    errors = forbidden("may not be set for ExternalName services", *FAMILY_FIELDS)(spec, "spec")
+    # Upstream has copied a single address to the list by now, and names only that.
+    listed = {"clusterIPs": spec.get("clusterIPs") or spec.get("clusterIP")}
+    rule = forbidden("may not be set for ExternalName services", *FAMILY_FIELDS[1:])
+    errors = rule(spec | listed, "spec")
     name = (spec.get("externalName") or "").removesuffix(".")
     if not name:
         errors.append(FieldError.required("spec.externalName"))
@@ -189,7 +199,7 @@ def _validate_addresses(spec: Object) -> list[FieldError]:
     errors: list[FieldError] = []
     addresses = spec.get("clusterIPs") or []
     for index, address in enumerate(addresses):
-        if address != HEADLESS:
+        if address != HEADLESS or index > 0:
             errors += ip_validation.address(address, f"spec.clusterIPs[{index}]")
     if addresses and spec.get("clusterIP") and addresses[0] != spec["clusterIP"]:
         text = "first value must match `clusterIP`"
@@ -197,6 +207,11 @@ def _validate_addresses(spec: Object) -> list[FieldError]:
     elif addresses and not spec.get("clusterIP"):
         text = "must be empty when `clusterIP` is not specified"
         errors.append(FieldError.invalid("spec.clusterIPs", addresses, text))
+    return errors
+
+
+def _validate_single_stack(spec: Object) -> list[FieldError]:
+    errors = []
     for field, called in (("clusterIPs", "cluster IPs"), ("ipFamilies", "IP families")):
         if spec.get("ipFamilyPolicy") == SINGLE_STACK and len(set(spec.get(field) or ())) > 1:
             text = (
