@@ -14,6 +14,9 @@ WORDING = {
     "Upstream reads a body of another version, and warns about its fields before refusing it": (
         r"\{apiVersion: autoscaling/v1\} -> warnings: \['unknown field.* / \[\]$"
     ),
+    "A node port that is named twice is a duplicate here, where upstream has allocated it first": (
+        r"already allocated .* / .*nodePort: Duplicate value"
+    ),
     "Upstream names its Go types": (r"body\.message: '(invalid object type|.* is registered for )"),
     "Upstream does not say why a JSON patch fails": (
         r"^json .* -> body\.(message: 'the server rejected|details\.(kind|name): '<absent>')"
@@ -41,7 +44,7 @@ LATER_VERSIONS = {
     "A failed rule shows the value instead of its type": (
         r'(causes|warnings)\[\]: .(\S+): Invalid value: "\w+": (.*). / .\2: Invalid value: .*\3.$'
     ),
-    "An address may not have leading zeros": r"code: 201 accepted / 422 .*must not have leading 0s",
+    "An address may not have leading zeros": r"code: 20. accepted / 422 .*must not have leading 0s",
     "Webhooks see the newest form of an object": (
         r"(statefulsets|autoscalers.v.|csidrivers|csinodes)/.* -> reviews\[\]\S+"
         r"\.(maxUnavailable|generation|preventPodSchedulingIfMissing|status): '<absent>'"
@@ -89,7 +92,7 @@ BEHAVIOR = {
         r"/token .* -> reviews\[\]\.object\.(status|spec\.bound|metadata\.(uid|creat)).*'<absent>'$"
     ),
     "A stream has stdout and stderr by default, as programs for earlier releases expect": (
-        r"/(attach|exec) -> reviews\[\]\.object\.std(out|err): '<absent>' / True"
+        r"/(attach|exec)\S* -> reviews\[\]\.object\.std(out|err): '<absent>' / True"
     ),
     "Validating webhooks see the options of a namespace's deletion as they were sent": (
         r"^delete namespaces/.* -> reviews\[\]\.options\.preconditions: .* / '<absent>'"
@@ -115,6 +118,12 @@ BEHAVIOR = {
     ),
     "Two ports of a new Service may share a node port, as programs for earlier releases expect": (
         r"^post .*nodePort: (\d+).*UDP, nodePort: \1.* -> code: 422 .*already allocated.* / 201"
+    ),
+    "Any patch may say that it forces nothing, as programs for earlier releases may": (
+        r"force=false .* -> code: 422 .*non-apply patch.* / 200"
+    ),
+    "Discovery names the group and version of each kind, as programs for earlier releases expect": (
+        r"^pick .* -> body\S*\.responseKind\.(group|version): '' / "
     ),
     "Storage capacities keep the columns that earlier releases have shown": (
         r"^get csistoragecapacities.* -> body\.columnDefinitions"

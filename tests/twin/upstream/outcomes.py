@@ -64,6 +64,8 @@ class Outcomes:
             "body": body,
             "reviews": reviews,
         }
+        if response.body.startswith(b"{\n"):
+            outcome["indented"] = True
         return self._comparable(outcome)
 
     def _comparable(self, value, key=""):
@@ -111,6 +113,10 @@ def _without_own_writes(obj):
     entries = obj["metadata"].get("managedFields", ())
     clients = [entry for entry in entries if entry["manager"] != "kube-apiserver"]
     status = obj.get("status") if obj["kind"] == "CustomResourceDefinition" else None
+    if status and status.get("conditions"):
+        # Upstream's controller for the approval races with the others.
+        conditions = sorted(status["conditions"], key=lambda each: "Approval" in each["type"])
+        status = status | {"conditions": conditions}
     return obj | {"metadata": obj["metadata"] | {"managedFields": clients}, "status": status}
 
 

@@ -5,6 +5,7 @@ import re
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import cache
+from urllib.parse import urlencode
 
 import msgspec
 import pytest
@@ -31,8 +32,16 @@ LIKE_THE_REAL_ONE = replace(
     storage_classes=False,
     disabled_plugins=frozenset({"ServiceAccount", "TaintNodesByCondition"}),
 )
+QUICK_STEPS = 16
+"""The most steps of a title, with all its variants, that the first tier plays."""
+
+
+def marks(cases):
+    return [pytest.mark.ci] if sum(len(case.steps) for case in cases) > QUICK_STEPS else []
+
+
 TITLES = [
-    pytest.param(topic, cases, id=f"{topic}: {title}")
+    pytest.param(topic, cases, id=f"{topic}: {title}", marks=marks(cases))
     for topic in notation.TOPICS
     for title, cases in notation.read(topic).items()
 ]
@@ -69,7 +78,8 @@ class OwnServer:
         """A caller without an address would get the newest version."""
         name = request.header("impersonate-user")
         user = User(name, (AUTHENTICATED,)) if name else ADMIN
-        request = msgspec.structs.replace(request, source="127.0.0.1", user=user)
+        as_by_http = {"source": "127.0.0.1", "user": user, "raw_query": urlencode(request.query)}
+        request = msgspec.structs.replace(request, **as_by_http)
         return await self.api.core.handler.handle(request)
 
     async def pass_a_second(self, reconfigured):
