@@ -72,7 +72,10 @@ def _keys():
         layout = Layout.at(Path(folder))
         layout.create()
         own = machines()[0]
-        cluster = replace(CLUSTER, machine=MachineEntry(own.name, own.address, own.uid, False))
+        entry = MachineEntry(own.name, own.address, own.uid, False)
+        cluster = replace(
+            CLUSTER, machine=entry, replicas=CLUSTER.replicas[:1], nodes=CLUSTER.nodes[:1]
+        )
         credentials.ensure(layout, cluster, system_wall_clock, print)
         hosts = [each.address for each in (*CLUSTER.replicas, *CLUSTER.nodes, *machines())]
         subject = credentials.Subject("server", addresses=[CLUSTER.api_address, *hosts])
@@ -82,6 +85,18 @@ def _keys():
         tls.load_cert_chain(layout.certificate("server"), layout.key("server"))
         tls.num_tickets = 0
         return {path.name: path.read_bytes() for path in layout.pki.iterdir()}, tls
+
+
+def server_tls():
+    return _keys()[1]
+
+
+def closed_port(address, port):
+    """Return a socket that refuses the clients of a port, so that they reach no other program."""
+    closed = socket.socket()
+    closed.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    closed.bind((address, port))
+    return closed
 
 
 class Api:
@@ -230,7 +245,7 @@ class Server:
     def _serve(self, connection, client):
         with (
             contextlib.suppress(OSError),  # The client has gone.
-            _keys()[1].wrap_socket(connection.dup(), True, False) as secured,
+            server_tls().wrap_socket(connection.dup(), True, False) as secured,
         ):
             secured.do_handshake()
             _Handler(secured, client, self)

@@ -3,10 +3,10 @@
 import asyncio
 import contextlib
 import os
-import socket
 from dataclasses import asdict, replace
 
 import pytest
+from aiohttp import web
 
 from podling import __version__
 from podling.admin.agent import agent_client
@@ -25,7 +25,13 @@ from podling.cluster.state.cluster_file import AGENT
 from podling.kube.objects import own_volumes
 from podling.launcher.forking import process_lock
 from podling.tools.simulate.api_server import report_death
-from tests.podling.cluster.served import Server, machines, roster_config_map
+from tests.podling.cluster.served import (
+    Server,
+    closed_port,
+    machines,
+    roster_config_map,
+    server_tls,
+)
 from tests.waiting import until
 
 
@@ -72,28 +78,42 @@ async def test_a_report_has_the_state_of_the_machines_own_parts(served, session,
 
 
 @pytest.fixture
-def replicas(monitor):
-    """Two other machines without nodes. Their ports are bound here, but closed."""
+async def answers(served, monitor):
+    """The answers of the agents of b and c, by address and path. Their other ports are closed.
+
+    They run on the test's loop, because a thread could miss the two seconds that a link gets.
+    """
+
+    async def answer(request):
+        await request.read()
+        status, body = answers.get((request.url.host, request.path), (404, {}))
+        return web.json_response(body, status=status)
+
+    answers = {}
     a, *others = (replace(each, role="replica") for each in machines())
     monitor.roster = Roster(7, (a, *others))
+    runner = web.ServerRunner(web.Server(answer))
+    await runner.setup()
     with contextlib.ExitStack() as stack:
         for machine in others:
+            await web.TCPSite(runner, machine.address, AGENT_PORT, ssl_context=server_tls()).start()
             for port in (API_PORT, GRPC_PORT):
-                stack.enter_context(socket.socket()).bind((machine.address, port))
-        yield others
+                stack.enter_context(closed_port(machine.address, port))
+        yield answers
+    await runner.cleanup()
 
 
 async def test_links_show_clocks_closed_ports_and_lost_packets(
-    served, reporter, replicas, monkeypatch
+    served, reporter, answers, monkeypatch
 ):
     def answer_paths(_, writer):
         writer.write(b'{"pod_paths": {"node-b": "blocked"}, "taken_ports": ["80"]}')
         writer.close()
 
-    b, c = replicas
+    _, b, c = reporter.monitor.roster.machines
     hello = asdict(Hello("", 1090.0, has_store=True))
-    served.agent(b).answers |= {"GET /v1/hello": (200, hello), "POST /v1/echo": (200, "")}
-    served.agent(c).answers["GET /v1/hello"] = 200, hello
+    answers[b.address, "/v1/hello"] = answers[c.address, "/v1/hello"] = 200, hello
+    answers[b.address, "/v1/echo"] = 200, ""
     monkeypatch.chdir(served.layout.root)
     async with await asyncio.start_unix_server(answer_paths, served.layout.socket(PATHS_SOCKET)):
         report = await reporter.report(with_links=True)
@@ -103,7 +123,7 @@ async def test_links_show_clocks_closed_ports_and_lost_packets(
     assert (link.round_trip, link.clock_offset, link.error) == (0, 90, "")
     assert link.closed_ports == (API_PORT, GRPC_PORT)
     assert not link.loses_large_packets and report.links["c"].loses_large_packets
-    served.servers["c"].answers["GET /v1/hello"] = 503, {"message": "starting"}
+    answers[c.address, "/v1/hello"] = 503, {"message": "starting"}
     assert (await reporter.report(with_links=True)).links["c"].error == "starting"
     assert await reporter.closed_ports(b) == list(link.closed_ports)
 

@@ -1,21 +1,18 @@
 """A joining replica becomes a learner of a real store, one at a time."""
 
-import socket
-
 import grpc.aio
 import pytest
 
 from podling.admin.agent.store_members import StoreMembers
 from podling.cluster.machines.roster import TryAgain
 from tests.controlplane.store.members import Members
-from tests.podling.cluster.served import machines
+from tests.podling.cluster.served import closed_port, machines
 
 
 @pytest.fixture(autouse=True)
 def closed_peer_port():
     """The store calls its learner there."""
-    with socket.socket() as closed:
-        closed.bind((machines()[0].address, machines()[0].replica.peer_port))
+    with closed_port(machines()[0].address, machines()[0].replica.peer_port):
         yield
 
 

@@ -67,32 +67,36 @@ def test_a_silent_kill_reaches_the_others_before_the_node_dies(served, running, 
     assert set(running.started) == NODE and not recorded(served)
 
 
-def test_only_the_containers_of_the_named_pod_are_paused_and_killed(served, running, chaos):
+def test_only_the_containers_of_the_named_pod_are_paused_and_killed(served, stand_ins, chaos):
+    for name in ("forkserver", "node-1-shim"):
+        stand_ins.start(name)
     add_pod(served, "web", "shop")
-    running.start_container("node-1", "web")
-    running.start_container("node-1", "other")
+    stand_ins.start_container("node-1", "web")
+    stand_ins.start_container("node-1", "other")
     assert chaos.pause("pod/web", "shop") == "pod shop/web on node-1"
-    assert running.paused() == {"web"}
+    assert stand_ins.paused() == {"web"}
     assert not chaos.heal("pod/web", namespace="default")
     assert texts(chaos.heal("pod/web")) == ["paused pod/web in shop"]
-    assert not running.paused()
+    assert not stand_ins.paused()
     with pytest.raises(ChaosError, match="killing a pod has no duration"):
         chaos.kill("pod/web", "shop", seconds=5)
     chaos.restart("pod/web", "shop")
-    running.wait("web")
-    assert running.stopped == ["web"] and not running.requests and not recorded(served)
+    stand_ins.wait("web")
+    assert stand_ins.stopped == ["web"] and not stand_ins.requests and not recorded(served)
     with pytest.raises(ChaosError, match="no process of pod shop/web on node-1 was found"):
         chaos.kill("pod/web", "shop")
 
 
-def test_a_paused_node_stands_still_with_its_pods_until_it_is_resumed(served, running, chaos):
-    running.start_container("node-1", "web")
+def test_a_paused_node_stands_still_with_its_pods_until_it_is_resumed(served, stand_ins, chaos):
+    for name in ("forkserver", *NODE):
+        stand_ins.start(name)
+    stand_ins.start_container("node-1", "web")
     chaos.pause("node-1")
-    assert running.paused() == {*NODE, "web"}
-    assert [each["op"] for each in running.requests] == ["check-nodes"]
+    assert stand_ins.paused() == {*NODE, "web"}
+    assert [each["op"] for each in stand_ins.requests] == ["check-nodes"]
     assert texts(chaos.stopped()) == ["paused node-1"]
     assert chaos.resume("node-1") == "node-1"
-    assert not running.paused() and not recorded(served)
+    assert not stand_ins.paused() and not recorded(served)
     assert chaos.resume("node-1") == ""
 
 
@@ -183,12 +187,13 @@ def test_a_link_is_healed_by_the_role_that_named_it(served, stand_ins, chaos):
     assert texts(chaos.heal("leader")) == ["100ms delay from node-1 to replica-1"]
 
 
-def test_the_link_of_a_pod_needs_a_process_and_ends_with_the_pod(served, running, chaos):
+def test_the_link_of_a_pod_needs_a_process_and_ends_with_the_pod(served, stand_ins, chaos):
+    stand_ins.start("forkserver")
     add_pod(served, "web")
     add_pod(served, "db", "shop")
     chaos.cut("pod/web", "node-1")
     chaos.cut("pod/db", namespace="shop")
-    assert running.started == [faults.PROCESS]
+    assert stand_ins.started == [faults.PROCESS]
     assert set(faults.load(served.layout).pods) == {"pod/web", "pod/shop/db"}
     served.api.call("DELETE", kinds.POD.path("default", "web"), {"gracePeriodSeconds": 0})
     added = node("node-2", podCIDRs=["127.1.65.0/24"])

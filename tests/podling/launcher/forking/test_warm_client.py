@@ -40,6 +40,7 @@ def fork(connection):
 
 @pytest.fixture
 def address(served):
+    """With `served`, a client waits longer for the thread than its five seconds."""
     return f"podling-test-{os.getpid()}"
 
 
