@@ -199,7 +199,7 @@ def _validate_addresses(spec: Object) -> list[FieldError]:
     errors: list[FieldError] = []
     addresses = spec.get("clusterIPs") or []
     for index, address in enumerate(addresses):
-        if address != HEADLESS or index > 0:
+        if address != HEADLESS or addresses[0] != HEADLESS:
             errors += ip_validation.address(address, f"spec.clusterIPs[{index}]")
     if addresses and spec.get("clusterIP") and addresses[0] != spec["clusterIP"]:
         text = "first value must match `clusterIP`"
