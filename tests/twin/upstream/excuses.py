@@ -125,6 +125,9 @@ BEHAVIOR = {
     "Discovery names the group and version of each kind, as programs for earlier releases expect": (
         r"^pick .* -> body\S*\.responseKind\.(group|version): '' / "
     ),
+    "A client that accepts both protobuf and JSON gets JSON, which costs less here": (
+        r"Accept=\S*protobuf,application/json .* -> (body: None / |type: .* / 'application/json')"
+    ),
     "Storage capacities keep the columns that earlier releases have shown": (
         r"^get csistoragecapacities.* -> body\.columnDefinitions"
     ),
