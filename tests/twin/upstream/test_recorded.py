@@ -34,10 +34,14 @@ LIKE_THE_REAL_ONE = replace(
 )
 QUICK_STEPS = 16
 """The most steps of a title, with all its variants, that the first tier plays."""
+COSTLY = re.compile(r"^(mutate|validate|policy|pick) |convert:|<<|x-kubernetes-validations")
+"""Matches the steps that need TLS, CEL, a whole OpenAPI document or a large body."""
 
 
 def marks(cases):
-    return [pytest.mark.ci] if sum(len(case.steps) for case in cases) > QUICK_STEPS else []
+    steps = [step for case in cases for step in case.steps]
+    is_slow = len(steps) > QUICK_STEPS or any(map(COSTLY.search, steps))
+    return [pytest.mark.ci] if is_slow else []
 
 
 TITLES = [
