@@ -295,3 +295,11 @@ def test_each_file_of_the_api_server_becomes_its_setting():
 def test_what_only_tunes_a_component_is_accepted_with_one_warning(kind, text):
     (warning,) = patched(kind, text).warnings
     assert warning.startswith("these settings only tune") and f"  {kind}." in warning
+
+
+def test_a_mount_that_kind_would_use_itself_is_made_with_a_warning():
+    plan = read(nodes=[{"extraMounts": [{"hostPath": "/mine", "containerPath": "/etc/ssl"}]}])
+    assert plan.settings["extra_mount"] == "kind-control-plane:/etc/ssl=/mine"
+    assert "is not used as in kind" in plan.warnings[0]
+    with pytest.raises(LauncherError, match="needs a hostPath and a containerPath"):
+        read(nodes=[{"extraMounts": [{"containerPath": "/data"}]}])

@@ -302,3 +302,13 @@ def test_a_drill_is_healed_only_after_it_was_abandoned(served, stand_ins, chaos)
         assert not chaos.heal()
     assert texts(chaos.heal()) == left
     assert not recorded(served) and not served.layout.drill_lock.exists()
+
+
+def test_api_faults_are_listed_by_a_replica_that_no_other_fault_has_hit(served, stand_ins, chaos):
+    served.grow(replicas=2)
+    served.servers["replica-2"].answers["GET /podling/v1/faults"] = 200, {"items": []}
+    for name in ("replica-1", "replica-2"):
+        stand_ins.start(name)
+    stand_ins.pause("replica-1")
+    assert texts(chaos.list()) == ["paused replica-1"]
+    assert not served.servers["replica-1"].requests, "it would not answer"
