@@ -58,6 +58,13 @@ async def test_apply_creates_changes_and_leaves_alone(kubectl: Kubectl) -> None:
     assert await kubectl("get", "deployment", "web", "-o", image) == "nginx:2"
 
 
+@pytest.mark.ci
+async def test_a_patch_that_cannot_be_applied_shows_its_reason(kubectl):
+    patch = '[{"op": "remove", "path": "/spec/absent"}]'
+    _, _, errors = await kubectl.run("patch", "namespace/default", "--type=json", "-p", patch)
+    assert "the patch cannot be applied" in errors
+
+
 @pytest.mark.release
 async def test_get_prints_the_servers_tables(kubectl: Kubectl) -> None:
     await kubectl("apply", "-f", "-", stdin=DEPLOYMENT)

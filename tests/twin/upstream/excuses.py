@@ -19,7 +19,7 @@ WORDING = {
     ),
     "Upstream names its Go types": (r"body\.message: '(invalid object type|.* is registered for )"),
     "Upstream does not say why a JSON patch fails": (
-        r"^json .* -> body\.(message: 'the server rejected|details\.(kind|name): '<absent>')"
+        r"^json .* -> body\.message: 'the server rejected"
     ),
     "Upstream answers an unknown path in plain text": (
         r"body: '404 page not found|type: 'text/plain' / 'application/json'"
