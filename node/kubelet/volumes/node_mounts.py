@@ -6,6 +6,7 @@ import logging
 import os
 import tempfile
 import threading
+import zlib
 from pathlib import Path
 
 from podling.aiokit.file_trees import remove_tree
@@ -49,7 +50,7 @@ def make_in_memory(path: Path, size: int, pod_directory: Path) -> None:
         shared = pod_directory / MEMORY
         if not _is_own(shared):
             shared.unlink(missing_ok=True)
-            shared.symlink_to(tempfile.mkdtemp(prefix="podling-", dir=SHARED_MEMORY))
+            shared.symlink_to(tempfile.mkdtemp(prefix=_prefix(pod_directory), dir=SHARED_MEMORY))
         (shared / path.name).mkdir(exist_ok=True)
         path.rmdir()
         path.symlink_to(shared.readlink() / path.name)
@@ -203,8 +204,16 @@ def _free_memory(pod_directory: Path) -> None:
     shared = pod_directory / MEMORY
     if _is_own(shared):
         with contextlib.suppress(FileNotFoundError):  # Another thread was faster.
-            remove_tree(shared.readlink())
+            target = shared.readlink()
+            is_of_earlier_release = target.name.count("-") == 1
+            if is_of_earlier_release or target.name.startswith(_prefix(pod_directory)):
+                remove_tree(target)
     remove_tree(_secrets_of(pod_directory))
+
+
+def _prefix(pod_directory: Path) -> str:
+    """Name a pod's memory after its directory, since a copy of that has the same link to it."""
+    return f"podling-{zlib.crc32(bytes(pod_directory.resolve())):08x}-"
 
 
 def _secrets_of(pod_directory: Path) -> Path:

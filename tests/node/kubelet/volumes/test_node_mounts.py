@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import tempfile
 from dataclasses import replace
 from pathlib import Path
 
@@ -47,6 +48,25 @@ def test_without_the_right_to_mount_a_pod_has_one_directory_in_shared_memory(tmp
                 assert (mode(a), mode(b)) == (0o700, 0o1777)
             node_mounts.release_node(tmp_path) if whole_node else node.tear_down(UID)
             assert not shared.exists()
+
+
+def test_releasing_a_copy_of_a_node_leaves_the_memory_of_the_original(tmp_path):
+    node = volumes(tmp_path / "original")
+    with unable_to_mount():
+        node.set_up(with_volume(emptyDir=MEMORY), SOURCES, FACTS)
+        shutil.copytree(tmp_path / "original", tmp_path / "copy", symlinks=True)
+        node_mounts.release_node(tmp_path / "copy")
+        is_kept = node.directory(UID, "v").exists()
+        node.tear_down(UID)
+    assert is_kept
+
+
+def test_the_memory_that_an_earlier_release_has_taken_is_freed(tmp_path):
+    shared = Path(tempfile.mkdtemp(prefix="podling-", dir="/dev/shm"))
+    (tmp_path / "pods" / UID).mkdir(parents=True)
+    (tmp_path / "pods" / UID / "memory").symlink_to(shared)
+    node_mounts.release_node(tmp_path)
+    assert not shared.exists()
 
 
 def test_a_container_gets_new_volumes_after_shared_memory_was_cleaned(tmp_path):
