@@ -38,6 +38,8 @@ class Skips:
             (config.cache.mkdir("podling") / "left-out").write_text(self._summary())
 
     def pytest_terminal_summary(self, terminalreporter):
+        if allowed := sum(why in ALLOWED for why in self._reasons.values()):
+            terminalreporter.line(f"{allowed} of the skips are by design")  # For the release check.
         for test in self._refused():
             terminalreporter.line(f"FAILED {test} - CI may not skip it: {self._reasons[test]}")
 

@@ -39,9 +39,9 @@ def checkout(tmp_path):
 
 
 def test_a_fix_is_checked_and_the_first_result_stays(checkout):
-    checkout.commit(bad="false", good="echo '== 2 passed, 1 skipped, 7 deselected in 0.1s =='")
+    checkout.commit(bad="false", good="echo '== 2 passed, 1 xfailed, 7 deselected in 0.1s =='")
     assert checkout.check() == (1, ["bad", "good"])
-    assert " 2 passed, 1 skipped\n" in checkout.printed
+    assert " 2 passed, 1 xfailed\n" in checkout.printed
     assert checkout.check() == (1, [])
     (checkout.root / "scripts/fix").touch()
     checkout.commit(bad="test -e scripts/fix", good="true")
@@ -59,6 +59,21 @@ def test_neither_a_second_try_nor_skipped_tests_pass(checkout):
     assert "once failed flaky" in checkout.printed
     assert "1 failed, 1 not run" in checkout.printed
     assert not (checkout.root / "tried").exists()
+
+
+def test_a_part_with_a_skipped_test_passes_only_if_the_skip_is_by_design(checkout):
+    skips = "echo '== 5 passed, 2 skipped in 0.1s =='"
+    checkout.commit(
+        lacking=f"{skips}; echo '== 9 passed in 0.1s =='",
+        half=f"echo 1 of the skips are by design; {skips}",
+        designed=f"echo 2 of the skips are by design; {skips}",
+        confined=f"MAY_SKIP=1 {skips}",
+    )
+    assert checkout.check()[0] == 1
+    assert (
+        "2 passed (0 of them on another commit), 0 failed, 0 not run, 2 partial" in checkout.printed
+    )
+    assert checkout.check() == (1, ["lacking", "half"]), "what was lacking may be installed by now"
 
 
 def test_an_interrupted_run_continues(checkout):
