@@ -109,7 +109,7 @@ class Startup:
                     for node in map(cluster.reachable, wanted):
                         session.get(node.address, node.kubelet_port, "/healthz")
             except ProbeError as error:
-                waiting_for = f"the cluster to serve ({error})"
+                waiting_for = f"the cluster to serve ({error.failed_checks or error})"
                 return False
             self._register_again([n for n, why in unready.items() if not why])
             waiting_for = ", ".join(

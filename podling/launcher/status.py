@@ -157,8 +157,7 @@ def _replica(processes: ClusterProcesses, probe: ApiProbe, replica: ReplicaEntry
                 state = ReplicaState(replica.name, raft["role"], *numbers, *pids)
             session.get(replica.address, replica.api_port, "/readyz")
     except ProbeError as error:
-        failed = [line[3:] for line in error.message.splitlines() if line.startswith("[-]")]
-        return dataclasses.replace(state, error=", ".join(failed) or error.message)
+        return dataclasses.replace(state, error=error.failed_checks or error.message)
     return dataclasses.replace(state, serves=True)
 
 

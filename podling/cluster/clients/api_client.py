@@ -29,6 +29,11 @@ class ProbeError(Exception):
         self.message = message or text
         """The error message of the server, or `text` if it sent none."""
 
+    @property
+    def failed_checks(self) -> str:
+        """The checks of a health endpoint that have failed; empty for any other error."""
+        return ", ".join(line[3:] for line in self.message.splitlines() if line.startswith("[-]"))
+
 
 @dataclass(frozen=True, slots=True)
 class ApiProbe:

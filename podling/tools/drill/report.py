@@ -35,7 +35,9 @@ class Outcome:
 
     def details(self) -> str:
         parts = []
-        if self.requests:
+        if self.requests and not self.failed and self.result == "failed":
+            parts.append(f"see the findings; none of {self.requests} requests went wrong")
+        elif self.requests:
             parts.append(f"{self.failed} of {self.requests} requests failed")
         if self.failed:
             parts[0] += f", the last after {self.outage:.1f} s"

@@ -70,6 +70,12 @@ def test_the_timeout_says_what_each_node_lacks(served, up):
     assert "its registration is refused: denied)" in str(caught.value)
 
 
+def test_the_timeout_names_only_the_checks_that_a_replica_fails(served, up):
+    served.servers["replica-1"].answers["GET /readyz"] = 500, b"[+]ping ok\n[-]etcd failed\n"
+    with pytest.raises(ClusterError, match=r"the cluster to serve \(etcd failed\)"):
+        up(0)
+
+
 def test_the_process_of_a_deleted_node_is_restarted_but_its_pods_are_not(served, stand_ins, up):
     served.grow(nodes=2)
     stand_ins.start_all()

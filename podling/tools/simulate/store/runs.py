@@ -32,8 +32,9 @@ def quiet() -> Iterator[None]:
 def summary(outcome: Outcome) -> str:
     """Return a one-line summary of a run."""
     counts = outcome.counts
+    members = outcome.schedule.settings.members
     return (
-        f"{outcome.schedule.settings.members} members, {outcome.seconds:.1f} s, "
+        f"{members} {'member' if members == 1 else 'members'}, {outcome.seconds:.1f} s, "
         f"{counts['leader']} elections won, {counts['kill'] + counts['power-loss']} crashes, "
         f"{counts['apply']} commands committed, {counts['answer']} answers, "
         f"{counts['unknown']} of unknown outcome"

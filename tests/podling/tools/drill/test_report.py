@@ -36,6 +36,10 @@ def test_only_a_report_without_findings_and_errors_has_passed(findings, error, s
     assert repr(report).splitlines()[-1].startswith(verdict)
 
 
+def test_a_drill_that_failed_without_a_failed_request_points_to_the_findings():
+    assert Outcome("a", "failed", requests=65).details().startswith("see the findings")
+
+
 def test_the_text_has_each_drill_each_finding_and_the_lost_values():
     report = Report(OUTCOMES, [LOSS], values=9, timeline_error="none was written", seconds=5)
     assert repr(report).splitlines() == [
