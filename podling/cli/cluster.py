@@ -148,8 +148,10 @@ def up(
     elif new_keys or passphrase_file:
         flag = "--new-keys" if new_keys else "--passphrase-file"
         raise click.UsageError(f"{flag} needs --restore FILE")
+    is_new = True  # Until an `up` has succeeded, nobody has seen the machine's limits.
     if layout.cluster_file.exists():
         _prepare_existing(context, layout, given)
+        is_new = not cluster_file.load(layout.cluster_file).established
         if relocate:
             _relocate(layout, timeout)
     with announcing_enforcement(layout):
@@ -160,7 +162,7 @@ def up(
         context.invoke(encryption.replace_restored_key)
     if restore is not None:
         context.invoke(backup.name_missing_data)
-    announce(layout, cluster)
+    announce(layout, cluster, is_new=is_new)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         click.echo("to add up to two more machines, run this on each within an hour:")
         click.echo(f"  {Administration(layout, system_wall_clock, say).join_command(uses=2)}")

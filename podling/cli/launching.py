@@ -56,9 +56,10 @@ def _announce_enforcement(layout: Layout) -> bool:
     return True
 
 
-def announce(layout: Layout, cluster: Cluster) -> None:
+def announce(layout: Layout, cluster: Cluster, *, is_new: bool = True) -> None:
     """Print the limits of this machine, and how to reach the cluster."""
-    for line in machine_limits.describe(machine_limits.of_nodes(layout, cluster)):
+    abilities = machine_limits.of_nodes(layout, cluster)
+    for line in machine_limits.describe(abilities) if is_new else machine_limits.remind(abilities):
         say(line)
     for warning in security_files.audit_warnings(cluster.audit_policy_file):
         say(f"warning: {warning}")

@@ -34,6 +34,7 @@ from podling.launcher import (
     stored_images,
     strays,
     stuck_objects,
+    troubled_pods,
 )
 from podling.launcher.chaos import api_rules
 from podling.launcher.status import (
@@ -117,7 +118,7 @@ def _of_this_host(layout: Layout, output: str) -> tuple[str, dict[str, Any]]:
         lines += notices
         direct = through_serving_replica(cluster, seen.replicas)
         problems += stuck_objects.problems(layout, direct, system_wall_clock() + offset)
-        lines += stuck_objects.notes(layout, direct) if output == "text" else []
+        lines += troubled_pods.notes(layout, direct) if output == "text" else []
     problems += _faults_in_api(layout, seen)
     abilities = machine_limits.of_nodes(layout, cluster)
     problems += machine_limits.problems(abilities)
@@ -126,7 +127,7 @@ def _of_this_host(layout: Layout, output: str) -> tuple[str, dict[str, Any]]:
         "problems": problems,
         "limits": machine_limits.limits(abilities),
     }
-    lines += machine_limits.describe(abilities)
+    lines += machine_limits.remind(abilities)
     content["not_checked"] = not_checked = [paths.not_checked] if paths.not_checked else []
     return "\n".join([*lines, *health.notes(host), *not_checked, *(problems or [well])]), content
 

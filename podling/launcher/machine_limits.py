@@ -184,8 +184,14 @@ def problems(abilities: Abilities | None) -> list[str]:
     return [f"pods have no ports of their own: {one.remedy}" for one in found if one.check == check]
 
 
+def remind(abilities: Abilities | None) -> list[str]:
+    """Return one line for a user who has seen the limits before; none if there are none."""
+    checks = dict.fromkeys(each.check for each in find(abilities, System())) if abilities else {}
+    return [f"limits of this machine: {', '.join(checks)}; see: podling doctor"] if checks else []
+
+
 def describe(abilities: Abilities | None) -> list[str]:
-    """Return the lines in which `up` and `status` state the limits; none if there are none."""
+    """Return the lines that state the limits of a new cluster; none if there are none."""
     by_remedy: dict[str, list[str]] = {}
     for each in find(abilities, System.detect()) if abilities else ():
         by_remedy.setdefault(each.remedy, []).append(f"  {each.effect}")

@@ -212,16 +212,3 @@ def _message(condition: Object) -> str:
 
 def _is_overdue(since: str | None, now: float) -> bool:
     return bool(since and now - timestamps.parse_time(since) > PATIENCE)
-
-
-def notes(layout: Layout, cluster: Cluster) -> list[str]:
-    """Return a line about the pods that have not started, so that nobody takes them for well."""
-    path = f"{kinds.POD.path()}?fieldSelector=status.phase%3DPending&limit={LISTED_MAX}"
-    try:
-        pods = ApiProbe.of(layout).get_json(
-            cluster.api_address, cluster.api_port, path, ASK_SECONDS
-        )
-    except ProbeError:
-        return []
-    count = f"{'at least ' if pods['metadata'].get('continue') else ''}{len(pods['items'])}"
-    return [f"{count} pod(s) are pending; see: {KUBECTL} get pods -A"] if pods["items"] else []

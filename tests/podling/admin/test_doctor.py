@@ -50,6 +50,13 @@ def test_every_limit_has_the_same_words_everywhere_and_a_remedy():
     assert machine_limits.problems(nothing)
 
 
+def test_the_reminder_of_limits_is_one_line_that_names_the_checks_of_doctor():
+    limited = replace(having(cgroup_controllers="pids"), low_ports=False)
+    (line,) = machine_limits.remind(limited)
+    assert all(name in line for name in (*remedies(limited, System()), "podling doctor"))
+    assert machine_limits.remind(having()) == machine_limits.remind(None) == []
+
+
 def test_one_user_id_is_a_limit_with_its_cause_and_the_way_to_switch():
     single = replace(having(mount_namespace="user", uid="7"), ids_problem="too few")
     finding = doctor.of_abilities(single, System())["user IDs"]
