@@ -1,9 +1,14 @@
 """The table of modules that have moved since a release."""
 
 _API = "controlplane.apiserver"
+_STRATEGIES = f"{_API}.strategies"
+_CONTROLLERS = "controlplane.controllers"
 _TOOLS = "conformance drill explore judging preview simulate ui"
 _MOVES = {
     ("", "tools"): _TOOLS,
+    ("admin", "launcher"): "setup_commands",
+    ("admin.projects", "launcher.mapping"): "mapping_checks",
+    ("aiokit", "aiokit"): "service_manager:systemd_notifier",
     ("aiokit", "firewall"): "address_sets packet_rules",
     ("cluster", "cluster.clients"): "admin_client api_client idle_connections kubectl_program",
     ("cluster", "cluster.config"): (
@@ -52,21 +57,61 @@ _MOVES = {
         "limit_ranger resource_quota service_account_admission:service_account"
     ),
     (f"{_API}.registry", f"{_API}.admission.rules"): "quota_charge",
+    (f"{_API}.request", _API): "authn:users",
+    (f"{_API}.request", f"{_API}.authorization"): "authz",
     (f"{_API}.rest", f"{_API}.frontends"): (
         "http_server inprocess_transport pipe request_bodies stream_sink web_socket_body"
     ),
+    (f"{_API}.rest", f"{_API}.rest"): "face:request_handler",
     (f"{_API}.rest", f"{_API}.rest.handlers"): (
         "component_statuses evictions kubelet_logs:node_client logs own_usage proxied_links proxy "
         "proxy_targets resource_metrics reviews streams subresources token_requests unstored"
+    ),
+    (f"{_API}.server_leases", f"{_API}.server_leases"): (
+        "announcer:endpoint_reconciler silence:stale_leases"
     ),
     (f"{_API}.service_claims", f"{_API}.allocators"): (
         "claim_repair node_ports service_addresses service_node_ports"
     ),
     (f"{_API}.snapshots", "controls.snapshots"): "control plan restoring",
+    (_STRATEGIES, f"{_STRATEGIES}.apps"): "workloads",
+    (_STRATEGIES, f"{_STRATEGIES}.autoscaling"): "scale",
+    (_STRATEGIES, f"{_STRATEGIES}.core"): "cluster configuration events",
+    (_STRATEGIES, f"{_STRATEGIES}.networking"): "endpoint_slices service_validation services",
+    (_STRATEGIES, f"{_STRATEGIES}.pod"): (
+        "binding container_validation environment_validation pod_update_validation pod_validation "
+        "pod_warnings pods probe_validation volume_validation"
+    ),
+    (_STRATEGIES, f"{_STRATEGIES}.validation"): (
+        "metadata_validation resource_validation values_validation"
+    ),
+    (_STRATEGIES, "kube.objects"): "filling pod_defaults",
+    (f"{_STRATEGIES}.pod", "kube.objects"): "pod_defaults",
     (f"{_API}.write_trace", "controls.traces"): "records subscriptions writers writes",
-    ("controlplane.controllers", "kube.objects"): "pod_state",
+    (_CONTROLLERS, f"{_CONTROLLERS}.apps"): (
+        "deployment deployment_status replicaset revisions rollout"
+    ),
+    (_CONTROLLERS, f"{_CONTROLLERS}.housekeeping"): (
+        "garbage namespace namespace_contents owner_graph pod_gc"
+    ),
+    (_CONTROLLERS, f"{_CONTROLLERS}.nodes"): "node_ipam node_lifecycle taint_eviction taints",
+    (_CONTROLLERS, f"{_CONTROLLERS}.services"): "endpoints endpointslice",
+    (_CONTROLLERS, "kube.objects"): "pod_state",
+    ("controlplane.replica", "controlplane.replica"): "gathering:proposal_batcher",
     ("controlplane.replica.members", "controlplane.replica"): "membership_changes",
+    ("controlplane.store.etcd", "controlplane.store.etcd"): "waiting_line:lock_queue",
     ("controlplane.store.machine", "controlplane.store.machine"): "later_commands:flat_commands",
+    ("drill", "tools.drill"): "rehearsal:round_runner stage:load",
+    ("explore", "tools.explore.comparing"): "baseline expectations problems",
+    ("explore", "tools.explore.observing"): (
+        "fields history ignoring journal records:excuses states"
+    ),
+    ("explore", "tools.explore.planning"): "patience sample schedules spec_changes",
+    ("explore", "tools.explore.reporting"): "formats hiding results verdicts",
+    ("explore", "tools.explore.running"): (
+        "actions capacity companions pace preparation run runs supervised"
+    ),
+    ("explore", "tools.explore.trying"): "complaints injection transitions trials",
     ("kube", "kube.client"): "http_transport kubeconfig transport",
     ("kube", "kube.control"): (
         "async_workqueue event_recorder event_series informer leader_election lease_record "
@@ -117,6 +162,7 @@ _MOVES = {
         "address_checks agent_client agent_server forwarder lifecycle registrar remote_volumes "
         "replica_monitor reporter store_members"
     ),
+    ("launcher.programs", f"{_API}.frontends"): "inprocess_transport",
     ("launcher.programs", "programs.machine"): "agent_process:process",
     ("launcher.programs", "programs.node"): (
         "hollow_process:hollow_nodes node_network:network node_process:process shared_watches "
@@ -143,6 +189,16 @@ _MOVES = {
     ("node.kubelet.streaming", "node.kubelet.server"): "stream_handlers stream_requests",
     ("node.runtime.streaming", "aiokit"): "spdy_frames",
     ("node.runtime", "node.runtime.cri"): "nri",
+    ("node.runtime", "node.runtime"): "launcher:shim",
+    ("node.runtime.cri", "node.network"): "pod_network",
+    ("node.runtime.cri", "node.runtime.cri"): "launcher_client:shim_client",
+    ("node.runtime.cri", "node.runtime.cri.stats"): "stats_calls",
+    ("node.runtime.launcher", "node.runtime.shim"): (
+        "child launcher:shim leftovers linux main process_files process_table protocol reaper "
+        "server supervised"
+    ),
+    ("node.runtime.launcher", "node.runtime.shim.isolation"): "capabilities mount_plan",
+    ("node.runtime.launcher", "node.runtime.shim.stdio"): "output",
     ("node.runtime.nri", "node.runtime.cri.nri"): "messages plugins ttrpc",
     ("node.runtime.shim.stdio", "node.runtime.shim"): "attachments",
     ("programs", "controls"): "clock fault_watch injected_bugs replica_peers:peers",
@@ -173,7 +229,9 @@ _MOVES = {
     ("programs.preview", "tools.harness"): "copies",
     ("programs.preview", "tools.preview"): "server sources stand_ins",
     ("programs.store", "controls"): "injected_bugs",
+    ("proxy.http_core", "aiokit"): "http2",
     ("proxy.routes", "proxy.gateway"): "gateway_activation:activation",
+    ("proxy.services", "aiokit.relay"): "tcp_relay:tcp",
     ("proxy.services", "compat"): "api_probes",
     ("simulate", f"{_API}.storage"): "memory_storage",
     ("simulate", "node.hollow"): (
@@ -181,13 +239,31 @@ _MOVES = {
     ),
     ("simulate", "tools.simulate.checkers"): "histories linearizability revision_order store_model",
     ("simulate", "tools.simulate.store"): "disk disk_content network snapshot_stream",
+    ("simulate.store", "tools.simulate"): "traces",
+    ("simulate.store", "tools.simulate.store"): "planted:injected_bugs",
     ("testing", "tools.harness"): (
         "access default_cluster handle manifests objects port_forward previews reports "
         "served_kinds webhooks"
     ),
     ("testing", "tools.judging"): "keeper other_clusters",
+    ("ui.views.cluster", "tools.ui.views.cluster"): "injuries:fault_labels",
 }
 """(old package, new package) -> the modules that moved, as `name` or `old_name:new_name`."""
+_REPLACED = {
+    ("aiokit.rpc", "aiokit.rpc"): "authorities:connection",
+    (f"{_API}.resources", "compat"): "inactive:retired",
+    ("controlplane.scheduler", "controlplane.scheduler"): "filters:plugins scores:plugins",
+    ("controlplane.scheduler", "controlplane.scheduler.plugins"): "pod_affinity:inter_pod_affinity",
+    ("kube", "compat"): "typed:retired",
+    ("kube.custom", "kube.cel"): "field_paths:rule_paths",
+    ("launcher", "compat"): "grpc_engine:retired",
+    ("launcher.forking", "node.runtime.shim.sockets"): "inheritance:duplicates",
+    ("node.runtime.cri", "node.runtime.cri.stats"): "usage:samples",
+    ("node.runtime.launcher", "node.runtime.shim.isolation"): "mount_namespace:namespaces",
+    ("node.runtime.shim.sockets", "compat"): "descriptors:retired",
+    ("simulate", f"{_API}.storage"): "object_store:memory_storage",
+}
+"""The same for internal modules that were deleted. Each leads to the one that does its job now."""
 
 
 def _path(package: str, module: str) -> str:
@@ -196,7 +272,7 @@ def _path(package: str, module: str) -> str:
 
 MOVED = {
     _path(old, module.partition(":")[0]): _path(new, module.rpartition(":")[2])
-    for (old, new), modules in _MOVES.items()
+    for (old, new), modules in (*_MOVES.items(), *_REPLACED.items())
     for module in modules.split()
 }
 """Old module path -> current module path."""

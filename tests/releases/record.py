@@ -24,7 +24,7 @@ from pathlib import Path
 
 from podling.cluster.waiting import wait_for
 from tests.node.images import made_images
-from tests.releases import defaults, record_layers, record_volumes, surface
+from tests.releases import defaults, modules, record_layers, record_volumes, surface
 
 HERE = Path(__file__).parent
 NETWORK = "127.255"
@@ -59,6 +59,7 @@ def record(commit: str, venv: Path, scratch: Path) -> None:
     lines = subprocess.check_output([venv / "bin" / "python", "-I", surface.__file__], text=True)
     listing = [venv / "bin" / "python", "-I", defaults.__file__]
     (target / "defaults.txt").write_text(subprocess.check_output(listing, input=lines, text=True))
+    (target / "modules.txt").write_text(modules.listing(commit))
     descriptor = subprocess.check_output([venv / "bin" / "python", "-Ic", PRINT_DESCRIPTOR])
     (target / "cluster.descriptor").write_bytes(descriptor)
     (scratch / "home").mkdir()
