@@ -19,9 +19,16 @@ _CLIENT = (
 )  # fmt: skip
 _KINDS = ("ALL_VERBS", "CONNECT_VERBS", "EDIT_VERBS", "PROXY_VERBS", "Subresource")
 _DETAILS = "podling.compat.kind_details"
+_GRPC = "podling.controlplane.apiserver.frontends.grpc"
 
 NAMES: Mapping[str, Mapping[str, str]] = {
     "podling.aiokit.ids": {"system_dice": "podling.aiokit.ids:system_rng"},
+    f"{_GRPC}.objects": {
+        name: f"podling.compat.grpc_peers:{name}" for name in ("address_of_peer", "user_of_peer")
+    },
+    f"{_GRPC}.server": {
+        name: f"{_GRPC}.cluster:{name}" for name in ("ClusterReport", "ReplicaReport")
+    },
     "podling.kube.client": {name: f"podling.kube.client.client:{name}" for name in _CLIENT},
     "podling.kube.kinds": {name: f"{_DETAILS}:{name}" for name in _KINDS},
     "podling.launcher.chaos": {

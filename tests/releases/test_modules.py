@@ -1,6 +1,7 @@
 """Every module of each release can still be imported by its old path, also an internal one."""
 
 import importlib
+from types import SimpleNamespace
 
 import pytest
 
@@ -26,3 +27,13 @@ def test_a_module_whose_job_has_ended_still_answers():
     inactive = importlib.import_module("podling.controlplane.apiserver.resources.inactive")
     kinds = importlib.import_module("podling.kube.kinds")
     assert inactive.warning(kinds.INGRESS) == ""
+
+
+def test_the_grpc_frontend_keeps_the_names_of_its_reports_and_peers():
+    from podling.controlplane.apiserver.frontends.grpc.objects import address_of_peer, user_of_peer
+    from podling.controlplane.apiserver.frontends.grpc.server import ClusterReport
+
+    context = SimpleNamespace(auth_context=dict, peer=lambda: "ipv4:10.0.0.1:4321")
+    assert user_of_peer(context).name == "system:anonymous"
+    assert address_of_peer(context) == "10.0.0.1"
+    assert ClusterReport("a", "b", ()).leader == "b"

@@ -10,6 +10,7 @@ from typing import Any
 
 import orjson
 
+from podling.compat import old_names
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.frontends.grpc import (
     apply,
@@ -130,3 +131,6 @@ def _namespace(kind: Kind, request: Any) -> str:
 
 def _dry_run(wanted: bool) -> list[tuple[str, str]]:
     return [("dryRun", "All")] if wanted else []
+
+
+old_names.restore(__name__)
