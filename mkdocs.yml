@@ -69,7 +69,7 @@ nav:
       - docs/guide/own-or-managed.md
       - docs/guide/operating.md
       - docs/guide/monitoring.md
-      - docs/guide/machines.md
+      - Several machines and backups: docs/guide/machines.md
       - docs/guide/growing.md
       - docs/guide/access.md
       - docs/guide/security-checklist.md
