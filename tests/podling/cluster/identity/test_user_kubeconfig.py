@@ -39,7 +39,7 @@ def test_merging_and_removing_restores_the_file_and_keeps_the_current_context(pa
 
 
 def test_a_new_file_is_private_and_uses_the_context(tmp_path):
-    path = tmp_path / ".kube" / "config"
+    path = tmp_path / "new home" / ".kube" / "config"
     assert user_kubeconfig.merge(LAYOUT, SERVER, path, "podling")
     assert path.stat().st_mode & 0o777 == 0o600
     user_kubeconfig.remove(LAYOUT, path)

@@ -400,3 +400,9 @@ def test_label_keys_are_merged_into_the_selectors_of_a_new_pod() -> None:
     for each, operator in ((near, "In"), (apart, "NotIn"), (spread, "In")):
         merged = {"key": "tenant", "operator": operator, "values": ["a"]}
         assert each["labelSelector"] == {"matchExpressions": [merged]}
+
+
+def test_a_wrong_limit_is_refused_beside_a_valid_request():
+    resources = {"limits": {"cpu": "1", "memroy": "1Gi"}, "requests": {"cpu": "1"}}
+    errors = texts(pod(containers=[container(resources=resources)]))
+    assert any("resources.limits[memroy]" in error for error in errors)
