@@ -83,7 +83,8 @@ class ApiError(Exception):
         }
         if self.reason:
             status["reason"] = self.reason
-        if self.details or self.reason in (NotFound.REASON, MethodNotAllowed.REASON):
+        always_detailed = NotFound.REASON, MethodNotAllowed.REASON, Invalid.REASON
+        if self.details or self.reason in always_detailed:
             status["details"] = self.details
         status["code"] = self.code
         return status

@@ -89,7 +89,7 @@ def _apply(patch: Patch, doc: Object, type_name: str) -> Object:
 
 
 def _patch_error(kind: Kind, doc: Object, text: str) -> errors.ApiError:
-    """It has no details, as upstream: with a name there, kubectl would not show the message."""
+    """Its details are empty, as upstream: with a name there, kubectl would not show the message."""
     name = str((doc.get("metadata") or {}).get("name", ""))
     return errors.ApiError(
         f'the patch cannot be applied to {kind.resource} "{name}": {text}',
