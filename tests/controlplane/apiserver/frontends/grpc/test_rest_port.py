@@ -183,8 +183,13 @@ async def test_a_revoked_certificate_loses_its_connection():
         revoked.add("system:masters")
         ports.http.disconnect(ports.api.core.authentication.callers.is_revoked)
         assert await watch.code() == StatusCode.UNAVAILABLE
-        call = client.objects.List(LIST, wait_for_ready=True)
-        assert (await refused(call))[0] == StatusCode.UNAUTHENTICATED
+
+        async def answer():
+            """The client may still write a call to the closed connection."""
+            code = await client.objects.List(LIST, wait_for_ready=True).code()
+            return code != StatusCode.UNAVAILABLE and code
+
+        assert await until(answer, "a call is answered") == StatusCode.UNAUTHENTICATED
 
 
 async def test_a_replica_that_leaves_the_shared_address_ends_only_its_calls():
