@@ -32,7 +32,7 @@ START_FAILURES = frozenset(
 
 
 def notes(layout: Layout, cluster: Cluster) -> list[str]:
-    """Return the lines about such pods; none if the API does not answer."""
+    """Return the lines about such pods, or why some were not looked at."""
     lists = []
     try:
         with ApiProbe.of(layout).session(ASK_SECONDS) as session:
@@ -40,8 +40,8 @@ def notes(layout: Layout, cluster: Cluster) -> list[str]:
                 query = urlencode({"fieldSelector": f"status.phase={phase}", "limit": READ_MAX})
                 path = f"{kinds.POD.path()}?{query}"
                 lists.append(session.get_json(cluster.api_address, cluster.api_port, path))
-    except ProbeError:
-        return []
+    except ProbeError as error:
+        return [f"the pods could not be checked: {error}"]
     return list(_describe(*lists))
 
 
@@ -52,12 +52,18 @@ def _describe(pending: Object, running: Object) -> Iterator[str]:
         which = "" if len(failing) == 1 else " for the first"
         count = _count(failing, pending, running)
         yield f"{count} failing; see why{which} with: {_explanation(failing[0])}"
+    elif _is_cut(pending, running):
+        checked = f"only the first {READ_MAX} pods of each phase were checked"
+        yield f"{checked}; see all with: {KUBECTL} get pods -A"
 
 
 def _count(pods: list[Object], *lists: Object) -> str:
-    is_cut = any(each["metadata"].get("continue") for each in lists)
     counted = "1 pod is" if len(pods) == 1 else f"{len(pods)} pods are"
-    return f"at least {counted}" if is_cut else counted
+    return f"at least {counted}" if _is_cut(*lists) else counted
+
+
+def _is_cut(*lists: Object) -> bool:
+    return any(each["metadata"].get("continue") for each in lists)
 
 
 def _explanation(pod: Object) -> str:

@@ -57,6 +57,15 @@ def test_a_count_is_a_lower_bound_if_not_all_pods_were_read(served):
     assert failing.startswith("at least 2 pods are failing; see why for the first")
 
 
-def test_without_an_api_nothing_is_said_about_pods(served):
+def test_pods_that_were_not_read_are_not_taken_to_be_well(served):
+    (line,) = notes(served, having({"running": {}}), cut=True)
+    assert line == (
+        "only the first 1000 pods of each phase were checked; see all with: "
+        "podling kubectl get pods -A"
+    )
+
+
+def test_pods_that_cannot_be_listed_are_not_taken_to_be_well(served):
     served.front.close()
-    assert troubled_pods.notes(served.layout, served.cluster) == []
+    (line,) = troubled_pods.notes(served.layout, served.cluster)
+    assert line.startswith("the pods could not be checked: ")
