@@ -128,7 +128,8 @@ class Startup:
                 deadline.wait_for(ready, lambda: f"{waiting_for}; the logs are {logs}", interval)
         except WaitTimeout as error:
             self._check_alive()  # One may have ended during the last probe.
-            raise ClusterError(str(error)) from None
+            remedy = "the processes keep starting: to wait longer, run `podling up` again"
+            raise ClusterError(f"{error}\n{remedy}") from None
 
     def _why_missing(self, node: str) -> str:
         return process_logs.refused_registration(self._layout, node) or "it has not registered"

@@ -76,6 +76,12 @@ def test_the_timeout_names_only_the_checks_that_a_replica_fails(served, up):
         up(0)
 
 
+def test_the_timeout_says_how_to_wait_longer(served, up):
+    served.front.answers[NODES] = listing(node("node-1", "False"))
+    with pytest.raises(ClusterError, match="keep starting: to wait longer, run `podling up` again"):
+        up(0)
+
+
 def test_the_process_of_a_deleted_node_is_restarted_but_its_pods_are_not(served, stand_ins, up):
     served.grow(nodes=2)
     stand_ins.start_all()
