@@ -54,7 +54,7 @@ def test_a_node_causes_a_sync_only_if_there_is_work_on_it(bench):
 
 
 @on_bench("daemonset")
-def test_equal_revisions_are_merged_without_replacing_a_pod(bench):
+def test_an_equal_revision_replaces_neither_a_pod_nor_the_older_revision(bench):
     label = "controller-revision-hash"
     bench.create(a.node("a"), a.daemon_set())
     [name] = bench.names("Pod")
@@ -63,6 +63,6 @@ def test_equal_revisions_are_merged_without_replacing_a_pod(bench):
     )
     with bench.lagging("Pod"):
         bench.create(a.meta(copy, labels=a.WEB | {label: "new"}))
-    assert bench.names("ControllerRevision") == ["copy"]
+    assert len(bench.names("ControllerRevision")) == 2
     assert bench.names("Pod") == [name]
     assert meta.labels(bench.get("Pod"))[label] == "new"
