@@ -92,6 +92,8 @@ def start_etcd(lan: Lan) -> None:
             f"--advertise-client-urls {url} --cert-file {name}.crt --key-file {name}.key "
             "--trusted-ca-file ca.crt --client-cert-auth >etcd.log 2>&1 &"
         )
+    for member in peers:
+        until(member, "cat etcd.log", "ready to serve client requests")
 
 
 def workload(kind: str, name: str, node: str) -> Object:

@@ -182,6 +182,7 @@ def test_replicas_share_a_real_etcd_over_mutual_tls(lan: Lan) -> None:
         shutil.copytree(pki.authority.parent, lan[number].home, dirs_exist_ok=True)
     tls = "--cert-file server.crt --key-file server.key --trusted-ca-file ca.crt --client-cert-auth"
     lan[9](f"etcd --listen-client-urls {url} --advertise-client-urls {url} {tls} >log 2>&1 &")
+    until(lan[9], "cat log", "ready to serve client requests")
     client = "--etcd-certfile client.crt --etcd-keyfile client.key"
     options = f"--etcd-servers {url} --etcd-cafile ca.crt {client}"
     first, second = lan.cluster("replica", options=options)
