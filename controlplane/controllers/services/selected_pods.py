@@ -38,14 +38,11 @@ class SelectedPodsController(KeyController):
         self._reconciler.enqueue(key)
 
     def _pod_changed(self, key: str) -> None:
-        states = self._pods.states(key)
-        if not any(map(_addresses, states)) and len(states) > 1 and not meta.is_deleting(states[1]):
-            return
         before, pod = self._pods.previous(key) or {}, self._pods.view(key) or {}
-        former, current = self._selecting(before), self._selecting(pod)
-        if not former and not current:
-            return
         is_news = meta.is_deleting(pod) or _published(before) != _published(pod)
+        if not is_news and meta.labels(before) == meta.labels(pod):
+            return
+        former, current = self._selecting(before), self._selecting(pod)
         for service in sorted(former | current if is_news else former ^ current):
             known = _ready_since(before) if service in former else ""
             if service in current and _ready_since(pod) > known:

@@ -180,7 +180,7 @@ def test_an_edit_of_endpoints_lasts_until_a_change_that_upstream_notices(bench):
         bench.create,
         *(a.pod(name, labels=a.WEB | {"tier": "front"}, nodeName="node-a") for name in "pqr"),
     )
-    assert not is_undone(bench.patch, "Pod/q", metadata={"labels": None})
+    assert is_undone(bench.patch, "Pod/q", metadata={"labels": None})
     assert is_undone(bench.delete, "Pod/r", grace=30)
     assert is_undone(bench.become, "unready", "p")
     assert not is_undone(bench.patch, "Pod/p", metadata={"labels": {"more": "x"}})

@@ -52,6 +52,18 @@ def test_endpoints_say_when_their_cause_happened(bench):
     assert bench.writes == ["DELETE endpoints/manual"]
 
 
+@on_bench("endpoint endpointslice")
+def test_a_pod_without_an_address_causes_a_sync_when_it_leaves_the_service(bench):
+    bench.create(a.node("a"), a.service(), a.pod("unscheduled"), a.pod("ended", nodeName="node-a"))
+    bench.become("unready", "ended")
+    bench.become("exit:1", "ended")
+    bench.patch("Pod/unscheduled", metadata={"labels": {"unrelated": "yes"}})
+    assert len(endpoints(bench)) == 1
+    bench.patch("Pod/unscheduled", metadata={"labels": {"app": "other"}})
+    assert not endpoints(bench)
+    assert "subsets" not in bench.get("Endpoints/web")
+
+
 @on_bench("endpoint endpointslice", max_endpoints_per_slice=1)
 def test_slices_are_created_once_and_wait_for_the_nodes_of_their_pods(bench):
     with bench.refusing("POST endpoint*", cause="NamespaceTerminating"):
