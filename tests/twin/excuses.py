@@ -51,6 +51,13 @@ EXCUSES = [
         steps="OnDelete",
     ),
     Excuse(
+        "versions.md: OnDelete completes a revision, so the one before it counts as history",
+        "ControllerRevision",
+        "",
+        "exists / <absent>",
+        steps="(?=.*StatefulSet)(?=.*revisionHistoryLimit).*OnDelete",
+    ),
+    Excuse(
         "versions.md: evictions have new refusals",
         "Answer",
         r"\[\]\.causes\[\]\.message",
