@@ -58,7 +58,7 @@ def test_installs_apply_and_settle(lan: Lan) -> None:
     assert {*map(meta.uid, pods)} == {*map(meta.uid, listed(machine, "pods"))}
 
     for install, names in applied.items():
-        found = set(kubectl(machine, "get --ignore-not-found", install).splitlines())
+        found = existing(machine, install, names)
         # A controller may adopt a pod, and then have one too many.
         assert not [name for name in names - found if not name.startswith("pod/")]
     assert pids(machine) == processes
@@ -85,6 +85,15 @@ def apply(machine: Machine, install: Path) -> set[str]:
     names = set(re.findall(r"^[a-z0-9.]+/\S+$", said, re.MULTILINE))
     print(f"{install.name}:", *(one for one in said.splitlines() if one not in names), sep="\n  ")
     return names
+
+
+def existing(machine: Machine, install: Path, names: set[str]) -> set[str]:
+    """Returns names of objects that exist, among them all that remain of `names`."""
+    said = kubectl(machine, "get --ignore-not-found", install)
+    if names and "no matches for kind" in said:  # kubectl then prints none of the other objects.
+        kinds = ",".join({name.partition("/")[0] for name in names})
+        said = machine(f"podling kubectl get {kinds} --all-namespaces -o name")
+    return set(said.splitlines())
 
 
 def unexplained(machine: Machine) -> list[str]:
