@@ -103,6 +103,12 @@ def _server_of(path: Path) -> int:
         return connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED)
 
 
+async def _until_empty(folder: Path) -> None:
+    await until(
+        lambda: not os.listdir(folder), f"{folder} to be empty", lambda: str(os.listdir(folder))
+    )
+
+
 class Churn:
     """Pods `job-N` run once and exit with N modulo 100; pods `server-N` run until deleted."""
 
@@ -190,7 +196,7 @@ class Churn:
         for name in ("runtime/sandboxes", "kubelet/pods", "log/pods", "log/containers"):
             folders.append(self.node.data / name)
         for folder in folders:
-            await until(lambda: not os.listdir(folder), f"{folder} to be empty")  # noqa: B023
+            await _until_empty(folder)
         cgroups = ProcessFiles(self.node.shim_state).load_cgroup().values()
         await until(
             lambda: not any(name.startswith("pod-") for at in cgroups for name in os.listdir(at)),

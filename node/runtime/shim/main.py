@@ -82,6 +82,7 @@ async def _run(config: ShimConfig, on_ready: Callable[[], None]) -> int:
         killed = leftovers.kill_leftovers(config.state_dir)
         if killed:
             log.warning("killed %d processes that an earlier shim left", killed)
+        files.remove_unfinished()
         linux.adopt_orphans()
         resources.allow_many_files()
         await _serve(config, files, remembered, stop, on_ready)

@@ -74,6 +74,14 @@ class ProcessFiles:
             self._load(path) for path in sorted(self._processes.glob("*.json")) if is_written(path)
         ]
 
+    def remove_unfinished(self) -> None:
+        """Remove what a kill or a power loss has left of records. The caller must hold the lock."""
+        for path in self._processes.glob("*.json.new"):
+            path.unlink()
+        for path in self._processes.glob("*.json"):
+            if not is_written(path):
+                path.unlink()
+
     def save(self, record: ProcessRecord) -> None:
         """Write a process record. Errors are only logged, so containers can end on a full disk."""
         try:

@@ -335,6 +335,20 @@ async def test_a_new_shim_remembers_what_ended_and_what_was_lost(
 
 
 @pytest.mark.ci_root
+async def test_a_new_shim_removes_the_records_that_were_never_completed(
+    shim: ShimProcess, watcher: Watcher
+) -> None:
+    await watcher.run("ended", "true")
+    shim.end(signal.SIGKILL)
+    records = shim.state_dir / "processes"
+    (records / "killed.json.new").write_text("{}")
+    (records / "power-cut.json").write_bytes(bytes(80))
+    (records / "foreign.new").touch()
+    assert shim.start()
+    assert sorted(os.listdir(records)) == ["ended.json", "foreign.new"]
+
+
+@pytest.mark.ci_root
 async def test_a_recycled_process_id_is_never_hit(
     shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
