@@ -99,7 +99,7 @@ class ApiAccess:
 
     def _follow_choice(self) -> None:
         for server in self._channels.keys() - {self.finder.choice.current}:
-            self._tasks.spawn(self._channels.pop(server).close(), name="close")
+            self._tasks.spawn(self.watches.leave(self._channels.pop(server)), name="leave")
 
     def _follow_roster(self) -> None:
         if self._machines.api_servers:

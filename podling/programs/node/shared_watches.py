@@ -49,10 +49,19 @@ class SharedWatches(Client):
         request_timeout: float,
         links: Links = INTACT,
     ) -> None:
-        """`channel` returns the channel to use now. Its owner may close it at any time."""
+        """`channel` returns the channel to use now. Its owner may `leave` it at any time."""
         super().__init__(transport, user_agent=user_agent, request_timeout=request_timeout)
         self._channel = channel
         self._links = links
+        self._watches: dict[grpc.aio.Call, grpc.aio.Channel] = {}
+        """The open watches, each with its channel."""
+
+    async def leave(self, channel: grpc.aio.Channel) -> None:
+        """Break the watches on `channel`, and close it."""
+        # Before grpcio 1.83, the streams of a closed channel go on.
+        for call in [call for call, used in self._watches.items() if used is channel]:
+            call.cancel()
+        await channel.close()
 
     async def _needs_http(self) -> bool:
         if self._links.rules:
@@ -134,7 +143,9 @@ class SharedWatches(Client):
             bookmarks=bookmarks,
             timeout_seconds=timeout_seconds,
         )
-        call = ObjectsStub(self._channel()).Watch(request)
+        channel = self._channel()
+        call = ObjectsStub(channel).Watch(request)
+        self._watches[call] = channel
         try:
             async with asyncio.timeout(OPEN_SECONDS):
                 with _client_errors():
@@ -144,6 +155,7 @@ class SharedWatches(Client):
         except TimeoutError:
             raise TransportError("no API server accepted the watch in time") from None
         finally:
+            del self._watches[call]
             call.cancel()
 
 

@@ -147,7 +147,19 @@ async def test_leaving_a_server_breaks_its_watches_and_cancels_no_task(api, chan
     selected = {"field_selector": "metadata.name=mine", "resource_version": revision}
     async with node.watch(kinds.CONFIG_MAP, "default", **selected) as events:
         with pytest.raises(TransportError, match="has left"):
-            await asyncio.gather(anext(events), channel.close())
+            await asyncio.gather(anext(events), node.leave(channel))
+
+
+async def test_leaving_a_server_keeps_the_watches_on_another(api, node):
+    revision = await mount(api, "mine")
+    selected = {"field_selector": "metadata.name=mine", "resource_version": revision}
+    async with node.watch(kinds.CONFIG_MAP, "default", **selected) as events:
+        former = grpc.aio.insecure_channel(f"{HOST}:0")
+        await node.leave(former)
+        await api.patch(f"{CONFIG_MAPS}/mine", {"data": {"new": "value"}})
+        assert (await anext(events)).object["data"] == {"new": "value"}
+    with pytest.raises(grpc.aio.UsageError, match="closed"):
+        await former.unary_unary("/any/Method")(b"", timeout=1)
 
 
 async def test_only_a_server_without_grpc_is_watched_over_http(api, server, transport, node):
