@@ -7,6 +7,7 @@ import pytest
 ALLOWED = {
     "a shim with fewer privileges lacks this feature by design": "It runs with root's shim.",
     "this checkout lacks the history of earlier releases": "Only a shallow clone skips it.",
+    "grpcio is too old": "Only the check of the lowest versions skips it.",
 }
 """The reasons for which CI may skip a test, each with why that is acceptable."""
 NAMED_REASONS = 3
