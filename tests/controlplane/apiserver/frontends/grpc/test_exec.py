@@ -217,7 +217,7 @@ async def test_unread_input_and_output_are_bounded_and_do_not_hide_a_cancellatio
 
     async def requests():
         yield shell("while head -c 1048576 /dev/zero; do printf . >> printed; done")
-        while len(sent) < 100:
+        while len(sent) < 400:
             sent.append(1)
             yield MEBIBYTE
 
@@ -225,6 +225,7 @@ async def test_unread_input_and_output_are_bounded_and_do_not_hide_a_cancellatio
     call = rig.pods.Exec(requests())
     await until(lambda: printed.stat().st_size, "the first output")
     assert await standstill(lambda: printed.stat().st_size) < 100
-    assert await standstill(sent.__len__) < 20
+    # gRPC's window and the kernel's buffers grow with the speed that they see, to tens of MiB.
+    assert await standstill(sent.__len__) < 200
     call.cancel()
     await nothing_is_left(rig.node)
