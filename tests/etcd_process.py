@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.waiting import WaitTimeout, wait_for
+from podling.cluster.waiting import WaitTimeout
 from tests.ports import HOST, free_ports
+from tests.waiting import wait_for
 
 ETCD = shutil.which("etcd")
 MISSING = "no etcd in PATH (apt install etcd-server)"

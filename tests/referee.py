@@ -9,7 +9,6 @@ import json
 import os
 import ssl
 import subprocess
-import time
 import urllib.request
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -17,6 +16,7 @@ from pathlib import Path
 
 from tests.controlplane.apiserver.server import HOST, Certificates
 from tests.ports import free_ports
+from tests.waiting import PatientDeadline
 
 VARIABLE = "KUBERNETES_PROGRAMS"
 PROGRAMS = os.environ.get(VARIABLE, "")
@@ -99,11 +99,11 @@ def running_referee(
         pids = [each.pid for each in processes]
         kubeconfig = _write_kubeconfig(folder, f"https://{HOST}:{port}")
         referee = Referee(HOST, port, certificates.client_context("admin"), pids, kubeconfig)
-        deadline = time.monotonic() + START_SECONDS  # noqa: TID251
+        deadline = PatientDeadline(START_SECONDS)
         while not _is_ready(referee):
             with contextlib.suppress(subprocess.TimeoutExpired):
                 processes[-1].wait(0.2)
-            if processes[-1].returncode is not None or time.monotonic() > deadline:  # noqa: TID251
+            if processes[-1].returncode is not None or not deadline.remaining:
                 raise RuntimeError((folder / "kube-apiserver.log").read_text()[-2000:])
         yield referee
 

@@ -7,9 +7,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from podling.cluster.waiting import wait_for
 from tests.e2e.store_members import ENVIRONMENT, PODLING, STOP_SECONDS
 from tests.ports import free_ports
+from tests.waiting import wait_for
 
 KUBECTL = Path(sys.executable).with_name("kubectl")
 

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.waiting import wait_for
+from tests.waiting import wait_for
 
 SHUTDOWN, COMMIT_JOURNAL = 0x8004587D, 1
 """EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_LOGFLUSH, of linux/ext4.h."""

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Self
 
-from podling.cluster.waiting import wait_for
 from tests.ports import free_ports
+from tests.waiting import wait_for
 
 PODLING = Path(sys.executable).with_name("podling")
 ETCDCTL = shutil.which("etcdctl")

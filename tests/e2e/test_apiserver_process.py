@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.waiting import wait_for
 from tests.e2e.apiserver_process import ApiServerProcess
 from tests.e2e.pki import Pki
 from tests.e2e.store_members import (
@@ -19,6 +18,7 @@ from tests.e2e.store_members import (
     StoreCluster,
 )
 from tests.etcd_process import etcd_process
+from tests.waiting import wait_for
 
 pytestmark = pytest.mark.e2e
 

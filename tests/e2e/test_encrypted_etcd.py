@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.waiting import wait_for
 from tests import referee
 from tests.controlplane.apiserver.encryption import files
 from tests.e2e.apiserver_process import ApiServerProcess
 from tests.e2e.encryption import STORED, VALUE, running
 from tests.etcd_process import etcd_process
 from tests.ports import HOST, free_ports
+from tests.waiting import wait_for
 
 PLUGIN = """
 import asyncio, sys

@@ -8,12 +8,11 @@ import pytest
 
 from podling.cluster.clients.admin_client import AdminClient, Unreachable
 from podling.cluster.clients.api_client import round_trip
-from podling.cluster.waiting import wait_for
 from podling.kube import kinds
 from podling.kube.objects import errors, meta
 from podling.tools.harness.cluster import KubectlError
 from tests.e2e.simulated_objects import CRD, GREETING, config_map, pod, workload
-from tests.waiting import eventually
+from tests.waiting import eventually, wait_for
 
 pytestmark = pytest.mark.e2e
 

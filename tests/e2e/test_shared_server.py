@@ -11,11 +11,10 @@ from pathlib import Path
 import pytest
 
 from podling.cluster.state import cluster_file
-from podling.cluster.waiting import wait_for
 from tests import abilities
 from tests.e2e.shell import PODLING, SMALL, Shell
 from tests.e2e.waiting import fetch
-from tests.waiting import eventually
+from tests.waiting import eventually, wait_for
 
 SERVE = (
     "[ -e /data/index.html ] || cat /proc/sys/kernel/random/uuid >/data/index.html; "

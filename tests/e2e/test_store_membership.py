@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.waiting import wait_for
 from tests.e2e.store_members import ETCDCTL, FAILOVER, StoreCluster, StoreMember
+from tests.waiting import wait_for
 
 pytestmark = [
     pytest.mark.e2e,

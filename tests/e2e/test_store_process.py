@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.waiting import wait_for
 from tests.e2e.store_members import (
     ENVIRONMENT,
     ETCDCTL,
@@ -19,6 +18,7 @@ from tests.e2e.store_members import (
 )
 from tests.e2e.waiting import fetch
 from tests.ports import free_ports
+from tests.waiting import wait_for
 
 pytestmark = [
     pytest.mark.e2e,

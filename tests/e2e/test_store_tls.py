@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.waiting import wait_for
 from tests.e2e.pki import Pki
 from tests.e2e.store_members import ENVIRONMENT, ETCDCTL, PODLING, StoreCluster
 from tests.ports import free_ports
+from tests.waiting import wait_for
 
 SOON = ("--command-timeout=1s", "--dial-timeout=1s")
 """For an etcdctl that is expected to time out."""

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.waiting import wait_for
 from tests import referee
 from tests.e2e.store_members import ETCDCTL, FAILOVER, StoreCluster
+from tests.waiting import wait_for
 
 pytestmark = [
     pytest.mark.ci_root,

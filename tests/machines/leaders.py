@@ -1,7 +1,7 @@
 """Finds the machine whose store leads."""
 
-from podling.cluster.waiting import wait_for
 from tests.machines.lan import Machine
+from tests.waiting import wait_for
 
 
 def leader_first(machines: list[Machine]) -> list[Machine]:

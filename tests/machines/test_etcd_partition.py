@@ -5,9 +5,8 @@ import shutil
 
 import pytest
 
-from podling.cluster.waiting import wait_for
 from tests.machines.lan import ROOTLESS, Lan, skip_without_private_network, until
-from tests.waiting import eventually
+from tests.waiting import eventually, wait_for
 
 pytestmark = [
     pytest.mark.release,
@@ -40,7 +39,7 @@ spec:
       volumes: [{name: data, emptyDir: {}}]
       containers:
       - name: etcd
-        image: host
+        image: python
         env: [{name: NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
         volumeMounts: [{name: data, mountPath: /data}]
         command:

@@ -3,10 +3,9 @@
 import json
 from typing import Any
 
-from podling.cluster.waiting import wait_for
 from tests.e2e.echo_pods import ask, echo_pod, service
 from tests.machines.lan import Machine
-from tests.waiting import eventually
+from tests.waiting import eventually, wait_for
 
 PORT = 8080
 WATCHES = 3
@@ -43,7 +42,7 @@ def _deployment(replicas: int) -> dict[str, Any]:
     node = {"fieldRef": {"fieldPath": "spec.nodeName"}}
     spec["containers"][0]["env"] = [{"name": "NAME", "valueFrom": node}]
     command = ["python3", "-Sc", WATCHER, str(WATCHES)]
-    spec["containers"].append({"name": "watcher", "image": "host", "command": command})
+    spec["containers"].append({"name": "watcher", "image": "python", "command": command})
     spec["terminationGracePeriodSeconds"] = 1
     spec["topologySpreadConstraints"] = [
         {

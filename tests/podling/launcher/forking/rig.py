@@ -9,9 +9,9 @@ import sys
 from collections.abc import Iterator
 
 from podling.cluster.layout import Layout
-from podling.cluster.waiting import wait_for
 from podling.launcher.forking import process_lock
 from podling.launcher.forking.fork_client import ForkClient
+from tests.waiting import wait_for
 
 OWN = "127.1.0.3"
 """An address whose ports no outgoing connection takes, as it might those of 127.0.0.1."""

@@ -7,11 +7,11 @@ import socket
 import pytest
 
 from podling.cluster.layout import Layout
-from podling.cluster.waiting import wait_for
 from podling.launcher.forking import fork_client, process_lock
 from podling.launcher.forking.fork_client import ForkClient, ForkServerError
 from podling.launcher.forking.fork_server import PROTOCOL
 from tests.podling.launcher.forking.rig import LENT, fork_server, kill
+from tests.waiting import wait_for
 
 
 def is_refused(address: tuple[str, int]) -> bool:

@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.waiting import wait_for
 from podling.launcher.forking import process_lock, warm_client
 from podling.launcher.forking.warm_server import Descriptors
 from tests import abilities
+from tests.waiting import wait_for
 
 PROGRAM = """
 import json, os, select, sys
