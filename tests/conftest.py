@@ -1,11 +1,13 @@
 """For all tests."""
 
 import gc
+import sys
 
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests import compile_once, leaks, properties, quick, skips, tiers, too_slow
+from tests import compile_once, leaks, properties, quick, skips, temporary_home, tiers, too_slow
+from tests.stray_processes import StrayProcesses
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -20,11 +22,14 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     gc.set_threshold(50_000, 20, 50)  # as in Podling's own processes
     config.pluginmanager.register(leaks)
+    config.pluginmanager.register(temporary_home)
     config.pluginmanager.register(skips.Skips(strict=config.getoption("--no-skips")))
     if config.getoption("--quick"):
         config.pluginmanager.register(quick.QuickRun())
     if hasattr(config, "workerinput"):
         config.pluginmanager.register(compile_once)
+    elif sys.platform == "linux":
+        config.pluginmanager.register(StrayProcesses())
     if not config.getoption("--slow"):  # It makes the property tests of the first tier longer.
         config.pluginmanager.register(too_slow)
     config.pluginmanager.register(tiers.Tiers(config, _chosen_tiers(config)))
