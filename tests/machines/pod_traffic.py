@@ -45,8 +45,9 @@ def python(script: str, *arguments: str) -> str:
 
 
 def serve(machine: Machine, command: str) -> None:
-    """Start a server as root, which runs until the machine is turned off."""
-    machine.root(f"NAME={machine.name} {command} >/dev/null 2>&1 &")
+    """Start a server as root, and return when it listens. It runs until the machine is off."""
+    pid = machine.root(f"NAME={machine.name} {command} >/dev/null 2>&1 & echo $!").strip()
+    eventually(lambda: f"pid={pid}," in machine.root("ss -Hlntup"), 60, lambda: command)
 
 
 def deploy(machine: Machine, *objects: object) -> dict[str, str]:

@@ -55,6 +55,7 @@ def containerd(machine: Machine) -> Iterator[Machine]:
     (machine.home / "kubelet.yaml").write_text(json.dumps(CONFIGURATION))
     machine.root("mount -t tmpfs none /var/lib")
     machine("containerd --config containerd.toml >containerd.log 2>&1 &")
+    until(machine, "ctr version")
     machine("podling up --replicas 1 --nodes 0 --timings upstream")
     machine(f"podling image save {IMAGE} -o image.tar && ctr -n k8s.io images import image.tar")
     machine(KUBELET)
