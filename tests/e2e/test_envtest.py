@@ -232,6 +232,7 @@ def test_both_programs_end_when_their_parent_is_killed(plane, variables):
 
 
 @pytest.mark.release
+@pytest.mark.installs
 @pytest.mark.timeout(1800)
 @pytest.mark.skipif(not SOURCE, reason="$CONTROLLER_RUNTIME names no checkout of that project")
 @pytest.mark.parametrize(

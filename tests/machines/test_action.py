@@ -47,6 +47,7 @@ def test_no_expression_is_part_of_a_command():
 
 
 @pytest.mark.release
+@pytest.mark.installs
 def test_podling_is_installed_beside_the_jobs_python(tmp_path):
     asked = [
         sys.executable,

@@ -138,6 +138,7 @@ def test_the_wheel_runs_a_pod(wheel, tmp_path):
 
 @pytest.mark.release
 @pytest.mark.timeout(900)
+@pytest.mark.installs
 @pytest.mark.parametrize("source", ["wheel", "git"])
 def test_pip_installs_it_for_the_python_of_the_system(wheel, tmp_path, source):
     check = [SYSTEM_PYTHON, "-c", "import sys, ensurepip; sys.exit(sys.version_info < (3, 11))"]

@@ -22,8 +22,7 @@ PINS = ("etcd3==0.12.0", "protobuf==3.20.3", "tenacity==6.3.1", "grpcio")
 TOUR = Path(__file__).with_name("python_etcd3.py")
 
 
-#: The first run downloads.
-pytestmark = [pytest.mark.release, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.release, pytest.mark.installs, pytest.mark.timeout(400)]
 
 
 @pytest.fixture(scope="module")
