@@ -55,7 +55,7 @@ def echo_pod(name: str, node: str, port: int, host_port: int = 0, **spec: Any) -
         name,
         labels={"name": name, "app": "echo", "port": str(port)},
         container_name="c",
-        image="host",
+        image="python",
         command=["python3", "-Sc", SERVER, str(port), "host" if "hostNetwork" in spec else ""],
         env=[{"name": "NAME", "value": name}],
         ports=[

@@ -17,7 +17,9 @@ POD = {
     "apiVersion": "v1",
     "kind": "Pod",
     "metadata": {"namespace": "default", "name": "web", "labels": {"app": "web"}},
-    "spec": {"containers": [{"name": "c", "image": "host", "command": ["python3", "-Sc", SERVER]}]},
+    "spec": {
+        "containers": [{"name": "c", "image": "python", "command": ["python3", "-Sc", SERVER]}]
+    },
 }
 CRDS = [objects.crd(kind) for kind in ("GatewayClass", "Gateway", "HTTPRoute")]
 

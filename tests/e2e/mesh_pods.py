@@ -35,7 +35,7 @@ def _named(kind, name, **fields):
 
 def _pod(name, command, port=0, **spec):
     probe = {"tcpSocket": {"port": port}, "periodSeconds": 1, "timeoutSeconds": 10}
-    container = {"name": "c", "image": "host", "command": command}
+    container = {"name": "c", "image": "python", "command": command}
     container |= {"readinessProbe": probe} if port else {}
     spec |= {"containers": [container], "terminationGracePeriodSeconds": 1}
     return _named("Pod", name, spec=spec)

@@ -126,9 +126,10 @@ def test_a_webhook_behind_a_service_that_blocks_its_own_pod_is_set_free(
     }  # fmt: skip
     address = {"name": "POD_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}
     command = [sys.executable, "-c", DENYING_SERVER, str(tmp_path)]
+    container = {"name": "a", "image": "python", "command": command, "env": [address]}
     pod = {
         "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "hook", "labels": {"app": "hook"}},
-        "spec": {"containers": [{"name": "a", "image": "x", "command": command, "env": [address]}]},
+        "spec": {"containers": [container]},
     }  # fmt: skip
     kubectl("create", "service", "clusterip", "hook", "--tcp=443:9443")
     kubectl("create", "-f", "-", stdin=json.dumps(configuration))

@@ -35,7 +35,7 @@ def test_only_selected_controllers_run_until_the_selection_changes(
 def test_a_network_policy_does_not_keep_pods_from_starting_without_controllers(podling_cluster):
     policy = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: closed}"
     podling_cluster.kubectl("apply", "-f", "-", stdin=policy + "\nspec: {podSelector: {}}")
-    podling_cluster.kubectl("run", "web", "--image=host", "--command", "--", "sleep", "600")
+    podling_cluster.kubectl("run", "web", "--image=python", "--command", "--", "sleep", "600")
     podling_cluster.kubectl("wait", "pod/web", "--for=condition=Ready", "--timeout=80s")
     granted = podling_cluster.kubectl("get", "clusterrolebindings", "-o", "name")
     assert "/podling:network-policy" in granted

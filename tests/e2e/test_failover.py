@@ -112,7 +112,7 @@ def running_pod(layout, namespace):
     """Its log is read from the disk, since `kubectl logs` would suffer from the fault too."""
     api = AdminClient.of(layout)
     pods = f"/api/v1/namespaces/{namespace}/pods"
-    container = {"name": "c", "image": "host", "command": ["python3", "-Sc", POD.read_text()]}
+    container = {"name": "c", "image": "python", "command": ["python3", "-Sc", POD.read_text()]}
     spec = {"containers": [container], "terminationGracePeriodSeconds": 0}
     accounts = f"/api/v1/namespaces/{namespace}/serviceaccounts"
     eventually(lambda: api.request("GET", accounts)["items"], 90, lambda: "a ServiceAccount")

@@ -26,8 +26,8 @@ metadata: {name: web}
 spec:
   terminationGracePeriodSeconds: 0
   containers:
-    - {name: main, image: web, command: [sh, -c, "echo one; echo two; exec sleep 600"]}
-    - {name: side, image: web, command: [sleep, "600"]}
+    - {name: main, image: busybox, command: [sh, -c, "echo one; echo two; exec sleep 600"]}
+    - {name: side, image: busybox, command: [sleep, "600"]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -35,7 +35,7 @@ def test_clients_in_a_pod_find_and_trust_the_api_server(
         "kubectl": [str(Path(sys.executable).with_name("kubectl")), "get", "pods", "-o=name"],
     }
     containers = [
-        {"name": name, "image": "x", "command": command} for name, command in programs.items()
+        {"name": name, "image": "python", "command": command} for name, command in programs.items()
     ]
     spec = {"serviceAccountName": "viewer", "restartPolicy": "Never", "containers": containers}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "inside"}, "spec": spec}

@@ -30,7 +30,7 @@ spec:
     metadata: {labels: {app: shop}}
     spec:
       terminationGracePeriodSeconds: 0
-      containers: [{name: main, image: none, command: [sh, -c, "echo open; sleep 1000"]}]
+      containers: [{name: main, image: python, command: [sh, -c, "echo open; sleep 1000"]}]
 """
 SERVICE = """---
 apiVersion: v1

@@ -132,7 +132,7 @@ def test_a_new_pods_first_calls_are_judged_by_its_labels(network):
         calls = ["python3", "-Sc", REACH, *(network.at[name] for name in ("a", "b", "service/b"))]
         one["spec"] |= {
             "restartPolicy": "Never",
-            "containers": [{"name": "c", "image": "host", "command": calls}],
+            "containers": [{"name": "c", "image": "python", "command": calls}],
         }
     network.create(
         policy("new", named("new"), egress=[{"to": peers("b")}]),

@@ -129,7 +129,7 @@ class Churn:
             work = 'trap exit TERM; setsid sleep "$MARKER" & wait'
         container = {
             "name": "c",
-            "image": "x",
+            "image": "python",
             "command": ["sh", "-c", f"echo >>{path}/{name}; {work}"],
             "env": [{"name": "MARKER", "value": self._marker}],
             "volumeMounts": [{"name": "ledger", "mountPath": path}],

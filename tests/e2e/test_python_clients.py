@@ -22,7 +22,7 @@ pytestmark = [
     pytest.mark.filterwarnings("default"),  # theirs
 ]
 
-SLEEPER = {"name": "main", "image": "none", "command": ["sleep", "1000"]}
+SLEEPER = {"name": "main", "image": "python", "command": ["sleep", "1000"]}
 CANDIDATE = """
 import sys
 from kubernetes import config

@@ -128,7 +128,7 @@ def test_a_cluster_without_its_key_runs_on_and_recovers(podling, tmp_path):
         "status --check",
     ):
         assert "encryption.yaml is missing" in podling(*words.split(), fails=True)
-    podling("kubectl", "create", "deployment", "a", "--image=none", "--", "sleep", "600")
+    podling("kubectl", "create", "deployment", "a", "--image=python", "--", "sleep", "600")
     podling("kubectl", "rollout", "status", "deployment/a", "--timeout=90s")
 
     assert not keys.exists()

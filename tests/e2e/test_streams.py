@@ -25,7 +25,7 @@ spec:
   terminationGracePeriodSeconds: 0
   containers:
     - name: main
-      image: web
+      image: busybox
       command: [sh, -c, "echo hello > index.html; exec python3 -m http.server 8080 --bind $POD_IP"]
       env: [{name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}]
       readinessProbe: {httpGet: {port: 8080}, periodSeconds: 1}

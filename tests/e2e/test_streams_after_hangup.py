@@ -43,7 +43,7 @@ spec:
   terminationGracePeriodSeconds: 0
   containers:
     - name: main
-      image: web
+      image: busybox
       stdin: true
       command:
         - sh

@@ -26,7 +26,7 @@ def web(name="web", replicas=1, **spec):
     """Return a Deployment and its Service, on port 80."""
     container = {
         "name": "c",
-        "image": "host",
+        "image": "python",
         "command": ["python3", "-Sc", SERVER],
         "env": [{"name": "VERSION", "value": "1"}],
         "readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1, "timeoutSeconds": 10},

@@ -73,7 +73,7 @@ def probed_pod(name: str, node: str, host_port: int = 0, **spec: Any) -> dict[st
         name,
         labels={"name": name},
         container_name="c",
-        image="host",
+        image="python",
         command=["python3", "-Sc", SERVER],
         ports=[
             {"containerPort": ECHO, "hostPort": host_port, "protocol": p} for p in ("TCP", "UDP")
@@ -86,7 +86,7 @@ def probed_pod(name: str, node: str, host_port: int = 0, **spec: Any) -> dict[st
 
 
 def caller(name: str, node: str, host: str) -> dict[str, Any]:
-    container = {"name": "c", "image": "host", "command": ["python3", "-Sc", CALLER, host]}
+    container = {"name": "c", "image": "python", "command": ["python3", "-Sc", CALLER, host]}
     return manifests.pod(name, container, nodeName=node, restartPolicy="Never")
 
 

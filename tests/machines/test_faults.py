@@ -128,7 +128,7 @@ def test_a_lost_machine_is_replaced_and_cannot_come_back(lan: Lan, three: list[M
 def test_machines_are_upgraded_one_by_one_while_pods_run(three: list[Machine]) -> None:
     major, minor, _ = podling.__version__.split(".")
     newer = f"{major}.{int(minor) + 1}.0"
-    three[0]("podling kubectl run stays --image=none --command -- sleep 1000")
+    three[0]("podling kubectl run stays --image=python --command -- sleep 1000")
     three[0]("podling kubectl wait --for=condition=Ready pod/stays --timeout=90s")
     container = "podling kubectl get pod stays -o jsonpath={..containerID}"
     before = three[0](container)

@@ -69,7 +69,7 @@ def test_calls_cross_in_mutual_tls_and_never_without_it(lan: Lan) -> None:
     one, two = lan.cluster("node")
     db = echo_pods.echo_pod("db", "node-vm2", 80)
     db["spec"]["containers"].append(
-        {"name": "m", "image": "host", "command": ["python3", "-Sc", MIRROR]}
+        {"name": "m", "image": "python", "command": ["python3", "-Sc", MIRROR]}
     )
     objects = mesh_pods.objects("node-vm1", "node-vm2")
     pods = deploy(one, *objects, db, mesh_pods.service("db", "db", 81))

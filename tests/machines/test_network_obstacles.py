@@ -49,7 +49,7 @@ def wait_for_event(machine: Machine, reason: str, text: str) -> None:
 def test_ports_that_are_new_or_taken_here_are_reached(lan: Lan) -> None:
     one, two = lan.cluster("node")
     b, front = echo_pod("b", "node-vm2", 5432, 7000), service("b", 81, externalIPs=[two.address])
-    ftp = {"name": "ftp", "image": "host", "command": ["python3", "-Sc", PASSIVE_SERVER]}
+    ftp = {"name": "ftp", "image": "python", "command": ["python3", "-Sc", PASSIVE_SERVER]}
     b["spec"]["containers"].append(ftp)
     for port in front["spec"]["ports"]:
         port |= {"port": 8081, "targetPort": 5432}

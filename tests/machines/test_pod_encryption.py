@@ -21,7 +21,7 @@ def test_with_encryption_the_cable_shows_nothing_of_the_pods(lan: Lan) -> None:
     lan[2].root("iptables -A INPUT -p udp --dport 8472 -j DROP")  # It needs no VXLAN port.
     one, two = lan.cluster("node", options="--pod-encryption tls")
     b = echo_pod("b", "node-vm2", 80)
-    mirror = {"name": "m", "image": "host", "command": ["python3", "-Sc", MIRROR]}
+    mirror = {"name": "m", "image": "python", "command": ["python3", "-Sc", MIRROR]}
     b["spec"]["containers"].append(mirror)
     pods = deploy(one, echo_pod("a", "node-vm1", 80), b, service("b", 80))
 

@@ -29,7 +29,7 @@ def test_pods_reach_pods_and_services_on_other_machines(lan: Lan, way: str, flag
     one, two = lan.cluster("node", options=flags)
     b = echo_pod("b", "node-vm2", 80)
     b["spec"]["containers"].append(
-        {"name": "m", "image": "host", "command": ["python3", "-Sc", MIRROR]}
+        {"name": "m", "image": "python", "command": ["python3", "-Sc", MIRROR]}
     )
     pods = deploy(one, echo_pod("a", "node-vm1", 80), b, service("b", 80))
     eventually(

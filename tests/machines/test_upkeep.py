@@ -52,7 +52,7 @@ def test_a_volume_is_on_the_machine_of_its_pod(lan: Lan) -> None:
     size = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
     container = {
         "name": "c",
-        "image": "none",
+        "image": "python",
         "command": ["sh", "-c", "echo kept | tee /data/file"],
     }
     pod = {

@@ -32,7 +32,7 @@ spec: {podSelector: {matchLabels: {app: plain}}}
 
 def call(cluster, name, url):
     command = "python3", "-Sc", CALLER, url
-    cluster.kubectl("create", "deployment", name, "--image=host", "--", *command)
+    cluster.kubectl("create", "deployment", name, "--image=python", "--", *command)
 
 
 def listed(page, service, side):

@@ -78,4 +78,4 @@ def view(of: Object, *parts: Sandbox | Container, **more: Any) -> PodView:
 
 
 def shell(script: str, **more: object) -> Object:
-    return container_spec(image="example.com/app:1", command=["sh", "-c", script], **more)
+    return container_spec(image="busybox", command=["sh", "-c", script], **more)

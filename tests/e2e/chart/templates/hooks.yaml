@@ -10,5 +10,5 @@ metadata:
 spec:
   restartPolicy: Never
   containers:
-    - {name: main, image: none, command: [echo, {{ $hook }}]}
+    - {name: main, image: python, command: [echo, {{ $hook }}]}
 {{- end }}

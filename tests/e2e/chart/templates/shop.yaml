@@ -13,7 +13,7 @@ spec:
       terminationGracePeriodSeconds: 0
       containers:
         - name: main
-          image: none
+          image: python
           command: [sh, -c, "echo $GREETING; sleep 1000"]
           env: [{name: GREETING, value: {{ .Values.greeting | quote }}}]
 ---

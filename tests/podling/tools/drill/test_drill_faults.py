@@ -50,7 +50,9 @@ while True:
 
 def run(cluster, name, *command, labels="app=web"):
     """Start a pod, and return it when it is Ready."""
-    cluster.kubectl("run", name, "--image=host", f"--labels={labels}", "--command", "--", *command)
+    cluster.kubectl(
+        "run", name, "--image=python", f"--labels={labels}", "--command", "--", *command
+    )
     cluster.kubectl("wait", "--for=condition=Ready", f"pod/{name}", "--timeout=60s")
     return cluster.api.request("GET", kinds.POD.path("default", name))
 
@@ -103,7 +105,7 @@ def drilling(cluster):
     command = [sys.executable, "-c", DRILL, cluster.launcher.layout.root]
     with interruptible(command, signal.SIGINT) as process:
         assert process.stdout.readline()
-        cluster.kubectl("run", "client", "--image=host", f"--labels={CLIENT_LABEL}=client")
+        cluster.kubectl("run", "client", "--image=python", f"--labels={CLIENT_LABEL}=client")
         yield process
 
 
