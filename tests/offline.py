@@ -45,7 +45,7 @@ def main() -> int | str:
     status = subprocess.call(options.command, env=direct)
     if options.any_name:
         return status
-    for name, asker in sorted(resolver.unexpected):
+    for name, asker in sorted(resolver.unexpected.items()):
         sys.stderr.write(f"No test may ask for {name}, but this process did: {asker}\n")
     return status or int(bool(resolver.unexpected))
 
@@ -54,7 +54,8 @@ class Resolver:
     """A name server that knows no name, and notes the unexpected ones before it answers."""
 
     def __init__(self) -> None:
-        self.unexpected: set[tuple[str, str]] = set()
+        self.unexpected: dict[str, str] = {}
+        """The first process that has asked for each name."""
 
     def listen(self, address: str) -> None:
         server = socket.socket(type=socket.SOCK_DGRAM)
@@ -68,12 +69,14 @@ class Resolver:
                 data, client = server.recvfrom(65535)
                 query = dns.message.from_wire(data)
                 for question in query.question:
-                    name = question.name.to_text(omit_final_dot=True).lower()
-                    if not any(fnmatchcase(name, pattern) for pattern in EXPECTED):
-                        self.unexpected.add((name, _owner(client[1])))
+                    self._note(question.name.to_text(omit_final_dot=True).lower(), client[1])
                 response = dns.message.make_response(query, recursion_available=True)
                 response.set_rcode(dns.rcode.NXDOMAIN)
                 server.sendto(response.to_wire(), client)
+
+    def _note(self, name: str, port: int) -> None:
+        if name not in self.unexpected and not any(fnmatchcase(name, each) for each in EXPECTED):
+            self.unexpected[name] = _owner(port)
 
 
 def _names_a_proxy(variable: str) -> bool:

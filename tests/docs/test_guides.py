@@ -134,7 +134,9 @@ def test_the_readme_s_redis_loses_data_unless_it_is_recreated(reader, tmp_path):
         shutil.copy(GUIDES.parents[1] / "examples/lossy-redis.yaml", tmp_path / "examples")
     )
     section = guide("../../README", "Break an application")
-    reader.follow(f"```console\n$ podling up --stand-ins first\n```\n{section}")
+    # Behind a proxy that refuses connections, the stand-in runs in place of the image.
+    up = "https_proxy=http://127.0.0.1:1 no_proxy= NO_PROXY= podling up"
+    reader.follow(f"```console\n$ {up}\n```\n{section}")
 
     example.write_text(example.read_text().replace("RollingUpdate", "Recreate"))
     commands = section.partition("\nFinding 1:")[0]

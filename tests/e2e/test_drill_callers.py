@@ -22,7 +22,9 @@ server.wait_for_termination()
 FRONT = """
 import grpc, json, sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-echo = grpc.insecure_channel("backend:8080", list(json.loads(sys.argv[1]).items())).unary_unary("/s/echo")
+# With a short name, gRPC would go on to ask the machine's name server for an IPv6 address.
+backend = "backend.default.svc.cluster.local.:8080"
+echo = grpc.insecure_channel(backend, list(json.loads(sys.argv[1]).items())).unary_unary("/s/echo")
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_response_only(500 if echo.future(b"", timeout=2).exception() else 200)

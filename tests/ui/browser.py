@@ -17,7 +17,11 @@ CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
 WITHOUT_NETLINK = Path(__file__).with_name("without_netlink.py")
 AXE = Path(__file__).with_name("node_modules") / "axe-core" / "axe.min.js"
 PATIENCE_MILLISECONDS = 60_000
-FLAGS = ["--no-sandbox", "--disable-gpu", "--disable-background-networking", "--no-proxy-server"]
+FLAGS = [
+    *("--no-sandbox", "--disable-gpu", "--disable-background-networking", "--no-proxy-server"),
+    # Even so, it would look up its maker's servers for accounts, autofill and updates.
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1",
+]
 
 expect.set_options(timeout=PATIENCE_MILLISECONDS)
 
