@@ -75,7 +75,7 @@ class Budget:
 
 
 class Inputs:
-    """The values that expressions read. Each is converted for the CEL library once, when needed."""
+    """The values that expressions read. Each is converted when a thread first needs it."""
 
     def __init__(
         self, values: Mapping[str, Any], access: tuple[Authorize, AccessCheck] | None = None

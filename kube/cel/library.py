@@ -5,6 +5,7 @@ environments share the work. One checks types, using the declared variables of a
 other is shared by all expressions and evaluates them, with objects represented as maps.
 """
 
+import threading
 from collections.abc import Mapping
 from functools import cache
 from typing import Any
@@ -52,6 +53,17 @@ def load() -> "Library":
             f"cel-expr-python, which is not installed or has no build for this machine ({error}); "
             "install Podling with Python 3.11 to 3.14, on x86-64 or 64-bit ARM"
         ) from error
+
+
+class Activation(threading.local):
+    """The variables of an evaluation in the library's form, which any thread may use.
+
+    The library finds an activation's memory only in the thread that created it. In any other, each
+    function written in Python fails. So `__init__` runs again for each thread that reads `native`.
+    """
+
+    def __init__(self, environment: Any, values: dict[str, Any], functions: list[Any]) -> None:
+        self.native = environment.Activation(values, functions)
 
 
 class Library:
@@ -132,15 +144,15 @@ class Library:
 
     def activate(
         self, values: Mapping[str, Any], authorize: authorizers.Authorize | None = None
-    ) -> Any:
+    ) -> Activation:
         """Convert variables for `evaluate`. The result can be shared by many expressions."""
         functions = [bindings.access_check(self._cel, authorize)] if authorize else []
-        return self._running.Activation(dict(values), functions)
+        return Activation(self._running, dict(values), functions)
 
-    def evaluate(self, prepared: Any, activation: Any) -> Any:
+    def evaluate(self, prepared: Any, activation: Activation) -> Any:
         """Evaluate a prepared expression and return its value. Raises CelEvaluationError."""
         try:
-            result = prepared.eval(activation)
+            result = prepared.eval(activation.native)
         except RuntimeError as error:
             text = wording.evaluation_error(str(error))
             if text == wording.TOO_MANY_ITERATIONS:

@@ -73,7 +73,7 @@ class Bound:
 
     values: Mapping[str, Any]
     authorize: Authorize | None
-    activation: Any
+    activation: library.Activation
     """The same values in the CEL library's form."""
 
 

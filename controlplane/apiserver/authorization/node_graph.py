@@ -71,14 +71,15 @@ class NodeGraph:
 
     def relates(self, node: str, obj: Reference) -> bool:
         """Return whether the kubelet of `node` needs to read `obj`."""
+        # CEL's `authorizer` also asks from the worker thread, so each entry is read in one step.
         if obj.resource == "pods":
-            return obj in self._pods and self._pods[obj][0] == node
+            return (pod := self._pods.get(obj)) is not None and pod[0] == node
         if obj.resource == "persistentvolumes":
             return self._mounts(node, obj.name)
-        if obj in self._nodes:
-            return self._nodes[obj] == node
+        if (named := self._nodes.get(obj)) is not None:
+            return named == node
         return self._reads(node, obj) or any(
-            self._mounts(node, volume) for volume in self._secret_volumes.get(obj, ())
+            self._mounts(node, volume) for volume in tuple(self._secret_volumes.get(obj, ()))
         )
 
     def _reads(self, node: str, obj: Reference) -> bool:
@@ -86,7 +87,7 @@ class NodeGraph:
         return readers is not None and node in readers
 
     def _mounts(self, node: str, volume: str) -> bool:
-        return volume in self._volumes and self._reads(node, self._volumes[volume][0])
+        return (bound := self._volumes.get(volume)) is not None and self._reads(node, bound[0])
 
     def _put_pod(self, pod: Object) -> None:
         key = Reference("pods", meta.namespace(pod), meta.name(pod))

@@ -149,7 +149,8 @@ class RbacIndex:
     def bindings(self, user: User, namespace: str) -> Iterator[Binding]:
         """Yield the bindings that apply to `user` in `namespace`, cluster-wide ones first.
 
-        A binding that names several of the user's groups comes several times.
+        A binding that names several of the user's groups comes several times. The index may change
+        meanwhile, because CEL's `authorizer` also decides in the worker thread.
         """
         for place in (CLUSTER, namespace) if namespace else (CLUSTER,):
             scope = self._by_subject.get(place)
@@ -157,10 +158,10 @@ class RbacIndex:
                 continue
             by_user, by_group = scope
             if found := by_user.get(user.name):
-                yield from found.values()
+                yield from tuple(found.values())
             for group in user.groups:
                 if found := by_group.get(group):
-                    yield from found.values()
+                    yield from tuple(found.values())
 
     def role(self, ref: RoleRef) -> RuleSet:
         """Return the rules of a role, or raise RoleNotFound."""

@@ -1,6 +1,7 @@
 """An API server on an in-memory store, asked through its REST function."""
 
 import asyncio
+import os
 import random
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
@@ -17,6 +18,7 @@ from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
+from podling.controlplane.apiserver.heavy_work import LIGHT, HeavyWork
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse
 from podling.controlplane.apiserver.rest.handlers.logs import LogStream, NodeAddress
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
@@ -32,6 +34,8 @@ NOW = 1_700_000_000.0
 PATIENCE = 30.0
 PODS = "/api/v1/namespaces/default/pods"
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
+ALL_WORK_IS_HEAVY = "PODLING_TEST_WORKER_THREAD"
+"""With this environment variable, `running_api` sends even the lightest work to its thread."""
 
 TOKEN_KEY = ec.generate_private_key(ec.SECP256R1()).private_bytes(
     serialization.Encoding.PEM,
@@ -266,8 +270,9 @@ async def running_api(
     memory = FailingStorage()
     logs = FakeNodeLogs()
     world = ApiCoreDependencies(
-        lambda: NOW, ids or Ids(), random.Random(1), CollectorRegistry(), nodes or logs, never
-    )
+        lambda: NOW, ids or Ids(), random.Random(1), CollectorRegistry(), nodes or logs, never,
+        heavy=HeavyWork(light=-1 if os.environ.get(ALL_WORK_IS_HEAVY) else LIGHT),
+    )  # fmt: skip
     core = ApiCore(config, storage or memory, world)
     lean_start = LeanStart(core) if lean else None
     async with TaskSet("test") as tasks:

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -15,6 +16,7 @@ from podling.kube.cel.admission import (
     OutOfBudget,
 )
 from podling.kube.cel.errors import CelCompileError
+from podling.kube.cel.functions.authorizers import AccessCheck, Decision
 
 VARIABLES = {
     "count": "object.count",
@@ -88,3 +90,15 @@ def test_the_modules_that_other_packages_import_load_no_protobuf() -> None:
         "assert admission.Environment().compile('1 < 2').result == 'bool'\n"
     )
     subprocess.run([sys.executable, "-c", script], check=True)
+
+
+def test_inputs_serve_every_thread_in_turn() -> None:
+    expression = Environment().compile(
+        "quantity(object.size).asInteger() == 1024 && object.size.find('[A-Z]') == 'K'"
+        " && authorizer.path('/').check('get').allowed()"
+    )
+    inputs = Inputs({"object": {"size": "1Ki"}}, (lambda _: Decision(True, ""), AccessCheck()))
+    for _ in range(2):  # A new thread often gets the ID of the one that has just ended.
+        with ThreadPoolExecutor(1) as thread:
+            assert thread.submit(expression.evaluate, inputs, Budget(1)).result() is True
+        assert expression.evaluate(inputs, Budget(1)) is True

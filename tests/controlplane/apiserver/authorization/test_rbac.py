@@ -202,3 +202,13 @@ def test_a_role_binding_grants_to_the_account_of_the_namespace_that_it_names(hom
     authorizer = RbacAuthorizer(index(role("reader", READ_PODS), guest))
     request = attributes_of(user(f"system:serviceaccount:{home}:app"), "list pods web/")
     assert authorizer.authorize(request).allowed == is_allowed
+
+
+@pytest.mark.parametrize("subject", ["User/ann", "Group/team"])
+def test_bindings_may_change_while_another_thread_goes_through_them(subject: str) -> None:
+    first, second, third = (binding(name, "ClusterRole/reader", subject) for name in "abc")
+    roles = index(first, second)
+    found = roles.bindings(user("ann", "team"), "")
+    assert next(found).name == "a"
+    roles.put(third)
+    assert [each.name for each in found] == ["b"]

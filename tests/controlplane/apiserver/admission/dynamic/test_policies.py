@@ -5,6 +5,7 @@ import asyncio
 import orjson
 import pytest
 
+from podling.controlplane.apiserver.heavy_work import LIGHT
 from podling.controlplane.apiserver.request import audit_annotations
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from tests.controlplane.apiserver.admission.dynamic.hooks import (
@@ -259,3 +260,18 @@ async def test_a_policy_runs_again_after_a_webhook_has_changed_the_object(api: A
     await register(api, "mutating", hooks.webhook(patch(add("/data/b", ""))))
     created = await api.create(CONFIG_MAPS, config_map("a", {"a": ""}))
     assert (hooks.seen[0]["object"]["data"]["count"], created["data"]["count"]) == ("1", "3")
+
+
+@pytest.mark.parametrize("failure_policy", ["Fail", "Ignore"])
+async def test_a_large_object_is_judged_like_a_small_one(api: Api, failure_policy: str) -> None:
+    conditions = [{"name": "c", "expression": "object.data.size.find('[0-9]+') != '9'"}]
+    small = "quantity(object.data.size).isLessThan(quantity('4Gi'))"
+    spec = {"matchConditions": conditions, "failurePolicy": failure_policy}
+    await enforce(api, policy(validations=checks(small), **spec))
+    for padding in ({}, {f"k{n}": "" for n in range(LIGHT)}):
+        bodies = [config_map("a", {"size": size, **padding}) for size in ("1Gi", "8Gi", "9Gi")]
+        assert [await denial(api, each) for each in bodies] == [
+            "",
+            f"failed expression: {small}",
+            "",
+        ]

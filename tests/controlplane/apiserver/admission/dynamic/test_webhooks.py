@@ -243,6 +243,7 @@ async def test_an_equivalent_version_is_converted_for_the_webhook_and_back(
         async with asyncio.timeout(PATIENCE):
             while (await api.get(url)).status == 404:
                 await api.reached()
+                await asyncio.sleep(0)  # Otherwise, this loop might keep all other tasks waiting.
         created = await api.create(url, {"metadata": {"name": "a"}, "hostPort": "a:1"})
     assert created["hostPort"] == host_port
     versions = [(each["kind"]["version"], each["requestKind"]["version"]) for each in hooks.seen]
