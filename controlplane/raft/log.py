@@ -208,8 +208,7 @@ class RaftLog:
         if index > self.last_index:
             raise EntriesLost(
                 f"entry {index} is committed, but this log ends with {self.last_index}: entries "
-                "that this member had acknowledged are gone from its disk; remove it from the "
-                "cluster, and add it again with an empty data directory"
+                "that this member had acknowledged are gone from its disk"
             )
         self.committed = index
         return True

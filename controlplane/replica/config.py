@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from podling.controlplane.replica.members.membership import Member
+from podling.controlplane.wal.errors import REPLACE_MEMBER
 from podling.controlplane.wal.log_writer import SEGMENT_BYTES
 
 
@@ -64,6 +65,8 @@ class ReplicaConfig:
     """
     strict_reconfiguration: bool = True
     """Whether to refuse membership changes that could cost the quorum (see `reconfiguration`)."""
+    remedy: str = REPLACE_MEMBER
+    """What the operator should do if this member has lost data."""
 
     def __post_init__(self) -> None:
         if self.member_id not in self.members:

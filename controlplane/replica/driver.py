@@ -112,6 +112,7 @@ class Driver:
         self, config: ReplicaConfig, dependencies: DriverDependencies, callbacks: DriverCallbacks
     ) -> None:
         self._name = config.name
+        self._remedy = config.remedy
         self._node = node = dependencies.node
         self._state_machine = dependencies.state_machine
         self._persister = dependencies.persister
@@ -176,7 +177,8 @@ class Driver:
             return
         # An expected error is logged without a traceback: its text says what to do.
         actionable = isinstance(error, (EntriesLost, ReplicaError))
-        log.critical("%s has failed: %s", self._name, error, exc_info=None if actionable else error)
+        text = f"{error}. {self._remedy}" if isinstance(error, EntriesLost) else error
+        log.critical("%s has failed: %s", self._name, text, exc_info=None if actionable else error)
         self.stop(ReplicaStopped(f"{self._name} has failed: {error}"))
         self._callbacks.failed(self._name, error)
 

@@ -29,6 +29,7 @@ from podling.controlplane.replica.ticker import Ticker
 from podling.controlplane.replica.transport import Transport
 from podling.controlplane.wal.data_dir import DataDir, Recovered
 from podling.controlplane.wal.disk import Disk
+from podling.controlplane.wal.errors import REPLACE_MEMBER, DataDirectoryError
 from podling.controlplane.wal.segments import Identity
 
 log = logging.getLogger(__name__)
@@ -117,12 +118,10 @@ class Running:
         on_leader_changed: Callable[[], None],
     ) -> Self:
         """Open and read the data directory; raises DataDirectoryError."""
-        identity = Identity(config.cluster_id, config.member_id)
-        data_dir = DataDir.open(dependencies.disk, config.data_dir, identity, config.segment_bytes)
         try:
-            recovered = recover(config, dependencies.state_machine, data_dir)
-        except BaseException:
-            data_dir.close()
+            data_dir, recovered = _open(config, dependencies)
+        except DataDirectoryError as error:
+            error.args = (str(error).replace(REPLACE_MEMBER, config.remedy),)
             raise
         running = cls(config, dependencies, data_dir, recovered, roster, on_leader_changed)
         try:
@@ -233,3 +232,13 @@ def _raft_config(config: ReplicaConfig) -> Config:
 def _committed_configuration(node: RawNode) -> Configuration:
     log = node.raft.log
     return log.configurations.at(log.committed)
+
+
+def _open(config: ReplicaConfig, dependencies: ReplicaDependencies) -> tuple[DataDir, Recovered]:
+    identity = Identity(config.cluster_id, config.member_id)
+    data_dir = DataDir.open(dependencies.disk, config.data_dir, identity, config.segment_bytes)
+    try:
+        return data_dir, recover(config, dependencies.state_machine, data_dir)
+    except BaseException:
+        data_dir.close()
+        raise

@@ -10,7 +10,13 @@ from podling.controlplane.raft.messages import SnapshotMeta
 from podling.controlplane.raft.storage import StoredState
 from podling.controlplane.wal import checksums, log_reader, snapshot_file
 from podling.controlplane.wal.disk import Disk, Lock
-from podling.controlplane.wal.errors import Damaged, DataDirectoryError
+from podling.controlplane.wal.errors import (
+    IDENTITY_REMEDY,
+    REPLACE_MEMBER,
+    SNAPSHOT_REMEDY,
+    Damaged,
+    DataDirectoryError,
+)
 from podling.controlplane.wal.log_reader import LogContents
 from podling.controlplane.wal.log_writer import SEGMENT_BYTES, LogWriter
 from podling.controlplane.wal.part_file import PART_SUFFIX
@@ -152,8 +158,8 @@ class DataDir:
             unread = "".join(f"; {each} cannot be read" for each in damaged)
             raise DataDirectoryError(
                 f"data directory {self.path} is incomplete: the newest readable snapshot ends with "
-                f"entry {snapshot.index}, {missing}{unread}. Restore what is missing from a copy; "
-                "if there is none, remove the member from the cluster and add it again"
+                f"entry {snapshot.index}, {missing}{unread}. Restore files only if they were "
+                f"merely moved, or are snapshots. {REPLACE_MEMBER}"
             )
 
     def _newest_snapshot(
@@ -172,7 +178,9 @@ class DataDir:
             else:
                 return found, name.path, [path for path, _ in damaged]
         if damaged:
-            raise damaged[0][1]
+            path, first_error = damaged[0]
+            remedy = f"{SNAPSHOT_REMEDY}. {REPLACE_MEMBER}"
+            raise Damaged(path, first_error.offset, first_error.reason, remedy) from first_error
         return first, None, ()
 
     def _set_aside(self, damaged: Sequence[Path]) -> None:
@@ -193,8 +201,8 @@ class DataDir:
         if not self.disk.exists(path):
             if self.disk.list_files(self.log_path) or self.disk.list_files(self.snapshots_path):
                 raise DataDirectoryError(
-                    f"data directory {self.path} has data, but {IDENTITY} is missing; restore it "
-                    "from a copy"
+                    f"data directory {self.path} has data, but {IDENTITY} is missing; "
+                    f"{IDENTITY_REMEDY}"
                 )
             write_identity(self.disk, self.path, self.identity)
             return
@@ -251,7 +259,5 @@ def parse_identity(path: Path, data: bytes) -> tuple[Identity, int]:
             raise ValueError("an id has at most 16 hexadecimal digits")
         identity = Identity(*ids)
     except (ValueError, KeyError, TypeError, OverflowError, RecursionError) as error:
-        raise DataDirectoryError(
-            f"{path} cannot be read ({error}); restore it from a copy"
-        ) from error
+        raise DataDirectoryError(f"{path} cannot be read ({error}); {IDENTITY_REMEDY}") from error
     return identity, version

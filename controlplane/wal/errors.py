@@ -16,11 +16,18 @@ class Damaged(DataDirectoryError):
         self.reason = reason
 
 
-LOG_REMEDY = (
-    "Nothing was changed. Restore the directory from a copy of this member's own; never start the "
-    "member with an empty one, which would forget what it has acknowledged"
+REPLACE_MEMBER = (
+    "Never start the member from an older copy or an empty directory, which could undo "
+    "acknowledged writes. Instead, remove it from the cluster, and add it again with an empty "
+    "directory and --initial-cluster-state=existing. Only if a majority is lost for good, run "
+    "`podling store recover` on an intact member, or else `podling store snapshot restore`; either "
+    "loses the writes that its source lacks. In a cluster of `podling up`, follow that command's "
+    "advice instead"
 )
+"""The advice for a member that has lost data. `ReplicaConfig.remedy` can take its place."""
+LOG_REMEDY = f"Nothing was changed. {REPLACE_MEMBER}"
 SNAPSHOT_REMEDY = (
-    "Remove the file, if an older snapshot and the log after it are still there; otherwise restore "
-    "it from a copy"
+    "Move the file elsewhere, if the whole log is still there, or an older snapshot and the log "
+    "after it; otherwise restore this file, and no other, from a copy"
 )
+IDENTITY_REMEDY = f"restore it, and no other file, from a copy. {REPLACE_MEMBER}"

@@ -189,6 +189,7 @@ def remove(layout: Layout, name: str) -> None:
     if removed.has_replica:
         say(
             "its disk has the keys of the cluster; to delete them, run `podling down --purge "
-            "--keep-volumes` there. If the machine was stolen, replace the keys: `podling backup "
-            "FILE`, then begin again with `podling up --restore FILE --new-keys`"
+            "--keep-volumes` there. If the machine was stolen, replace the keys: run `podling "
+            "down` on every machine and `podling backup FILE` on the one whose replica ran last, "
+            "then begin again with `podling up --restore FILE --new-keys`"
         )

@@ -305,9 +305,10 @@ def recover(
 ) -> None:
     """Turn a stopped member into a new cluster of one member.
 
-    Use this when a majority of the members is lost permanently. Choose the member with the longest
-    log (see `podling store inspect`), because writes that are not in its log are lost. Never start
-    the other members again; add new ones with empty data directories.
+    Use this when a majority of the members is lost permanently. Writes that are not in its log are
+    lost, so choose the member whose last entry has the highest term, and among those the one with
+    the longest log (see `podling store inspect --entries 1:`). Never start the other members again;
+    add new ones with empty data directories.
     """
     path = data_dir or directory
     if path is None or (data_dir and directory and data_dir != directory):

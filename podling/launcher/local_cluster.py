@@ -20,7 +20,7 @@ from podling.cluster.config import in_memory
 from podling.cluster.config.host_names import is_node_process
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import LAUNCHER, RESTORING, DirectoryError, Layout
-from podling.cluster.machines import membership
+from podling.cluster.machines import membership, remedies
 from podling.cluster.network import addresses, cluster_network, network_claims, rootless_network
 from podling.cluster.private_files import try_lock
 from podling.cluster.state import cluster_file
@@ -359,7 +359,8 @@ class LocalCluster:
         if self.layout.has_data():
             raise ClusterError(
                 f"{self.layout.cluster_file} is missing, but {self.layout.root / 'data'} has a "
-                f"cluster's data, which a new cluster cannot use: {cluster_file.REMEDY}"
+                f"cluster's data, which a new cluster cannot use: "
+                f"{remedies.for_cluster_file(self.layout)}"
             )
         self._say(f"making a cluster in {self.layout.root}")
         cluster, listener = cluster_spec.design(spec, self._rng, self._network)

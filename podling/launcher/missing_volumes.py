@@ -7,7 +7,7 @@ from pathlib import Path
 
 from podling.cluster.config import host_names
 from podling.cluster.layout import Layout
-from podling.cluster.machines import roster
+from podling.cluster.machines import remedies, roster
 from podling.cluster.state.cluster_file import Cluster
 from podling.kube.objects import meta, own_volumes
 from podling.kube.objects.meta import Object
@@ -39,17 +39,20 @@ def stranded(layout: Layout, cluster: Cluster, volumes: Iterable[Object]) -> Ite
             and os.path.exists(folder)
             and _is_gone(layout, cluster, node)
         ):
-            name = node.removeprefix("node-")
-            remedy = f"restore with --advertise ADDRESS --name {name}"
-            if cluster.machine and cluster.machine.joined:
-                remedy = f"replace this machine by joining with --name {name}"
-            elif name.isdigit() or name == node:
-                remedy = "restore without --advertise, and with the former nodes"
             yield (
                 f"the volume {meta.name(volume)} is on this disk, but its pods cannot start "
-                f"without the node {node}. Make a backup, run `podling down --purge "
-                f"--keep-volumes`, and {remedy}"
+                f"without the node {node}: {_how_to_become(layout, cluster, node)}"
             )
+
+
+def _how_to_become(layout: Layout, cluster: Cluster, node: str) -> str:
+    name = node.removeprefix("node-")
+    if cluster.machine and remedies.other_replicas(layout, cluster):
+        return f"{remedies.replace_machine(cluster.machine.name)}, joining with --name {name}"
+    how = f"with --advertise ADDRESS --name {name}"
+    if name.isdigit() or name == node:
+        how = "without --advertise, and with the former nodes"
+    return f"run `{remedies.SAVE_AND_PURGE}`, and restore {how}"
 
 
 def elsewhere(layout: Layout, cluster: Cluster, volumes: Iterable[Object]) -> Iterator[str]:

@@ -18,7 +18,12 @@ from podling.controlplane.store.offline.snapshot_inspection import (
 )
 from podling.controlplane.wal import data_dir, log_reader, snapshot_file
 from podling.controlplane.wal.disk import Disk
-from podling.controlplane.wal.errors import LOG_REMEDY, SNAPSHOT_REMEDY, DataDirectoryError
+from podling.controlplane.wal.errors import (
+    LOG_REMEDY,
+    REPLACE_MEMBER,
+    SNAPSHOT_REMEDY,
+    DataDirectoryError,
+)
 from podling.controlplane.wal.part_file import PART_SUFFIX
 from podling.controlplane.wal.segments import Identity
 
@@ -26,10 +31,7 @@ _PART_REMEDY = "Nothing: it is an unfinished file, which the next start removes"
 _PASSED_OVER_REMEDY = (
     "Nothing: the member has used an older snapshot instead. Remove it if you like"
 )
-_NO_LOG_REMEDY = (
-    "Nothing, if no member has run on the directory yet; otherwise restore it from a copy of this "
-    "member's own"
-)
+_NO_LOG_REMEDY = f"Nothing, if no member has run on the directory yet. {REPLACE_MEMBER}"
 _OLDER_REMEDY = "Nothing: the member starts from the older snapshot and the log after it"
 
 
@@ -105,7 +107,9 @@ def _read_identity(disk: Disk, found: Inspection) -> None:
         found.identity, found.format = data_dir.parse_identity(path, disk.read(path))
     except FileNotFoundError:
         what = "it is missing"
-        found.problems.append(Problem(path, None, what, "Restore it from a copy"))
+        found.problems.append(
+            Problem(path, None, what, "Restore it, and no other file, from a copy")
+        )
     except DataDirectoryError as error:
         found.problems.append(Problem(path, None, str(error), "See there"))
 

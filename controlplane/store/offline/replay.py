@@ -13,23 +13,37 @@ from podling.controlplane.raft.storage import StoredState
 from podling.controlplane.replica.proposals import command_of
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
 from podling.controlplane.store.offline import force_new_cluster
+from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.store.offline.saved_snapshot import SnapshotWriter
 from podling.controlplane.wal import snapshot_file
 from podling.controlplane.wal.data_dir import DataDir, Recovered
 from podling.controlplane.wal.disk import Disk
 
 
-def save(disk: Disk, directories: Iterable[Path], path: Path) -> None:
+def save(
+    disk: Disk, directories: Iterable[Path], path: Path, *, skip_damaged: bool = False
+) -> list[Path]:
     """Save the state of the member with the most up-to-date log. Raises OfflineError,
     DataDirectoryError.
+
+    With `skip_damaged`, one usable directory is enough, and the others are returned.
     """
+    skipped: dict[Path, OfflineError] = {}
     with ExitStack() as stack:
         logs = []
         for directory in directories:
-            identity = force_new_cluster.plan(disk, directory).identity
+            try:
+                identity = force_new_cluster.plan(disk, directory).identity
+            except OfflineError as error:
+                if not skip_damaged:
+                    raise
+                skipped[directory] = error
+                continue
             data_dir = DataDir.open(disk, directory, identity)
             stack.callback(data_dir.close)
             logs.append(data_dir.recover(StoredState()))
+        if not logs:
+            raise OfflineError("; ".join(map(str, skipped.values())))
         machine = _replay(disk, max(logs, key=_last_entry), identity.cluster_id)
         writer, digest = SnapshotWriter(disk, path), hashlib.sha256()
         stack.callback(writer.abandon)
@@ -38,6 +52,7 @@ def save(disk: Disk, directories: Iterable[Path], path: Path) -> None:
             writer.write(chunk)
         writer.write(digest.digest())
         writer.finish()
+    return list(skipped)
 
 
 def _last_entry(log: Recovered) -> tuple[int, int]:

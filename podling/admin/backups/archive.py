@@ -119,7 +119,7 @@ def save(
             reported(lambda: "a snapshot of the store, which needs a quorum", say),
             progress(lambda: f"reading the store: {_size(scratch) / 1e6:.1f} MB"),
         ):
-            keys = _snapshot_with_keys(layout, cluster, scratch / SNAPSHOT)
+            keys = _snapshot_with_keys(layout, cluster, scratch / SNAPSHOT, say)
         with (
             reported(lambda: f"{path} to be written", say),
             output_files.writing(path) as file,
@@ -155,7 +155,9 @@ def _size(directory: Path) -> int:
     return _size(directory)
 
 
-def _snapshot_with_keys(layout: Layout, cluster: Cluster, path: Path) -> bytes:
+def _snapshot_with_keys(
+    layout: Layout, cluster: Cluster, path: Path, say: Callable[[str], None]
+) -> bytes:
     """Save a snapshot, and return the keys of its Secrets. A rotation meanwhile repeats that."""
 
     def keys() -> bytes:
@@ -163,13 +165,13 @@ def _snapshot_with_keys(layout: Layout, cluster: Cluster, path: Path) -> bytes:
 
     while True:
         before = keys()
-        _snapshot(layout, cluster, path)
+        _snapshot(layout, cluster, path, say)
         if keys() == before:
             return before
         path.unlink()
 
 
-def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:
+def _snapshot(layout: Layout, cluster: Cluster, path: Path, say: Callable[[str], None]) -> None:
     """Save a snapshot from a store that has a quorum or, if all stores are stopped, from their
     files.
     """
@@ -181,7 +183,7 @@ def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:
             current_keys.save(OsDisk(), path, keys)
             return
         if not running:
-            replay.save(OsDisk(), (layout.data(each.name) for each in cluster.replicas), path)
+            _snapshot_from_files([layout.data(each.name) for each in cluster.replicas], path, say)
             return
         for replica in running:
             with layout.reach(replica.etcd_socket) as socket:
@@ -195,6 +197,16 @@ def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:
         "there is no quorum, so this machine's data may be out of date; to save it anyway, run "
         "`podling down` first"
     )
+
+
+def _snapshot_from_files(stores: list[Path], path: Path, say: Callable[[str], None]) -> None:
+    if not (skipped := replay.save(OsDisk(), stores, path, skip_damaged=True)):
+        return
+    # An acknowledged write is on a majority, so it survives if the damaged ones are no majority.
+    outcome = "the other replicas have every acknowledged write"
+    if 2 * len(skipped) > len(stores):
+        outcome = "that is a majority, so the backup may lack the latest acknowledged writes"
+    say(f"warning: the data of {', '.join(each.name for each in skipped)} is unusable; {outcome}")
 
 
 async def _has_quorum(address: str) -> bool:

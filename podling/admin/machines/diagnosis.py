@@ -16,7 +16,10 @@ from podling.launcher import health, hollow_nodes, status
 from podling.node.network.peers.peer_network import ROUTED_LABEL
 
 EXPIRY_WARNING = 14 * 24 * 3600.0
-RESTORE = "`podling down` and `podling backup` on a machine with a replica, then restore it"
+RESTORE = (
+    "`podling down` and `podling backup` on a machine with a replica, then restore it, which loses "
+    "the writes that this replica has not received"
+)
 STORE_PROBLEMS = {
     "learner": "its store is a learner, and votes once it has caught up with the leader",
     "no leader": "its store has no leader",

@@ -300,7 +300,7 @@ def validity(certificate: Path) -> tuple[float, float]:
     return found.not_valid_before_utc.timestamp(), found.not_valid_after_utc.timestamp()
 
 
-def ensure_token_key(path: Path, algorithm: str = "ES256") -> bytes:
+def ensure_token_key(path: Path, algorithm: str = "ES256", remedy: str = "restore it") -> bytes:
     """Return the PEM key that signs ServiceAccount tokens, generating it if it does not exist.
 
     A damaged file raises CredentialsError, because a new key would invalidate every token.
@@ -318,7 +318,7 @@ def ensure_token_key(path: Path, algorithm: str = "ES256") -> bytes:
     except (OSError, TypeError, ValueError) as error:
         raise CredentialsError(
             f"{path}, which signs the tokens of service accounts, cannot be used ({error}): "
-            "restore it, or remove it to get a new key, which invalidates all tokens"
+            f"{remedy}"
         ) from None
     return pem
 

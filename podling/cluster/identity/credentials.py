@@ -16,12 +16,12 @@ from podling.cluster.identity.certificates import (
     ensure_token_key,
 )
 from podling.cluster.layout import ADMIN, ETCD_FILES, Layout
+from podling.cluster.machines import remedies
 from podling.cluster.machines.roster import Machine
 from podling.cluster.private_files import write_private
 from podling.cluster.state.cluster_file import (
     AGENT,
     HOLLOW_NODES,
-    START_OVER,
     Cluster,
     MachineEntry,
     ReplicaEntry,
@@ -73,7 +73,7 @@ def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[st
             certificate = layout.certificate(name)
             if reason := signer.issue_unless_good(subject, certificate, layout.key(name)):
                 say(f"replaced the certificate {certificate}, which could not be used: {reason}")
-        ensure_token_key(layout.key(SERVICE_ACCOUNTS), cluster.service_account_algorithm)
+        _ensure_token_key(layout, cluster, say)
         _ensure_front_proxy(layout, clock)
     else:
         _check_unexpired(layout.certificate(AGENT), clock)
@@ -82,6 +82,16 @@ def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[st
         if layout.kubeconfig.exists():
             say(f"replacing {layout.kubeconfig}, which is damaged")
         kubeconfigs.write(layout.kubeconfig, cluster.api_url, access)
+
+
+def _ensure_token_key(layout: Layout, cluster: Cluster, say: Callable[[str], None]) -> None:
+    path, remedy = layout.key(SERVICE_ACCOUNTS), remedies.for_token_key(layout, cluster)
+    if not path.exists() and remedies.other_replicas(layout, cluster):
+        say(
+            f"warning: {path} was missing, and with a new one, this machine and the others refuse "
+            f"each other's tokens: run `podling down`, {remedy}, and run `podling up`"
+        )
+    ensure_token_key(path, cluster.service_account_algorithm, remedy)
 
 
 def _ensure_front_proxy(layout: Layout, clock: WallClock) -> None:
@@ -111,8 +121,9 @@ def front_proxy(layout: Layout) -> FrontProxy:
 
 def authority(layout: Layout, cluster: Cluster, clock: WallClock) -> Authority:
     """Load the cluster's CA, or create it. Raises CredentialsError."""
+    remedy = remedies.for_authority(layout, cluster)
     found = Authority.load_or_create(
-        "podling-ca", layout.certificate("ca"), layout.key("ca"), clock, START_OVER
+        "podling-ca", layout.certificate("ca"), layout.key("ca"), clock, remedy
     )
     if cluster.machine is not None:
         found.lifetime = MACHINE_LIFETIME

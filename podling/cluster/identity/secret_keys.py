@@ -40,5 +40,5 @@ def problem(layout: Layout) -> str:
         return ""
     return (
         f"{layout.encryption} is missing, and Secrets cannot be decrypted without it: copy it from "
-        "another replica's machine or from a backup"
+        "another replica's machine or from a backup that was made after the last key rotation"
     )

@@ -93,7 +93,8 @@ def how_to_move(me: MachineEntry) -> str:
         f"`podling machine remove {me.name}` on one of them, then "
         "`podling down --purge --keep-volumes` and `podling join` here; otherwise run "
         "`podling down`, `podling backup FILE`, `podling down --purge --keep-volumes` and "
-        f"`podling up --advertise ADDRESS --name {me.name} --restore FILE`"
+        f"`podling up --advertise ADDRESS --name {me.name} --restore FILE`, which loses the writes "
+        "that only other replicas have received"
     )
 
 

@@ -44,8 +44,9 @@ BACKLOG = 1024
 BLOCKS_START, BLOCK = 11_000, 32
 """The blocks of ports: two for all replicas together, and then three for each."""
 MOVE_BY_BACKUP = (
-    "run `podling backup FILE`, `podling down --purge --keep-volumes` and "
-    "`podling up --restore FILE --relocate`"
+    "run `podling down` on each of its machines, and then, on the one whose replica ran last, "
+    "`podling backup FILE`, `podling down --purge --keep-volumes` and "
+    "`podling up --restore FILE --relocate`, with --advertise and --etcd-servers if it had them"
 )
 
 

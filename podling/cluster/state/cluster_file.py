@@ -366,7 +366,7 @@ def parse(text: str | bytes, path: str, *, ignore_unknown: bool = False) -> Clus
         cluster = _cluster(content)
         _check(cluster)
     except ValueError as error:
-        remedy = "correct it, or restore it from a copy"
+        remedy = "correct it, or restore it from a copy of this machine's own"
         raise ClusterFileError(f"{path} is damaged ({error}); {remedy}") from error
     return cluster
 

@@ -38,6 +38,7 @@ class ExternalEtcd(EtcdStorage):
             )
         if found is None or found.value != self._owner:
             raise OSError(
-                "--etcd-servers hold another cluster: run `podling down --purge --keep-volumes`, "
-                "then join that one, or put its ca.crt, ca.key and sa.key into pki/ before `up`"
+                "--etcd-servers hold another cluster: keep a copy of pki/, run `podling down "
+                "--purge --keep-volumes`, then join that one, or put its ca.crt, ca.key, sa.key "
+                "and any encryption.yaml into pki/ before `up`"
             )

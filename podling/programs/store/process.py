@@ -23,10 +23,9 @@ from podling.cluster.config.timings import PROFILES
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity.certificates import ALWAYS, Authority, Subject
 from podling.cluster.layout import Layout
-from podling.cluster.machines import roster
+from podling.cluster.machines import remedies, roster
 from podling.cluster.state import faults
 from podling.cluster.state.cluster_file import (
-    START_OVER,
     STORE_SUFFIX,
     Cluster,
     ReplicaEntry,
@@ -61,33 +60,20 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
     """Run the store called `name` until shutdown. Raises LostData."""
     replica = cluster.replica(name.removesuffix(STORE_SUFFIX))
     if cluster.established:
-        _check_log(layout.data(replica.name), cluster)
+        _check_log(layout.data(replica.name), remedies.for_store(layout, cluster))
     return components.run_process(_serve(layout, cluster, replica))
 
 
-def _check_log(data: Path, cluster: Cluster) -> None:
+def _check_log(data: Path, remedy: str) -> None:
     """Raise LostData if the WAL is gone: the replica could make others lose acknowledged writes
     too.
     """
     if any((data / "wal").glob("*.wal")):
         return
-    # With several replicas, restoring an older copy of the log would forget writes just the same.
-    if cluster.machine is not None:
-        remedy = (
-            f"Run `podling machine remove {cluster.machine.name}` on another machine with a "
-            "replica, then `podling down --purge --keep-volumes` and `podling join` here. If there "
-            "is no other replica, restore a backup"
-        )
-    elif len(cluster.replicas) > 1:
-        remedy = (
-            "Save the data of the other replicas with `podling backup FILE`, then restore it: "
-            "podling down --purge --keep-volumes && podling up --restore FILE"
-        )
-    else:
-        remedy = f"Either restore {data} from a copy, or {START_OVER}"
     raise LostData(
         f"the log in {data / 'wal'} is gone, and without it this replica could undo writes that it "
-        f"has acknowledged. {remedy}"
+        f"has acknowledged. If it was only moved, or its disk is not mounted, "
+        f"put it back. {remedy}"
     )
 
 
@@ -147,6 +133,7 @@ def _store(
         data_dir=layout.data(entry.name),
         heartbeat_interval=timings.heartbeat_interval,
         election_timeout=timings.election_timeout,
+        remedy=remedies.for_store(layout, cluster),
     )
     rng = ids.system_rng()
     metrics = StoreMetrics(registry)

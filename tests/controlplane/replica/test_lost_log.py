@@ -20,7 +20,9 @@ async def test_a_member_whose_acknowledged_entries_are_gone_ends_with_a_clear_te
 ) -> None:
     network = MemoryNetwork(random.Random(1))
     members = {1: Member("replica-1", ("http://1",)), 2: Member("replica-2", ("http://2",))}
-    group = Group(tmp_path, lambda config: network.transport(config.member_id), members)
+    group = Group(
+        tmp_path, lambda config: network.transport(config.member_id), members, {"remedy": "Mend it"}
+    )
     leader = network.transport(2)
     leader.set_members(members, frozenset(), 0)
     await leader.start(Recorder())
@@ -32,7 +34,7 @@ async def test_a_member_whose_acknowledged_entries_are_gone_ends_with_a_clear_te
     await leader.stop()
 
     (ended,) = [each for each in caplog.records if each.levelname == "CRITICAL"]
-    assert "remove it from the cluster, and add it again" in ended.getMessage()
+    assert ended.getMessage().endswith("gone from its disk. Mend it")
     assert not ended.exc_info
 
 
@@ -40,7 +42,7 @@ async def test_a_member_whose_log_is_gone_does_not_start_though_no_other_member_
     tmp_path: Path,
 ) -> None:
     """Its snapshot says that it had one: it may have voted, and acknowledged what came later."""
-    async with memory_group(tmp_path, snapshot_count=10) as (group, _):
+    async with memory_group(tmp_path, snapshot_count=10, remedy="Mend it") as (group, _):
         leader = await group.leader()
         for number in range(30):
             await leader.propose(b"%d" % number)
@@ -54,6 +56,6 @@ async def test_a_member_whose_log_is_gone_does_not_start_though_no_other_member_
         shutil.rmtree(tmp_path / "replica-1" / "wal")
 
         with pytest.raises(
-            DataDirectoryError, match=r"entry [0-9]+, but there is no log\. Restore"
+            DataDirectoryError, match=r"entry [0-9]+, but there is no log\. Restore.* Mend it$"
         ):
             await group.start(1)

@@ -113,7 +113,8 @@ FIRST = MachineEntry("vm1", "192.0.2.1", "uid", joined=False)
     ("node", "settings", "remedy"),
     [
         ("node-old", {}, "restore with --advertise ADDRESS --name old"),
-        ("node-old", {"machine": FIRST}, "restore with --advertise ADDRESS --name old"),
+        ("node-old", {"machine": replace(FIRST, uid="b")}, "with --advertise ADDRESS --name old"),
+        ("node-old", {"machine": FIRST}, "joining with --name old"),
         ("node-old", {"machine": replace(FIRST, joined=True)}, "joining with --name old"),
         ("node-9", {}, "with the former nodes"),
         ("node-9", {"max_nodes": 9}, None),

@@ -60,7 +60,8 @@ def _make(settings: ApiServerSettings, clock: WallClock) -> Files:
         folder / "ca.crt",
         folder / "ca.key",
         clock,
-        "remove the directory to have all of it generated again",
+        "copy both from another API server of the cluster. If no copy is left, remove both to "
+        "get a new CA, which all clients and all other API servers then need",
     )
     service = str(ipaddress.ip_network(settings.service_range)[1])
     addresses = {settings.advertise_address, settings.bind_address, LOOPBACK, service}

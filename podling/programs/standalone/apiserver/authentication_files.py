@@ -16,6 +16,11 @@ from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
 from podling.programs.standalone.apiserver.apiserver_certificates import LOCK
 from podling.programs.standalone.apiserver.authentication_flags import AuthenticationFlags
 
+KEY_REMEDY = (
+    "restore it, or copy it from another API server of the cluster. If no copy is left, stop all "
+    "of them, remove it to get a new key, which invalidates all tokens, and give that key to each"
+)
+
 
 def read(flags: AuthenticationFlags, cert_dir: Path) -> AuthenticationConfig:
     """Build the authentication configuration. Raises CredentialsError or SettingsError."""
@@ -36,7 +41,7 @@ def _service_accounts(flags: AuthenticationFlags, cert_dir: Path) -> ServiceAcco
     else:
         cert_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
         with locked(cert_dir / LOCK):
-            signing = ensure_token_key(cert_dir / "sa.key")
+            signing = ensure_token_key(cert_dir / "sa.key", remedy=KEY_REMEDY)
     keys = tuple(_read("service-account-key-file", path) for path in flags.service_account_key_file)
     try:
         TokenKeys(signing, keys)

@@ -212,8 +212,9 @@ def _refuse_begun(settings: StoreSettings, identity: Identity, found: Found, los
         raise NotAMember(
             f"member {settings.name} ({identity.member_id:x}) has already been bootstrapped, but "
             f"{settings.data_dir} {lost}. Without its data it could undo what it acknowledged: "
-            "restore the directory; or remove the member from the cluster, add it again, and start "
-            "it with an empty directory and --initial-cluster-state=existing"
+            "restore the directory if it was only moved, but never from an older copy; or remove "
+            "the member from the cluster, add it again, and start it with an empty directory and "
+            "--initial-cluster-state=existing"
         )
 
 

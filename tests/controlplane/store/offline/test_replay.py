@@ -9,6 +9,7 @@ from podling.controlplane.raft.messages import Entry, EntryKind
 from podling.controlplane.store.key_values import KeyValue
 from podling.controlplane.store.machine import snapshots
 from podling.controlplane.store.offline import current_keys, replay, saved_snapshot
+from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal.disk import OsDisk
 from podling.tools.simulate.store.disk import MemoryDisk
 from tests.controlplane.store.offline.directories import (
@@ -83,3 +84,14 @@ def test_a_higher_vote_commit_or_snapshot_does_not_make_a_shorter_log_the_latest
     long.stop()
     replay.save(disk, [short.path, long.path][::order], Path("/saved"))
     assert current_keys.load(disk, Path("/saved")).revision == 4
+
+
+def test_a_damaged_directory_is_passed_over_only_on_request_and_never_the_last(tmp_path):
+    damaged, intact = written(tmp_path / "damaged"), written(tmp_path / "intact")
+    (damaged / "member.json").write_text("")
+    with pytest.raises(OfflineError, match=r"no member would start on .*damaged"):
+        replay.save(DISK, [intact, damaged], tmp_path / "saved")
+    with pytest.raises(OfflineError, match=r"no member would start on .*damaged"):
+        replay.save(DISK, [damaged], tmp_path / "saved", skip_damaged=True)
+    assert replay.save(DISK, [damaged, intact], tmp_path / "saved", skip_damaged=True) == [damaged]
+    assert current_keys.load(DISK, tmp_path / "saved").records

@@ -175,3 +175,19 @@ def test_a_backup_that_would_be_useless_does_not_replace_the_last_one(served, ba
     served.join()
     served.change(replicas=())
     refused("only a node; run that on one with a replica: a, b")
+
+
+@pytest.mark.parametrize(
+    ("replicas", "lost", "outcome"),
+    [(3, 0, ""), (3, 1, "every acknowledged"), (2, 1, "every acknowledged"), (3, 2, "may lack")],
+)
+def test_a_backup_passes_over_damaged_replicas_and_says_what_that_costs(
+    stopped, backup, target, replicas, lost, outcome
+):
+    archive.save(stopped.layout, backup, print)
+    restore(target, backup, replicas=replicas)
+    for number in range(1, lost + 1):
+        (target.data(f"replica-{number}") / "member.json").write_text("")
+    said = []
+    archive.save(target, backup, said.append)
+    assert [outcome in each for each in said if "warning" in each] == [True] * bool(lost)

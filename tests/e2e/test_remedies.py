@@ -1,0 +1,106 @@
+"""The advice for damaged files, followed word for word on one machine."""
+
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
+from tests.e2e.shell import Shell
+from tests.e2e.store_members import ETCDCTL, StoreCluster
+
+pytestmark = pytest.mark.e2e
+
+
+def damage_log(data: Path) -> None:
+    segment = max((data / "wal").glob("*.wal"))
+    content = bytearray(segment.read_bytes())
+    content[len(content.rstrip(b"\0")) // 2] ^= 4
+    segment.write_bytes(content)
+
+
+def follow(podling: Shell, advice: str, file: Path) -> str:
+    """Run the commands of the advice that end with a restore, and return what they print."""
+    line = re.search("`([^`]*--restore FILE)`", advice)[1].replace("FILE", str(file))
+    return "".join(podling(*command.split()[1:]) for command in line.split(" && "))
+
+
+@pytest.mark.ci
+def test_a_write_survives_although_one_replica_lacks_it_and_another_is_damaged(
+    podling: Shell, tmp_path: Path
+) -> None:
+    podling("up", "--replicas=3", "--nodes=0")
+    late, damaged = [each["name"] for each in podling.status()["replicas"]][:2]
+    podling("chaos", "kill", late)
+    podling("kubectl", "create", "configmap", "acknowledged")
+    podling("down")
+    damage_log(Layout(podling.root).data(damaged))
+
+    said = follow(podling, podling("up", fails=True), tmp_path / "saved")
+
+    assert f"{damaged} is unusable; the other replicas have every acknowledged write" in said
+    podling("kubectl", "get", "configmap", "acknowledged")
+    assert len(podling.status()["replicas"]) == 3
+
+
+@pytest.mark.release
+def test_the_only_replica_comes_back_from_a_backup(podling: Shell, tmp_path: Path) -> None:
+    podling("up", "--replicas=1", "--nodes=0")
+    podling("kubectl", "create", "configmap", "saved")
+    podling("backup", str(tmp_path / "saved"))
+    podling("down")
+    damage_log(Layout(podling.root).data("replica-1"))
+
+    advice = podling("up", fails=True)
+    follow(podling, advice, tmp_path / "saved")
+
+    assert "loses every later write" in advice
+    podling("kubectl", "get", "configmap", "saved")
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("names", [["sa.key"], ["ca.key", "ca.crt"]], ids=["sa.key", "ca.key"])
+def test_new_keys_keep_the_objects_and_all_replicas_use_them(podling: Shell, names) -> None:
+    layout = Layout(podling.root)
+    podling("up", "--replicas=3", "--nodes=1")
+    podling("kubectl", "create", "secret", "generic", "kept")
+    (layout.pki / names[0]).write_text("")
+
+    advice = podling("up", fails=True)
+    assert re.search("run `podling down`, remove (it|both), and run `podling up`", advice)
+    podling("down")
+    for name in names:
+        (layout.pki / name).unlink()
+    podling("up")
+
+    podling("kubectl", "get", "secret", "kept")
+    token = podling("kubectl", "create", "token", "default").strip()
+    for replica in cluster_file.load(layout.cluster_file).replicas:
+        access = f"--server={replica.api_url}", f"--token={token}"
+        trust = "--kubeconfig=/dev/null", f"--certificate-authority={layout.certificate('ca')}"
+        assert "serviceaccount" in podling("kubectl", *access, *trust, "auth", "whoami")
+
+
+@pytest.mark.release
+@pytest.mark.skipif(ETCDCTL is None, reason="no etcdctl in PATH (apt install etcd-client)")
+def test_a_damaged_member_of_a_bare_store_is_removed_and_added_again(tmp_path: Path) -> None:
+    with StoreCluster(tmp_path, 3) as store:
+        intact, late, damaged = store.start().members
+        late.kill()
+        store.eventually("put", "acknowledged", "yes")
+        damaged.kill()
+        damage_log(damaged.data_dir)
+        damaged.start(store.members)
+        assert damaged.ended() == 1
+        assert "remove it from the cluster, and add it again with an empty" in damaged.said()
+
+        late.start(store.members)
+        listed = store.eventually("member", "list", at=intact)
+        store.eventually("member", "remove", re.search(r"(\w+), \w+, m3", listed)[1], at=intact)
+        store.eventually("member", "add", "m3", f"--peer-urls={damaged.peer_url}", at=intact)
+        shutil.rmtree(damaged.data_dir)
+        damaged.start(store.members, "--initial-cluster-state=existing")
+
+        assert store.eventually("get", "acknowledged", at=damaged) == "acknowledged\nyes\n"
