@@ -12,7 +12,7 @@ from podling.controlplane.wal import checksums, log_reader, snapshot_file
 from podling.controlplane.wal.disk import Disk, Lock
 from podling.controlplane.wal.errors import (
     IDENTITY_REMEDY,
-    REPLACE_MEMBER,
+    LAST_RESORT,
     SNAPSHOT_REMEDY,
     Damaged,
     DataDirectoryError,
@@ -158,8 +158,8 @@ class DataDir:
             unread = "".join(f"; {each} cannot be read" for each in damaged)
             raise DataDirectoryError(
                 f"data directory {self.path} is incomplete: the newest readable snapshot ends with "
-                f"entry {snapshot.index}, {missing}{unread}. Restore files only if they were "
-                f"merely moved, or are snapshots. {REPLACE_MEMBER}"
+                f"entry {snapshot.index}, {missing}{unread}. Restore any files that were only "
+                f"moved; snapshots, but no log, may also come from a copy. {LAST_RESORT}"
             )
 
     def _newest_snapshot(
@@ -179,7 +179,7 @@ class DataDir:
                 return found, name.path, [path for path, _ in damaged]
         if damaged:
             path, first_error = damaged[0]
-            remedy = f"{SNAPSHOT_REMEDY}. {REPLACE_MEMBER}"
+            remedy = f"{SNAPSHOT_REMEDY}. {LAST_RESORT}"
             raise Damaged(path, first_error.offset, first_error.reason, remedy) from first_error
         return first, None, ()
 
@@ -198,17 +198,18 @@ class DataDir:
 
     def _check_identity(self) -> None:
         path = self.path / IDENTITY
+        # This is safe, because the log and the snapshots also say whose they are.
+        remedy = f"{IDENTITY_REMEDY}, or write this into it: {json.dumps(_fields(self.identity))}"
         if not self.disk.exists(path):
             if self.disk.list_files(self.log_path) or self.disk.list_files(self.snapshots_path):
                 raise DataDirectoryError(
-                    f"data directory {self.path} has data, but {IDENTITY} is missing; "
-                    f"{IDENTITY_REMEDY}"
+                    f"data directory {self.path} has data, but {IDENTITY} is missing; {remedy}"
                 )
             write_identity(self.disk, self.path, self.identity)
             return
         # The process that wrote it may have ended before it was durable.
         self.disk.sync_directory(self.path)
-        found, version = parse_identity(path, self.disk.read(path))
+        found, version = parse_identity(path, self.disk.read(path), remedy)
         if found != self.identity:
             raise DataDirectoryError(
                 f"data directory {self.path} belongs to {found}, but this is {self.identity}; give "
@@ -228,23 +229,28 @@ def needs_log(snapshot: SnapshotMeta) -> bool:
     return snapshot.index > RESTORED_INDEX and len(snapshot.configuration.members) > 1
 
 
-def write_identity(disk: Disk, directory: Path, identity: Identity) -> None:
-    """Durably write the directory's format version, cluster ID and member ID."""
-    fields = {
+def _fields(identity: Identity) -> dict[str, object]:
+    return {
         "format": FORMAT,
         "cluster_id": f"{identity.cluster_id:x}",
         "member_id": f"{identity.member_id:x}",
     }
+
+
+def write_identity(disk: Disk, directory: Path, identity: Identity) -> None:
+    """Durably write the directory's format version, cluster ID and member ID."""
     path = directory / IDENTITY
     part = path.with_name(path.name + PART_SUFFIX)
     file = disk.open(part)
     file.truncate(0)
-    file.write(0, json.dumps(fields, indent=2).encode() + b"\n", sync=True)
+    file.write(0, json.dumps(_fields(identity), indent=2).encode() + b"\n", sync=True)
     file.close()
     disk.rename(part, path)
 
 
-def parse_identity(path: Path, data: bytes) -> tuple[Identity, int]:
+def parse_identity(
+    path: Path, data: bytes, remedy: str = f"{IDENTITY_REMEDY}. {LAST_RESORT}"
+) -> tuple[Identity, int]:
     """Return the identity and format version in a `member.json`. Raises DataDirectoryError."""
     try:
         fields = json.loads(data)
@@ -259,5 +265,5 @@ def parse_identity(path: Path, data: bytes) -> tuple[Identity, int]:
             raise ValueError("an id has at most 16 hexadecimal digits")
         identity = Identity(*ids)
     except (ValueError, KeyError, TypeError, OverflowError, RecursionError) as error:
-        raise DataDirectoryError(f"{path} cannot be read ({error}); {IDENTITY_REMEDY}") from error
+        raise DataDirectoryError(f"{path} cannot be read ({error}); {remedy}") from error
     return identity, version

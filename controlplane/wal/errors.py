@@ -30,4 +30,5 @@ SNAPSHOT_REMEDY = (
     "Move the file elsewhere, if the whole log is still there, or an older snapshot and the log "
     "after it; otherwise restore this file, and no other, from a copy"
 )
-IDENTITY_REMEDY = f"restore it, and no other file, from a copy. {REPLACE_MEMBER}"
+IDENTITY_REMEDY = "restore it, and no other file, from a copy"
+LAST_RESORT = f"If that is not possible, the directory is unusable. {REPLACE_MEMBER}"

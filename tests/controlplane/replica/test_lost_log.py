@@ -1,5 +1,6 @@
 """A log that has lost what was acknowledged, or is lost itself: its member says what to do."""
 
+import json
 import random
 import shutil
 from pathlib import Path
@@ -58,4 +59,33 @@ async def test_a_member_whose_log_is_gone_does_not_start_though_no_other_member_
         with pytest.raises(
             DataDirectoryError, match=r"entry [0-9]+, but there is no log\. Restore.* Mend it$"
         ):
+            await group.start(1)
+
+
+@pytest.mark.parametrize("harm", [Path.unlink, lambda path: path.write_text("")])
+async def test_the_advice_for_a_lost_identity_keeps_the_data(tmp_path: Path, harm) -> None:
+    async with memory_group(tmp_path, 1) as (group, _):
+        await (await group.leader()).propose(b"kept")
+        await group.stop()
+        identity = tmp_path / "replica-1" / "member.json"
+        before = json.loads(identity.read_text())
+        harm(identity)
+        with pytest.raises(DataDirectoryError) as refused:
+            await group.start(1)
+
+        identity.write_text(str(refused.value).partition("write this into it: ")[2])
+        assert json.loads(identity.read_text()) == before
+        await group.start(1)
+
+
+async def test_a_member_whose_snapshots_are_all_damaged_names_its_last_resort(tmp_path) -> None:
+    async with memory_group(tmp_path, 1, snapshot_count=10, remedy="Mend it") as (group, _):
+        leader = await group.leader()
+        for number in range(30):
+            await leader.propose(b"%d" % number)
+        await until(lambda: leader.status().snapshot_index > 1, "it has a snapshot")
+        await group.stop()
+        for snapshot in (tmp_path / "replica-1" / "snapshots").iterdir():
+            snapshot.write_bytes(b"")
+        with pytest.raises(DataDirectoryError, match=r"restore this file.* Mend it$"):
             await group.start(1)
