@@ -25,6 +25,7 @@ from podling.controlplane.raft.messages import (
 from podling.controlplane.raft.state import Role
 from podling.controlplane.replica.errors import ProposalTimeout, ReplicaStopped
 from podling.controlplane.replica.proposals import UnknownEnvelope
+from podling.controlplane.wal.errors import REPLACE_MEMBER
 from tests.controlplane.replica.stage import (
     ALONE,
     ELECTION,
@@ -337,6 +338,7 @@ async def test_after_a_failure_all_requests_end_and_nothing_more_is_sent(
     assert (stage.link.sent, replica.node.role) == ([], Role.FOLLOWER)
     assert stage.failures.pop() == (0, "m1", error)
     assert bool(caplog.records[-1].exc_info) == has_traceback
+    assert (REPLACE_MEMBER in caplog.text) == (error is EntriesLost)
     with pytest.raises(ReplicaStopped):
         replica.status()
 

@@ -78,8 +78,8 @@ def test_an_etcd_knows_its_cluster_by_the_ca(tmp_path):
 def test_a_missing_key_of_tokens_is_reported_if_others_have_it(tmp_path, roles, warnings):
     layout, cluster = cluster_of(tmp_path, roles)
     said = []
-    for _ in range(2):
-        credentials.ensure(layout, cluster, system_wall_clock, said.append)
+    credentials.ensure(layout, cluster, system_wall_clock, said.append)
+    credentials.ensure(layout, cluster, system_wall_clock, pytest.fail)
     assert ["refuse each other's tokens" in each for each in said] == [True] * warnings
 
 

@@ -17,6 +17,9 @@ def test_without_flags_a_key_is_made_and_kept(tmp_path: Path) -> None:
     assert made.service_accounts.issuers == (ISSUER,)
     assert (tmp_path / "pki/sa.key").read_bytes() == made.service_accounts.signing_key
     assert authentication_files.read(AuthenticationFlags(), tmp_path / "pki") == made
+    (tmp_path / "pki/sa.key").write_text("")
+    with pytest.raises(CredentialsError, match="copy it from another API server"):
+        authentication_files.read(AuthenticationFlags(), tmp_path / "pki")
 
 
 def test_files_are_read(tmp_path: Path) -> None:
