@@ -8,17 +8,11 @@ import pytest
 
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
+from tests.e2e.damage import damage_log
 from tests.e2e.shell import Shell
 from tests.e2e.store_members import ETCDCTL, StoreCluster
 
 pytestmark = pytest.mark.e2e
-
-
-def damage_log(data: Path) -> None:
-    segment = max((data / "wal").glob("*.wal"))
-    content = bytearray(segment.read_bytes())
-    content[len(content.rstrip(b"\0")) // 2] ^= 4
-    segment.write_bytes(content)
 
 
 def follow(podling: Shell, advice: str, file: Path) -> str:

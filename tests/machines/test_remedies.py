@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from tests.e2e.test_remedies import damage_log
+from tests.e2e.damage import damage_log
 from tests.machines.lan import Lan, join_line, until
 
 pytestmark = pytest.mark.release
