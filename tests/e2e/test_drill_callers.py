@@ -30,7 +30,7 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response_only(500 if echo.future(b"", timeout=2).exception() else 200)
         self.end_headers()
 ThreadingHTTPServer(("", 8080), Handler).serve_forever()
-"""  # noqa: E501
+"""
 KEEPALIVE = {"grpc.keepalive_time_ms": 10000, "grpc.keepalive_timeout_ms": 8000}
 QUEUE = """
 from http.server import BaseHTTPRequestHandler, HTTPServer
