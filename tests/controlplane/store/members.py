@@ -1,6 +1,7 @@
 """Members of a store on real replicas: real disks, gRPC between them, all in the test's process."""
 
 import asyncio
+import math
 import random
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
@@ -61,7 +62,8 @@ class Clock:
 
     def hold(self) -> None:
         """Let no time pass by itself any more."""
-        self._held = self()
+        # With so few binary digits, adding and subtracting whole seconds never rounds.
+        self._held = math.ceil(self() * 1024) / 1024
 
     def advance(self, seconds: float) -> None:
         """Let so much time pass at once, on a clock that is held."""
