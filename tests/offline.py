@@ -22,8 +22,9 @@ import dns.rcode
 
 from podling.aiokit import resolv_conf
 
-EXPECTED: dict[str, str] = {}
-"""The patterns of the names that tests may ask for, each with why no answer can change a result."""
+HOST = socket.gethostname().lower()
+EXPECTED = (HOST, f"{HOST}.*", "localhost", "localhost.*", "*.localhost", "*.127.in-addr.arpa")
+"""The machine's own names, which reach a resolver wherever /etc/hosts lacks them."""
 CLONE_NEWNET = 0x40000000
 
 

@@ -295,7 +295,7 @@ async def test_what_pods_use_is_measured(real: Node) -> None:
 @pytest.mark.release
 async def test_a_pod_finds_itself_and_its_host_aliases(real: Node) -> None:
     abilities.require(abilities.PRIVATE_MOUNTS)
-    spec = shell("getent hosts $(hostname) db.local >/dev/termination-log")
+    spec = shell("getent -s files hosts $(hostname) db.local >/dev/termination-log")
     aliases = [{"ip": "127.0.0.9", "hostnames": ["db.local"]}]
     await real.create(pod(container=spec, restartPolicy="Never", hostAliases=aliases))
     ended = await real.until_pod(phase_is("Succeeded"), "its end")

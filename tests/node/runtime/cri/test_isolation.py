@@ -134,7 +134,7 @@ async def test_volumes_are_at_their_paths_in_a_read_only_root(node: Node) -> Non
 @pytest.mark.parametrize(
     ("feature", "security", "script", "expected"),
     [
-        ("", {}, "getent hosts $(hostname) | cut -c-8", "127.1.65"),
+        ("", {}, "getent -s files hosts $(hostname) | cut -c-8", "127.1.65"),
         ("", {}, "cat /proc/keys; ls /sys/firmware; grep -c '/sys proc ro' /proc/mounts", "1"),
         ("", {"run_as_user": {"value": 7}, "run_as_group": {"value": 8}},
          "id -u; touch ~/a /tmp/a; id -g > /dev/stdout", "7 8"),
