@@ -20,6 +20,7 @@ _CLIENT = (
 _KINDS = ("ALL_VERBS", "CONNECT_VERBS", "EDIT_VERBS", "PROXY_VERBS", "Subresource")
 _DETAILS = "podling.compat.kind_details"
 _GRPC = "podling.controlplane.apiserver.frontends.grpc"
+_REMOVED = "podling.compat.removed_functions"
 
 NAMES: Mapping[str, Mapping[str, str]] = {
     "podling.aiokit.ids": {"system_dice": "podling.aiokit.ids:system_rng"},
@@ -28,6 +29,9 @@ NAMES: Mapping[str, Mapping[str, str]] = {
     },
     f"{_GRPC}.server": {
         name: f"{_GRPC}.cluster:{name}" for name in ("ClusterReport", "ReplicaReport")
+    },
+    "podling.controlplane.controllers.identity.certificate_rules": {
+        "permission": f"{_REMOVED}:permission"
     },
     "podling.kube.client": {name: f"podling.kube.client.client:{name}" for name in _CLIENT},
     "podling.kube.kinds": {name: f"{_DETAILS}:{name}" for name in _KINDS},
@@ -39,8 +43,11 @@ NAMES: Mapping[str, Mapping[str, str]] = {
     "podling.launcher.chaos.injector": {"Chaos": "podling.tools.chaos:Chaos"},
     "podling.launcher.local_cluster": {"Wanted": "podling.cluster.cluster_spec:ClusterSpec"},
     "podling.launcher.status": {"readiness": "podling.compat.node_readiness:readiness"},
+    "podling.launcher.stuck_objects": {"notes": f"{_REMOVED}:notes"},
+    "podling.node.runtime.cri.container_process": {"text": f"{_REMOVED}:text"},
     "podling.programs.in_memory": {"run": "podling.programs.in_memory.process:run"},
     "podling.programs.node": {"run": "podling.programs.node.process:run"},
+    "podling.programs.node.shared_watches": {"replicas_channel": f"{_REMOVED}:replicas_channel"},
     "podling.programs.replica": {"run": "podling.programs.replica.process:run"},
     "podling.programs.store": {"run": "podling.programs.store.process:run"},
 }

@@ -1,0 +1,52 @@
+"""Functions that have left modules which still exist. Each imports only what it needs itself."""
+
+from typing import Any
+
+from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import Cluster
+from podling.kube.objects.meta import Object
+
+
+def permission(request: Object, parsed: Any) -> str:
+    """Return the subresource that the requester must be allowed to create for automatic approval.
+
+    It is empty if the request is never approved automatically.
+    """
+    from podling.controlplane.controllers.identity import certificate_rules
+
+    return next(iter(certificate_rules.permissions(request, parsed)), "")
+
+
+def text(word: bytes) -> str:
+    """Decode bytes as UTF-8, so that non-text bytes survive encoding (PEP 383)."""
+    return word.decode(errors="surrogateescape")
+
+
+def notes(layout: Layout, cluster: Cluster) -> list[str]:
+    """Return a line about the pods that have not started."""
+    from podling.cluster.clients.api_client import ApiProbe, ProbeError
+    from podling.launcher.stuck_objects import ASK_SECONDS, KUBECTL, LISTED_MAX
+
+    path = f"/api/v1/pods?fieldSelector=status.phase%3DPending&limit={LISTED_MAX}"
+    try:
+        pods = ApiProbe.of(layout).get_json(
+            cluster.api_address, cluster.api_port, path, ASK_SECONDS
+        )
+    except ProbeError:
+        return []
+    count = f"{'at least ' if pods['metadata'].get('continue') else ''}{len(pods['items'])}"
+    return [f"{count} pod(s) are pending; see: {KUBECTL} get pods -A"] if pods["items"] else []
+
+
+def replicas_channel(layout: Layout, cluster: Cluster, identity: str, first: int = 0) -> Any:
+    """Return an asynchronous gRPC channel to the first replica that responds."""
+    import grpc.aio
+
+    from podling.cluster.identity.tls import api_servers
+    from podling.programs.node.api_access import CHANNEL_OPTIONS
+
+    servers = api_servers(layout, cluster, first)
+    target = "ipv4:" + ",".join(f"{each.address}:{each.grpc_port}" for each in servers)
+    files = layout.certificate("ca"), layout.key(identity), layout.certificate(identity)
+    tls = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))
+    return grpc.aio.secure_channel(target, tls, CHANNEL_OPTIONS)
