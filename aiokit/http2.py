@@ -71,6 +71,17 @@ def _engine(limits: Http2Limits, *, server: bool) -> ngh2.Connection:
     return engine
 
 
+def first_request(data: bytes) -> dict[bytes, bytes] | None:
+    """Return the headers of the first request in what a client has sent, if it is valid."""
+    engine = _engine(Http2Limits(streams=100, stream_window=0, head_bytes=1 << 16), server=True)
+    with contextlib.suppress(ValueError, ngh2.NGH2Error):
+        engine.receive_data(header_blocks.HeaderFilter(server=True, lenient=True).filter(data))
+        for event in engine.events():
+            if isinstance(event, ngh2.RequestReceived):
+                return dict(event.headers)
+    return None
+
+
 def _limit_unsent(connection: socket.socket | None) -> None:
     if connection is not None and hasattr(socket, "TCP_NOTSENT_LOWAT"):
         with contextlib.suppress(OSError):  # It is closed already, or not TCP.
@@ -241,6 +252,9 @@ class Http2Session:
     ) -> None:
         fields = [(b":status", b"%d" % status), *headers]
         self._send(self._engine.send_informational_response, stream.number, fields)
+
+    def queued_bytes(self, stream: Http2Stream) -> int:
+        return self._engine.queued_body_size(stream.number)
 
     def blocked_bytes(self, stream: Http2Stream) -> int | None:
         """Return the bytes that wait for a stream's window; None if the connection is full."""

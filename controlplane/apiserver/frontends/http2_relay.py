@@ -1,4 +1,4 @@
-"""Passes the HTTP/2 connections of the REST port on to the gRPC server.
+"""Passes the gRPC connections of the REST port on to the gRPC server.
 
 The gRPC library either demands a client certificate or never asks for one, and it cannot tell us
 about the connections that it accepts. So callers with a token use the REST port, whose TLS and
@@ -29,6 +29,8 @@ ANONYMOUS_MAX = 128
 """The most connections without an authenticated call. Each takes three file descriptors."""
 CALL_BYTES = 16 << 10
 """The memory for which an anonymous connection is charged while one of its calls is open."""
+_GOAWAY = bytes.fromhex("000008 07 00 00000000 00000000 00000000")
+"""The frame that tells a client that no call was begun, so that it may repeat them."""
 
 
 class RelayedConnection:
@@ -89,8 +91,15 @@ class Http2Relay:
         """`listen` makes sure that the server listens, or raises OSError."""
         self._listen = listen
 
-    async def close(self) -> None:
+    @property
+    def is_open(self) -> bool:
+        return self._listen is not None
+
+    def take_no_more(self) -> None:
         self._listen = None
+
+    async def close(self) -> None:
+        self.take_no_more()
         for transport in self.transports():
             transport.abort()
         await self._tasks.close()
@@ -102,11 +111,13 @@ class Http2Relay:
         """Return the connection of a call, given the gRPC library's name for its peer."""
         return self._connections.get(unquote(peer).removeprefix("unix:"))
 
-    def take(self, transport: asyncio.Transport, peer: AnonymousPeer) -> None:
-        """Take over a connection whose handshake has just ended."""
+    def take(self, transport: asyncio.Transport, peer: AnonymousPeer, received: bytes) -> None:
+        """Take over a connection, with what its client has sent so far."""
         listen = self._listen
         if listen is None:
-            peer.abort()
+            peer.hand_over(asyncio.Protocol())
+            transport.write(_GOAWAY)
+            transport.close()
             return
         anonymous = [each for each in self._connections.values() if each.is_anonymous]
         for oldest in anonymous[: 1 - ANONYMOUS_MAX]:
@@ -120,6 +131,7 @@ class Http2Relay:
         protocol = _Client(connected, partial(self._connections.pop, name))
         peer.hand_over(protocol)
         protocol.connection_made(transport)
+        protocol.data_received(received)
 
     async def _relay(
         self, client: Connection, name: str, listen: Callable[[], Awaitable[None]]
@@ -129,6 +141,7 @@ class Http2Relay:
             streams = await asyncio.open_unix_connection(sock=self._connect(name))
         except OSError as error:
             log.warning("cannot pass a connection to the gRPC server: %s", error)
+            client.writer.write(_GOAWAY)
             client.writer.close()
         else:
             await http_upgrade.relay(client, Connection(*streams))

@@ -13,7 +13,7 @@ import ssl
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Protocol, cast
+from typing import TYPE_CHECKING, Any, Protocol, cast
 from urllib.parse import parse_qsl
 
 from aiohttp import web
@@ -23,12 +23,13 @@ from multidict import CIMultiDict
 
 from podling.aiokit import http_upgrade
 from podling.aiokit.acceptor import Acceptor, PeerTimeouts, listen
-from podling.aiokit.anonymous_peers import AnonymousLimits, AnonymousPeers
+from podling.aiokit.anonymous_peers import AnonymousLimits, AnonymousPeer, AnonymousPeers
 from podling.aiokit.tasks import OnDeath, TaskSet, contain
 from podling.aiokit.tls_contexts import serving_context
 from podling.controlplane.apiserver.authentication import web_socket_tokens
 from podling.controlplane.apiserver.authorization import impersonation
 from podling.controlplane.apiserver.frontends import http2_relay, web_socket_body
+from podling.controlplane.apiserver.frontends.http2_connections import Http2Connections
 from podling.controlplane.apiserver.frontends.http2_relay import Http2Relay
 from podling.controlplane.apiserver.frontends.request_bodies import (
     BodyBudget,
@@ -41,6 +42,9 @@ from podling.controlplane.apiserver.request.messages import ApiRequest, ApiRespo
 from podling.controlplane.apiserver.rest.request_handler import error_response
 from podling.controlplane.apiserver.users import ANONYMOUS, ANONYMOUS_USER, User, identify
 from podling.kube.objects import errors
+
+if TYPE_CHECKING:
+    from podling.controlplane.apiserver.frontends.http2_rest import RestConnection
 
 KEEP_ALIVE = 120.0
 """Seconds an idle connection is kept: longer than Go's clients keep theirs (90)."""
@@ -119,18 +123,21 @@ class StatusProtocol(CountingProtocol):
 
     def __init__(
         self,
-        divert: Callable[[asyncio.Protocol, asyncio.Transport], bool],
+        divert: Callable[[asyncio.Protocol, asyncio.Transport, Callable[[], None]], bool],
         server: web.Server,
         heads: BodyBudget,
         **options: Any,
     ) -> None:
-        """`divert` returns whether it has taken a new connection away from this protocol."""
+        """`divert` returns whether it has taken a new connection, which it may give back."""
         super().__init__(server, heads, **options)
         self._divert = divert
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        if not self._divert(self, cast(asyncio.Transport, transport)):
-            super().connection_made(transport)
+        serve = partial(super().connection_made, transport)
+        # It is set if the transport is a stream of an HTTP/2 connection.
+        self.http2_peer: AnonymousPeer | None = transport.get_extra_info("http2_peer")
+        if self.http2_peer or not self._divert(self, cast(asyncio.Transport, transport), serve):
+            serve()
 
     def handle_error(
         self,
@@ -162,9 +169,10 @@ class HttpServer:
         on_death: OnDeath | None = None,
         relay: Http2Relay | None = None,
     ) -> None:
-        """With `relay`, the server also accepts gRPC's connections, and passes them to it."""
+        """With `relay`, the server also accepts HTTP/2, and passes gRPC's connections to it."""
         self._config = config
         self._relay = relay
+        self._http2: Http2Connections | None = None
         self._authenticate = authenticate
         self._handle = handle
         self._on_death = on_death
@@ -194,6 +202,8 @@ class HttpServer:
             max_field_size=HEADER_MAX,
             auto_decompress=False,
         )
+        if self._relay is not None:
+            self._http2 = Http2Connections(self._relay, protocol, KEEP_ALIVE)
         self._runner = web.ServerRunner(server, shutdown_timeout=config.drain_seconds)
         await self._runner.setup()
         context = server_context(config.tls, http2=bool(self._relay)) if config.tls else None
@@ -228,9 +238,13 @@ class HttpServer:
         self._acceptors.clear()
         # They end when their clients close them, which a drain does not wait for.
         await self._tunnels.close()
+        for each in self._over_http2():
+            each.session.go_away()
         if self._runner is not None:
             await self._runner.cleanup()
             self._runner = None
+        for each in self._over_http2():
+            each.transport.close()
 
     async def share(self, wanted: bool) -> None:
         """Return to the shared listener, or leave it and disconnect the clients that it brought."""
@@ -244,6 +258,12 @@ class HttpServer:
         for transport in *served, *self._diverted():
             if transport and transport.get_extra_info("sockname") == self._shared_address:
                 transport.abort()
+        for each in self._over_http2():
+            if each.transport.get_extra_info("sockname") == self._shared_address:
+                each.session.go_away()
+
+    def _over_http2(self) -> "list[RestConnection]":
+        return list(self._http2.rest) if self._http2 else []
 
     def _connections(self) -> list[StatusProtocol]:
         server = self._runner.server if self._runner else None
@@ -252,19 +272,22 @@ class HttpServer:
     def _diverted(self) -> list[asyncio.Transport]:
         return self._relay.transports() if self._relay else []
 
-    def _divert(self, protocol: asyncio.Protocol, transport: asyncio.Transport) -> bool:
+    def _divert(
+        self, protocol: asyncio.Protocol, transport: asyncio.Transport, serve: Callable[[], None]
+    ) -> bool:
         tls = transport.get_extra_info("ssl_object")
-        if self._relay is None or tls is None or tls.selected_alpn_protocol() != http2_relay.ALPN:
+        if self._http2 is None or tls is None or tls.selected_alpn_protocol() != http2_relay.ALPN:
             return False
         if peer := self._anonymous.find(protocol):
-            self._relay.take(transport, peer)
+            self._http2.take(transport, peer, serve)
         else:  # It was given up during its handshake.
             transport.abort()
         return True
 
     def disconnect(self, condition: Callable[[User], bool]) -> None:
         """Abort all connections, streams included, whose certificate's user meets `condition`."""
-        for transport in *(each.transport for each in self._connections()), *self._diverted():
+        served = [each.transport for each in self._connections()]
+        for transport in *served, *self._diverted(), *(e.transport for e in self._over_http2()):
             if transport and condition(identify(transport.get_extra_info("peercert"))):
                 transport.abort()
 
@@ -278,6 +301,8 @@ class HttpServer:
                 user, refusal = await self._identify(request)
                 if user.name != ANONYMOUS:
                     self._anonymous.authenticated(request)
+                    if protocol.http2_peer:
+                        protocol.http2_peer.step_aside()
                 response = await self._handle(_head(request, user, refusal), body)
             except errors.ApiError as error:
                 response = error_response(error)

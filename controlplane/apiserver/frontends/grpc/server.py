@@ -143,6 +143,8 @@ class GrpcServer:
     async def stop(self) -> None:
         """Report NOT_SERVING, then give calls in progress `STOP_GRACE` seconds to finish."""
         self._health.shut_down()
+        if self._relay is not None:
+            self._relay.take_no_more()
         async with self._opening:
             self._is_stopping = True
         await asyncio.gather(*map(self._close, self._servers))

@@ -124,6 +124,12 @@ async def test_a_connection_without_a_call_is_closed():
     ):
         assert chosen == "h2"
         await ends(reader)
+
+
+async def test_a_closed_connection_leaves_nothing_in_the_relay():
+    async with both_ports() as ports:
+        async with ports.client("admin") as client:
+            await client.objects.List(LIST)
         await until(lambda: not ports.relay.transports())
         assert [each.name for each in ports.relay.path.parent.glob("grpc.*")] == ["grpc.sock"]
 
