@@ -24,7 +24,7 @@ from podling.cluster.machines import membership
 from podling.cluster.private_files import write_private
 from podling.cluster.state import cluster_file
 from podling.controlplane.store.machine import commands
-from podling.launcher import keeper, outdated, supervision
+from podling.launcher import keeper, other_hosts, outdated, supervision
 from podling.launcher.forking.process_lock import AlreadyRunning
 from podling.launcher.local_cluster import LocalCluster
 from podling.node.runtime.shim import protocol
@@ -55,6 +55,7 @@ def install(layout: Layout, unit: str) -> None:
     """
     cluster_file.load(layout.cluster_file)
     layout.check_owner()
+    _check_may_control(layout)
     user = os.geteuid() != 0
     path = supervision.unit_directory(user=user) / f"{unit}.service"
     _check_unit(layout, unit, path)
@@ -89,6 +90,7 @@ def uninstall(layout: Layout) -> None:
     This machine's processes and pods stop with the service. `podling up` starts them without it.
     """
     layout.check_owner()
+    _check_may_control(layout)
     user = os.geteuid() != 0
     systemctl, units = _systemctl(user=user), supervision.units(layout, user=user)
     for path in units:
@@ -110,6 +112,12 @@ def uninstall(layout: Layout) -> None:
             say("if no other service of yours must start at boot, run: loginctl disable-linger")
         if layout.cluster_file.exists():
             click.echo(f"the data stays in {layout.root}; start the cluster with: podling up")
+
+
+def _check_may_control(layout: Layout) -> None:
+    """Without systemd, only files are written, and no process is stopped or started."""
+    if SYSTEMD_RUNS.is_dir():
+        other_hosts.check(layout)
 
 
 def _systemctl(*, user: bool) -> list[str]:

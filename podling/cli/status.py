@@ -2,7 +2,9 @@
 
 import dataclasses
 import json
+import sys
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import Any
 
 import click
@@ -17,7 +19,9 @@ from podling.cli.launching import local_cluster
 from podling.cli.options import directory, output_format
 from podling.cli.other_hosts import shares_network
 from podling.cluster.clients.admin_client import AdminClient, Unreachable
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.config import optional_parts
+from podling.cluster.errors import LauncherError
 from podling.cluster.identity import secret_keys
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership, roster
@@ -37,7 +41,10 @@ from podling.launcher import (
     troubled_pods,
 )
 from podling.launcher.chaos import api_rules
+from podling.launcher.fault_board import FaultBoard
+from podling.launcher.forking import host_status
 from podling.launcher.status import (
+    ASK_SECONDS,
     ClusterStatus,
     observe,
     through_serving_replica,
@@ -46,6 +53,10 @@ from podling.launcher.status import (
 )
 
 OVERDUE = "scheduled backups are overdue; see the log of the first replica's store"
+NOT_CHECKED = (
+    "most checks were not made, because the cluster's fork server cannot be reached from here, or "
+    "is that of an earlier release"
+)
 
 
 @click.command()
@@ -57,27 +68,48 @@ def status(layout: Layout, output: str, check: bool) -> None:
     """Show the replicas, nodes and machines, and any problems with their remedies."""
     strays.check_none(layout)
     found = other_hosts.find(layout)
-    text, content = _of_other_host(layout, found) if found else _of_this_host(layout, output)
+    text, content = (
+        _of_other_host(layout, found, output) if found else _of_this_host(layout, output)
+    )
     click.echo(json.dumps(content, indent=2) if output == "json" else text)
     if check and content["problems"]:
         raise click.exceptions.Exit(1)
 
 
-def _of_other_host(layout: Layout, found: other_hosts.Elsewhere) -> tuple[str, dict[str, Any]]:
-    """Report without PIDs, which mean nothing here, and ask the API only if it is within reach."""
+def _of_other_host(
+    layout: Layout, found: other_hosts.Elsewhere, output: str
+) -> tuple[str, dict[str, Any]]:
+    """Report without PIDs, which mean nothing here. What was not checked counts as a problem."""
     cluster, where = cluster_file.load(layout.cluster_file), str(found)
-    is_reachable = shares_network(layout, found)
+    is_near = found.host is None or found.host.is_this_kernel
+    is_reachable = shares_network(layout, found) or (is_near and _responds(layout, cluster))
+    if is_reachable and (report := host_status.ask(layout, output)):
+        text, content = report
+        content |= {"directory": str(layout.root), "runs_elsewhere": found.place}
+        return f"{where}\n\n{text}", content
     seen = without_pids(observe(layout)) if is_reachable else unobserved(layout, cluster)
-    problems = [where]
+    problems = []
     if is_reachable:
         problems = [f"{each.name} does not serve" for each in seen.replicas if not each.serves]
         problems += [f"{each.name} is not Ready" for each in seen.nodes if each.ready != "True"]
+        problems += map(health.in_force, FaultBoard(layout).in_force())
+        problems.append(NOT_CHECKED)
+    problems.append(where)
     content = seen.to_json() | _entrances(cluster)[0] | _strictness(cluster)
     content |= {"clock_offset_seconds": 0.0, "moved_ports": [], "expiring_certificates": []}
     content |= {"machines": [], "cluster_version": ""} if cluster.machine else {}
     content |= {"version": podling.__version__, "problems": problems, "not_checked": [where]}
     content |= {"limits": machine_limits.limits(None), "runs_elsewhere": found.place}
-    return "\n".join([_text(seen), "", *problems, where] if is_reachable else [where]), content
+    return "\n".join([_text(seen), "", *problems] if is_reachable else problems), content
+
+
+def _responds(layout: Layout, cluster: Cluster) -> bool:
+    """Return whether a route leads to the API from this network namespace."""
+    try:
+        ApiProbe.of(layout).get(cluster.api_address, cluster.api_port, "/version", ASK_SECONDS)
+    except (ProbeError, LauncherError, OSError):
+        return False
+    return True
 
 
 def _strictness(cluster: Cluster) -> dict[str, Any]:
@@ -85,13 +117,16 @@ def _strictness(cluster: Cluster) -> dict[str, Any]:
     return {"strict": cluster.strict, "strict_exceptions": exceptions}
 
 
-def _of_this_host(layout: Layout, output: str) -> tuple[str, dict[str, Any]]:
+def _of_this_host(
+    layout: Layout, output: str, *, shows_pids: bool = True
+) -> tuple[str, dict[str, Any]]:
     seen, cluster = observe(layout), cluster_file.load(layout.cluster_file)
     host = health.observe(layout, cluster)
     paths = pod_paths.observe(layout, cluster)
     problems = list(_of_this_machine(layout, seen, host, paths))
     fields, entrances = _entrances(cluster)
-    content, lines = seen.to_json() | fields, [_text(seen), "", *entrances]
+    shown = seen if shows_pids else without_pids(seen)
+    content, lines = shown.to_json() | fields, [_text(shown), "", *entrances]
     content |= _strictness(cluster) | {"runs_elsewhere": ""}
     exceptions = content["strict_exceptions"]
     but = f", except for {' '.join(exceptions)}" if exceptions else ""
@@ -265,3 +300,8 @@ def aligned(rows: Sequence[Sequence[str]]) -> list[str]:
         "".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
         for row in rows
     ]
+
+
+if __name__ == "__main__":  # The fork server runs this for `host_status.ask`.
+    _layout = Layout.at(Path(sys.argv[1]))
+    click.echo(json.dumps(_of_this_host(_layout, sys.argv[2], shows_pids=False)))

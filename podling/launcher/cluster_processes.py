@@ -7,9 +7,10 @@ from collections.abc import Callable, Sequence
 from podling.aiokit import portable
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import Layout
+from podling.cluster.state import faults
 from podling.cluster.state.cluster_file import SHIM_SUFFIX
 from podling.cluster.waiting import Deadline, WaitTimeout
-from podling.launcher.forking import process_lock
+from podling.launcher.forking import host_record, process_lock
 from podling.node.kubelet.volumes import node_mounts
 
 TERM_SECONDS = 10.0
@@ -37,8 +38,21 @@ class ClusterProcesses:
     def paused(self, names: Sequence[str]) -> list[str]:
         """Return those of the named processes that were stopped by SIGSTOP."""
         pids = {pid: name for name in names if (pid := self.pid(name)) is not None}
+        if self.are_foreign():  # Then only the pauses of `podling chaos` are known.
+            pauses = [
+                each for each in faults.load(self._layout).faults if each.kind == faults.PAUSE
+            ]
+            return [name for pid, name in pids.items() if any(pid in each.pids for each in pauses)]
         states = portable.process_states(pids)
         return [name for pid, name in pids.items() if states.get(pid) == "T"]
+
+    def are_foreign(self) -> bool:
+        """Return whether the processes' PIDs are those of another host or container."""
+        lock = self._layout.lock(host_record.WRITER)
+        host = host_record.read(lock.parent)
+        if host and host.is_here:
+            return False
+        return not process_lock.own_holder(lock) and process_lock.holder(lock) is not None
 
     def running(self) -> list[str]:
         """Return the names of the running processes, without reading `cluster.yaml`, which may be

@@ -35,6 +35,10 @@ class FaultBoard:
             f for f in recorded if self._lasts(f) and (f.processes or f.pids or not f.is_over(now))
         ]
 
+    def has_any(self) -> bool:
+        """Return whether some fault has yet to be ended, even if its time is over."""
+        return any(map(self._lasts, faults.load(self._layout).faults))
+
     def add(self, new: Sequence[Fault], ends: FaultFile | None = None) -> None:
         """Record faults in place of earlier ones of the same link or disk; then call `announce`.
 
@@ -164,7 +168,7 @@ class FaultBoard:
         if fault.by_drill or fault.is_silent_kill:  # It is recorded while the node still runs.
             return True
         if fault.kind == faults.PAUSE:
-            return any(map(is_stopped, fault.pids))
+            return any(map(is_stopped, fault.pids)) or self._processes.are_foreign()
         if fault.kind == faults.KILL:
             return any(self._is_down_since(name, fault.since) for name in fault.processes)
         if fault.processes:

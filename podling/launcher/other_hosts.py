@@ -38,6 +38,8 @@ class Elsewhere:
     root: Path
     host: Host | None
     """None if an earlier release started it."""
+    shares_locks: bool = True
+    """Whether the locks of its processes are seen here."""
 
     @property
     def place(self) -> str:
@@ -68,7 +70,7 @@ def find(layout: Layout) -> Elsewhere | None:
         if held := list(filter(process_lock.holder, locks)):
             return Elsewhere(layout.root, host) if _are_foreign(held, host) else None
         if _may_run_unseen(layout, host) and _shows_life(layout, _signs(layout)):
-            return Elsewhere(layout.root, host)
+            return Elsewhere(layout.root, host, shares_locks=False)
     return None
 
 

@@ -19,8 +19,10 @@ from podling.cluster.state.cluster_file import Cluster, member_of, store_of
 from podling.cluster.state.faults import ENDPOINTS, Fault, FaultFile
 from podling.cluster.state.faults import ChaosError as ChaosError
 from podling.compat import old_names
+from podling.launcher import other_hosts
 from podling.launcher.chaos import api_rules, links, signals, targets
 from podling.launcher.chaos.targets import ROLES, Target
+from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.drill_traces import DrillTraces
 from podling.launcher.fault_board import FaultBoard, is_stopped
 from podling.launcher.local_cluster import LocalCluster
@@ -193,6 +195,8 @@ class Injector:
                 return not ends.isdisjoint(names)
             return names[0] in ends and (len(names) == 1 or not ends.isdisjoint(names[1:]))
 
+        if own or self._board.has_any() or self._layout.drill_lock.exists():
+            other_hosts.check(self._layout)  # Only the API's faults end without a signal.
         if names:
             return self.end(is_meant)
         ended = self.end(lambda f: f.kind not in (faults.KILL, faults.PAUSE) and not f.by_drill)
@@ -244,9 +248,10 @@ class Injector:
         found = self._board.in_force()
         recorded = {pid for fault in found for pid in fault.pids}
         listed = {name for fault in found for name in fault.processes}
+        are_foreign = ClusterProcesses(self._layout).are_foreign()
         for name in self._cluster.running():
             pid = self._cluster.pid(name)
-            if pid and pid not in recorded and is_stopped(pid):
+            if pid and pid not in recorded and not are_foreign and is_stopped(pid):
                 found.append(Fault(faults.PAUSE, name, processes=(name,), pids=(pid,)))
             elif name.startswith(links.PREFIX) and name not in listed:  # by an earlier release
                 peer = name.removeprefix(links.PREFIX)

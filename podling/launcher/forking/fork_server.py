@@ -19,6 +19,7 @@ process (`shared_listeners`), which sends two unbound sockets along with `listen
     {"op": "credentials"}                                 {"messages": ["..."]}
     {"op": "keep-warm", "address": "..."}                 {}  see `warm_server`
     {"op": "ping"}                                        {"protocol": 2, "restarting": ["node-1"]}
+    {"op": "status", "output": "text"}                    ["...", {...}]  see `cli/status.py`
     {"op": "exit"}                                        {}
     anything that fails                                   {"error": "...", "errno": 13}
 
@@ -43,7 +44,7 @@ from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import LAUNCHER, Layout
 from podling.cluster.private_files import try_lock
-from podling.launcher.forking import host_record, process_lock, running_code
+from podling.launcher.forking import host_record, host_status, process_lock, running_code
 from podling.launcher.forking.api_listener import ApiListener
 from podling.launcher.forking.lent_listeners import LentListeners
 from podling.launcher.forking.restarts import Restarts
@@ -221,6 +222,9 @@ class ForkServer:
                 _check_protocol(request)
                 if request["op"] == "credentials":
                     self._ensure_credentials(connection)
+                    return
+                if request["op"] == "status":
+                    host_status.serve(self._layout, str(request["output"]), connection)
                     return
                 answer, descriptor = self._handle(request, connection, unbound)
             except OSError as error:

@@ -5,22 +5,26 @@ import os
 import random
 import shutil
 import signal
+import socket
 import subprocess
 import threading
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
+from podling.aiokit.clock import system_wall_clock
 from podling.cli.main import main
+from podling.cluster.identity import credentials
 from podling.cluster.layout import Layout
 from podling.cluster.network import addresses
-from podling.cluster.state import cluster_file
-from podling.launcher import other_hosts
+from podling.cluster.state import cluster_file, faults
+from podling.launcher import other_hosts, status
 from podling.launcher.chaos.signals import Signals
-from podling.launcher.fault_board import is_stopped
+from podling.launcher.cluster_processes import ClusterProcesses
+from podling.launcher.fault_board import FaultBoard, is_stopped
 from podling.launcher.forking import host_record, process_lock
 from podling.launcher.local_cluster import LocalCluster
 from tests.waiting import eventually
@@ -82,8 +86,9 @@ def test_a_process_that_only_has_the_holders_pid_is_not_signaled(held, bystander
 @pytest.mark.ci
 @pytest.mark.parametrize(
     "command",
-    ["up", "down", "down --purge", "chaos kill node-1", "chaos heal", "backup", "kubectl get pods",
-     "upgrade", "encryption rotate", "node node-1", "up --restore {root}/cluster.yaml"],
+    ["up", "down", "down --purge", "chaos kill node-1", "chaos slow-disk replica-1", "chaos run",
+     "chaos drill", "upgrade", "upgrade --plan --certificates", "supervise", "node node-1",
+     "up --restore {root}/cluster.yaml"],
 )  # fmt: skip
 def test_a_command_says_where_the_cluster_runs_and_changes_nothing(held, bystander, command):
     record(held)
@@ -93,6 +98,53 @@ def test_a_command_says_where_the_cluster_runs_and_changes_nothing(held, bystand
     assert (done.exit_code, WHERE in done.output) == (1, True), done.output
     assert files(held) == before
     assert is_unharmed(bystander)
+
+
+def run(layout: Layout, command: str) -> tuple[int, str]:
+    done = CliRunner().invoke(main, ["--dir", str(layout.root), *command.split()])
+    return done.exit_code, done.output
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    "command",
+    ["image list", "image map shop -- true", "chaos list", "chaos heal", "upgrade --plan"],
+)
+def test_a_command_that_signals_nothing_works(held, bystander, command):
+    record(held)
+    code, output = run(held, command)
+    assert (code, WHERE in output) == (0, True), output
+    assert is_unharmed(bystander)
+
+
+@pytest.mark.ci
+def test_only_recorded_pauses_are_listed_and_none_is_healed(held, bystander):
+    record(held)
+    bystander.send_signal(signal.SIGSTOP)
+    eventually(lambda: is_stopped(bystander.pid), 30, lambda: "it to stop")
+    assert "no fault is in force" in run(held, "chaos list")[1]
+    assert not ClusterProcesses(held).is_paused("node-1")
+    bystander.send_signal(signal.SIGCONT)
+    pause = faults.Fault(faults.PAUSE, "node-1", processes=("node-1",), pids=(bystander.pid,))
+    FaultBoard(held).add([pause])
+    assert str(pause) in run(held, "chaos list")[1]
+    assert ClusterProcesses(held).is_paused("node-1")
+    assert run(held, "chaos heal node-1")[0] == 1
+    assert faults.load(held).faults == (pause,)
+
+
+@pytest.mark.ci
+def test_the_status_fails_its_check_if_the_host_cannot_make_it(held, monkeypatch):
+    cluster = cluster_file.load(held.cluster_file)
+    host_record.write(held.root / "run")
+    record(
+        held, json.dumps(asdict(replace(host_record.read(held.root / "run"), pid_namespace="x")))
+    )
+    credentials.ensure(held, cluster, system_wall_clock, print)
+    monkeypatch.setattr(status, "ASK_SECONDS", 0.05)
+    with socket.create_server((cluster.api_address, cluster.api_port)):
+        code, output = run(held, "status --check")
+    assert (code, "most checks were not made" in output) == (1, True), output
 
 
 @pytest.mark.ci
@@ -139,6 +191,9 @@ def test_a_host_whose_locks_are_not_seen_is_known_by_its_signs_of_life(layout, s
     thread.start()
     try:
         assert WHERE in str(other_hosts.find(layout))
+        for command in "backup", "encryption rotate", "image remove shop":
+            code, output = run(layout, command)
+            assert (code, f"{WHERE}: run podling there" in output) == (1, True), output
     finally:
         done.set()
         thread.join()
