@@ -8,6 +8,7 @@ from typing import Any
 from podling.cluster.clients.admin_client import JSON, AdminClient, Unreachable
 from podling.cluster.state.cluster_file import ReplicaEntry
 from podling.kube.objects import errors
+from podling.tools.chaos.refusals import is_refusal
 
 REQUEST_SECONDS = 3.0
 MERGE_PATCH = "application/merge-patch+json"
@@ -52,7 +53,7 @@ class AnyReplica:
             )
         except (errors.AlreadyExists, errors.NotFound):
             raise
-        except FAILURES:
-            if self._current == used:
+        except FAILURES as error:
+            if self._current == used and not is_refusal(str(error)):
                 self._current = (used + 1) % len(self._clients)
             raise

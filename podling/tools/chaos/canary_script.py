@@ -1,5 +1,6 @@
 """The program of a canary pod, which prints what it sees of the cluster. It needs only Python."""
 
+import contextlib
 import os
 import signal
 import socket
@@ -36,9 +37,10 @@ def follow_changes() -> None:
 
     while True:
         time.sleep(PAUSE_SECONDS)
+        path = os.environ["CONFIG"] + "/value"
+        with contextlib.suppress(OSError), open(path, encoding="ascii") as file:
+            note(f"ConfigMap {file.read()}")
         try:
-            with open(os.environ["CONFIG"] + "/value", encoding="ascii") as file:
-                note(f"ConfigMap {file.read()}")
             name, _, addresses = socket.gethostbyname_ex("latest." + os.environ["DOMAIN"])
         except OSError:
             continue

@@ -75,8 +75,8 @@ class FaultVerdict:
     hit: str
     """What was hit, with the roles resolved."""
     seconds: float = 0.0
-    api_outage: float = 0.0
-    """The longest that a client of the kubeconfig's address needed for a write."""
+    api_outage: float | None = 0.0
+    """The longest that a client of the kubeconfig's address needed for a write, if measured."""
     service_outage: float | None = None
     """The same for a request to a Service, from outside or from a node that was not hit."""
     checked: Mapping[str, float] = field(default_factory=dict)
@@ -97,7 +97,8 @@ class FaultVerdict:
         if not self.hit:
             return self.result
         service = "" if self.service_outage is None else f", Service {self.service_outage:.1f}s"
-        return f"{self.result:<11} longest outage: API {self.api_outage:.1f}s{service}"
+        api = "not measured" if self.api_outage is None else f"{self.api_outage:.1f}s"
+        return f"{self.result:<11} longest outage: API {api}{service}"
 
 
 def table(verdicts: Sequence[FaultVerdict]) -> list[str]:

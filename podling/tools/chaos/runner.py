@@ -20,7 +20,7 @@ from podling.cluster.private_files import try_lock
 from podling.cluster.state.faults import ChaosError
 from podling.launcher import outdated
 from podling.launcher.local_cluster import LocalCluster
-from podling.tools.chaos import schedule, sweep, verdict
+from podling.tools.chaos import refusals, schedule, sweep, verdict
 from podling.tools.chaos.fault_verdict import FaultVerdict
 from podling.tools.chaos.stage import Stage, wait_until
 from podling.tools.chaos.sweeper import Sweeper
@@ -107,7 +107,7 @@ def _reserved(launcher: LocalCluster) -> Iterator[None]:
 
 
 def _judge(stage: Stage, play: Callable[[Witnesses], list[FaultVerdict]]) -> Verdict:
-    clients = stage.clients
+    clients, refused = stage.clients, stage.clients.refusals
     with stage.set_up() as witnesses:
         with stage.under_load():
             start = system_stopwatch()
@@ -128,15 +128,15 @@ def _judge(stage: Stage, play: Callable[[Witnesses], list[FaultVerdict]]) -> Ver
         faults=tuple(f"{time - start:.1f}s {hit}" for time, hit in stage.hits),
         acknowledged_writes=len(clients.acknowledged),
         lost_writes=tuple(lost),
-        linearizable=bool(order),
+        linearizable=None if order and refusals.LINEARIZABILITY in refused else bool(order),
         counterexample="" if order else str(order),
         writes=traffic["write"],
         reads=traffic["read"],
-        service=traffic["service"] if stage.nodes else None,
+        service=traffic["service"] if stage.nodes and refusals.TRAFFIC not in refused else None,
         recovery_seconds=None if problem else round(stage.recovery_seconds, 2),
         unrecovered=problem,
         during=tuple(during),
-        unchecked=tuple(witnesses.unchecked),
+        unchecked=(*witnesses.unchecked, *refused.lines()),
     )
 
 

@@ -21,6 +21,7 @@ from podling.cluster.state import faults
 from podling.cluster.state.faults import ChaosError
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.kube import kinds
+from podling.kube.kinds import Kind
 from podling.kube.objects import meta, pod_state
 from podling.launcher import status
 from podling.launcher.chaos.injector import Injector
@@ -30,7 +31,7 @@ from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking.fork_client import ForkClient
 from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.machine_ports import MachinePorts
-from podling.tools.chaos import counter, impact, schedule, verdict, workload
+from podling.tools.chaos import counter, impact, refusals, schedule, verdict, workload
 from podling.tools.chaos.impact import Impact
 from podling.tools.chaos.witnesses import (
     Site,
@@ -48,6 +49,7 @@ PODS_MAX = 3
 IMAGE = "podling-chaos-web"
 LABEL = "podling.io/chaos-run"
 """Marks the namespace of a run. Its value is the name, so that a copy does not count."""
+OF_THE_DEPLOYMENT = (refusals.REPLACEMENT, *refusals.OF_A_SERVICE)
 
 Result = TypeVar("Result")
 
@@ -74,6 +76,8 @@ class Stage:
         self.clients = workload.Workload(
             self._probe, self._entries, self._namespace, Random(seed), pace
         )
+        self._refusals = self.clients.refusals
+        self._has_deployment = False
         self.hits: list[tuple[float, str]] = []
         self.skipped: list[str] = []
         """The steps of the latest fault that could not be carried out."""
@@ -91,7 +95,7 @@ class Stage:
         """Create the workload and start its witnesses, and remove both however the run ends."""
         self._remove_leftovers()
         self._warn_of_bare_pods()
-        witnesses = Witnesses(self._site(), self._namespace)
+        witnesses = Witnesses(self._site(), self._namespace, self._refusals)
         with self._objects(), witnesses.running():
             yield witnesses
 
@@ -225,23 +229,71 @@ class Stage:
                 images.add(IMAGE, (sys.executable, "-I", "-S", "-c", workload.SERVER))
                 undo.callback(images.remove, IMAGE)
             undo.callback(self._delete_namespace, namespace)
-            metadata = {"name": namespace, "labels": {LABEL: namespace}}
             try:
-                self._request("POST", kinds.NAMESPACE.path(), {"metadata": metadata})
-                for key in workload.REGISTERS:
-                    self._request("POST", kinds.CONFIG_MAP.path(namespace), workload.register(key))
+                self._create_namespace()
+                self.clients.registers = list(filter(self._create_register, workload.REGISTERS))
                 if self._pods:
-                    web = workload.deployment(IMAGE, self._pods)
-                    self._request("POST", kinds.DEPLOYMENT.path(namespace), web)
-                    made = self._request("POST", kinds.SERVICE.path(namespace), workload.service())
-                    ports = MachinePorts(self._layout, self.cluster)
-                    address, port = ports.from_shell(made["spec"]["clusterIP"], workload.PORT)
-                    self._service = f"{address}:{port}"
+                    self._create_web()
             except ProbeError as error:
                 raise ChaosError(f"cannot create the workload: {error.message}") from error
-            if problem := wait_until_fine(self._problem):
+            if problem := wait_until_fine(self._start_problem):
                 raise ChaosError(f"the workload did not start: {problem}")
             yield
+
+    def _create(self, kind: Kind, obj: object, *checks: str) -> bool:
+        """Return whether an object that the checks need was admitted."""
+        create = partial(self._request, "POST", kind.path(self._namespace), obj)
+        return self._refusals.attempt(create, *checks)
+
+    def _create_namespace(self) -> None:
+        def create(**more: object) -> None:
+            metadata = {"name": self._namespace, **more}
+            self._request("POST", kinds.NAMESPACE.path(), {"metadata": metadata})
+
+        if not self._refusals.attempt(partial(create, labels={LABEL: self._namespace})):
+            self._refusals.attempt(create, *refusals.OF_THE_API, *refusals.OF_PODS)
+
+    def _create_register(self, key: str) -> bool:
+        return self._create(kinds.CONFIG_MAP, workload.register(key), refusals.LINEARIZABILITY)
+
+    def _create_web(self) -> None:
+        if refusals.NEW_PODS not in self._refusals:
+            self._try_account()
+        web = workload.deployment(IMAGE, self._pods)
+        web["spec"]["template"]["spec"] |= workload.token_volume(self._refusals)
+        self._has_deployment = self._create(kinds.DEPLOYMENT, web, *OF_THE_DEPLOYMENT)
+        if self._create(kinds.SERVICE, workload.service(), *refusals.OF_A_SERVICE):
+            made = self._request("GET", kinds.SERVICE.path(self._namespace, "web"))
+            ports = MachinePorts(self._layout, self.cluster)
+            address, port = ports.from_shell(made["spec"]["clusterIP"], workload.PORT)
+            self._service = f"{address}:{port}"
+
+    def _try_account(self) -> None:
+        """Find out whether the pods can have the default ServiceAccount, and its token."""
+        path = kinds.SERVICE_ACCOUNT.path(self._namespace, "default", "token")
+
+        def missing() -> str:
+            try:
+                self._request("POST", path, {"spec": {}})
+            except ProbeError as error:
+                return "" if self._refusals.note(error.message, refusals.TOKENS) else error.message
+            return ""
+
+        if wait_until_fine(missing, ASK_SECONDS):  # Its controller is slow, or was refused.
+            with contextlib.suppress(ProbeError):
+                account = {"metadata": {"name": "default"}}
+                self._create(kinds.SERVICE_ACCOUNT, account, *refusals.OF_PODS)
+
+    def _start_problem(self) -> str:
+        """Like `_problem`, but the run does without a Deployment that gets no pod at all."""
+        path = kinds.DEPLOYMENT.path(self._namespace, "web")
+        with contextlib.suppress(ProbeError):
+            web = self._request("GET", path) if self._has_deployment else {}
+            refusal = refusals.of_deployment(web) if web else ""
+            if refusal and not self._request("GET", kinds.POD.path(self._namespace))["items"]:
+                self._refusals.note(refusal, *OF_THE_DEPLOYMENT)
+                self._has_deployment, self._service = False, ""
+        return self._problem()
 
     def _delete_namespace(self, name: str) -> None:
         path = kinds.NAMESPACE.path("", name)
@@ -268,13 +320,18 @@ class Stage:
             wrong += [
                 f"{n.name} is not Ready" for n in seen.nodes if n.ready != "True" or not n.pid
             ]
-            if wrong or not self._service:
+            if wrong or not self._has_deployment:
                 return ", ".join(wrong)
             web = self._request("GET", kinds.DEPLOYMENT.path(self._namespace, "web"))
         except (ProbeError, LauncherError) as error:
             return str(error)
-        if (ready := web["status"].get("readyReplicas", 0)) < self._pods:
-            return f"only {ready} of the Service's {self._pods} pods are ready"
+        wanted = self._pods
+        if self._refusals.note(refusals.of_deployment(web), refusals.REPLACEMENT):
+            wanted = max(1, web["status"].get("replicas", 0))
+        if (ready := web["status"].get("readyReplicas", 0)) < wanted:
+            return f"only {ready} of the Service's {wanted} pods are ready"
+        if not self._service:
+            return ""
         responds = all(workload.service_responds(self._service) for _ in range(2 * self._pods))
         return "" if responds else "the Service does not respond"
 

@@ -7,7 +7,6 @@ from podling.aiokit.clock import system_stopwatch
 from podling.cluster.state.faults import CUT, ChaosError
 from podling.cluster.waiting import WaitTimeout
 from podling.tools.chaos import connections
-from podling.tools.chaos.canaries import CHANGES
 from podling.tools.chaos.fault_verdict import FaultVerdict
 from podling.tools.chaos.schedule import Step
 from podling.tools.chaos.stage import Stage, wait_until
@@ -90,8 +89,8 @@ class Sweeper:
             late = [
                 f"a {what} change did not reach {node}"
                 for node in canaries.names
-                for what in CHANGES
-                if not canaries.has_seen(node, f"{what} {name}")
+                for what in canaries.changes()
+                if node not in canaries.refused and not canaries.has_seen(node, f"{what} {name}")
             ]
             return witnesses.restore_canaries() or ", ".join(late)
 

@@ -13,8 +13,7 @@ from functools import partial
 from podling.aiokit.clock import system_stopwatch
 from podling.cluster.state.faults import ChaosError
 from podling.kube import kinds
-from podling.tools.chaos import fault_verdict
-from podling.tools.chaos.canaries import CHANGES
+from podling.tools.chaos import fault_verdict, refusals
 from podling.tools.chaos.fault_verdict import Call, FaultVerdict, Finding, longest_outage
 from podling.tools.chaos.impact import Impact
 from podling.tools.chaos.observer import is_ready
@@ -30,7 +29,7 @@ TRAFFIC_SECONDS = 3.0
 """The longest outage of a Service that is tolerated if no node was hit."""
 
 Check = Callable[[], str]
-"""Returns what is still wrong, or ""."""
+"""Returns what is still wrong, or "". Raises Refused if it cannot be made."""
 
 
 class Trial:
@@ -79,7 +78,8 @@ class Trial:
             self._check_restart(node)
         if self._impact.has_quorum:
             shared = [witnesses.site.shared]
-            self.expect({"clients": partial(witnesses.late_clients, generation, shared)})
+            if witnesses.has_counter:
+                self.expect({"clients": partial(witnesses.late_clients, generation, shared)})
             self._check_pods(node)
 
     def end(self) -> None:
@@ -92,7 +92,8 @@ class Trial:
         findings = [*self._harms(end), *self.findings]
         findings += [each for each in witnesses.counter.findings if self.start <= each.time < end]
         callers: dict[str, Sequence[Call]] = {"this machine": outside} if outside else {}
-        callers |= {node: self._canaries.calls(node) for node in self._with_canary}
+        if refusals.TRAFFIC not in witnesses.refusals:
+            callers |= {node: self._canaries.calls(node) for node in self._with_canary}
         outages = {name: longest_outage(calls, self.start, end) for name, calls in callers.items()}
         if self._is_calm and not self._impact.nodes and not self._impact.splits_pods:
             findings += [
@@ -101,11 +102,12 @@ class Trial:
                 if seconds > TRAFFIC_SECONDS
             ]
         violations, doubts = fault_verdict.weigh(findings, witnesses.starvation.between)
+        api_outage = longest_outage(witnesses.counter.writes, self.start, end).seconds
         return FaultVerdict(
             name=self._name,
             hit=self._hit,
             seconds=round(self._seconds, 2),
-            api_outage=round(longest_outage(witnesses.counter.writes, self.start, end).seconds, 2),
+            api_outage=round(api_outage, 2) if witnesses.has_counter else None,
             service_outage=round(max(outages.values()).seconds, 2) if outages else None,
             checked=self._checked,
             unchecked=tuple(self._unchecked),
@@ -133,7 +135,11 @@ class Trial:
         while problems and not self._over.is_set():
             is_last_try = system_stopwatch() > deadline
             for name in list(problems):
-                problems[name] = problem_of(checks[name])
+                try:
+                    problems[name] = problem_of(checks[name])
+                except refusals.Refused:
+                    del problems[name]
+                    continue
                 if not problems[name] and not self._over.is_set():
                     self._checked[name] = round(system_stopwatch() - self.start, 2)
                     del problems[name]
@@ -168,13 +174,19 @@ class Trial:
 
         def check(what: str) -> str:
             self._canaries.change(name)
+            if what not in self._canaries.changes() or (
+                what == "Service" and self._has_lost_service()
+            ):
+                raise refusals.Refused
             view = witnesses.observer.view
             # The loss of a canary is a finding of its own.
             nodes = [n for n in self._with_canary if self._canaries.names[n] in view.pods]
             late = [n for n in nodes if not self._canaries.has_seen(n, f"{what} {name}")]
             return _naming(f"a {what} change did not reach", late)
 
-        checks = {what: partial(check, what) for what in CHANGES if self._with_canary}
+        checks = {
+            what: partial(check, what) for what in self._canaries.changes() if self._with_canary
+        }
         # The Service's pods may all have been on a node that was hit.
         eviction = witnesses.timings.default_toleration if self._impact.nodes else 0.0
         self.expect(checks, max(witnesses.timings.volume_delay, eviction))
@@ -200,6 +212,7 @@ class Trial:
     def _check_pods(self, spared: str) -> None:
         """Every Ready node must start a pod, and the Service must do without the others."""
         observer = self._witnesses.observer
+        refused = self._witnesses.refusals
         hit = sorted(self._impact.nodes & self._canaries.names.keys())
         nodes = [spared, *hit] if spared else hit
         if not self._over.is_set():
@@ -209,16 +222,25 @@ class Trial:
         def start() -> str:
             ready = list(filter(observer.view.is_well, nodes))
             self._canaries.reconcile(observer.view, ready)
+            for node in self._canaries.refused.keys() & ready:
+                refused.note(self._canaries.refused.get(node, ""), refusals.NEW_PODS)
+                raise refusals.Refused
             late = [node for node in ready if not self._canaries.starts(node)]
             return _naming("no new pod started on the Ready node", late)
 
         def replacement() -> str:
             view = observer.view
             ready = sum(map(view.is_well, view.web_nodes()))
-            return "" if ready >= self._web_pods else "the pods of a lost node were not replaced"
+            if ready >= self._web_pods:
+                return ""
+            self._witnesses.check_replacement()
+            return "the pods of a lost node were not replaced"
 
         def traffic() -> str:
-            recent = {n: self._canaries.calls(n)[-GOOD_CALLS:] for n in self._with_canary}
+            callers = [n for n in self._with_canary if n not in self._canaries.refused]
+            if not callers:
+                raise refusals.Refused
+            recent = {n: self._canaries.calls(n)[-GOOD_CALLS:] for n in callers}
             failing = [n for n, calls in recent.items() if not all(c.succeeded for c in calls)]
             return _naming("the Service did not stop failing on", failing)
 
@@ -226,8 +248,16 @@ class Trial:
             self.expect({"new pod": start})
         if hit and spared and not self._impact.splits_pods:
             toleration = self._witnesses.timings.default_toleration
-            self.expect({"replacement": replacement}, toleration)
-            self.expect({"traffic": traffic})
+            if refusals.REPLACEMENT not in refused:
+                self.expect({"replacement": replacement}, toleration)
+            if not (refusals.TRAFFIC in refused or self._has_lost_service()):
+                self.expect({"traffic": traffic})
+
+    def _has_lost_service(self) -> bool:
+        """Return whether the Service's last pod was hit, and no other is admitted."""
+        witnesses = self._witnesses
+        hit = self._impact.nodes.issuperset(witnesses.observer.view.web_nodes())
+        return hit and refusals.REPLACEMENT in witnesses.refusals
 
 
 def _naming(text: str, nodes: Sequence[str]) -> str:

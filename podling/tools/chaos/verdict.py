@@ -6,7 +6,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from podling.tools.chaos import fault_verdict
+from podling.tools.chaos import fault_verdict, refusals
 from podling.tools.chaos.fault_verdict import NOT_JUDGED, PASSED, FaultVerdict
 from podling.tools.simulate.checkers import linearizability
 from podling.tools.simulate.checkers.histories import Operation, Outcome
@@ -93,13 +93,14 @@ class Verdict:
     """The number of objects whose creation was acknowledged."""
     lost_writes: tuple[str, ...]
     """The names of the acknowledged objects that some replica lacked at the end."""
-    linearizable: bool
+    linearizable: bool | None
+    """None if the cluster refused the objects or the writes that show it."""
     counterexample: str
     """The operations that contradict each other, if the history is not linearizable."""
     writes: Traffic
     reads: Traffic
     service: Traffic | None
-    """None if the cluster has no node that runs processes."""
+    """None if the cluster has no node that runs processes, or refused the Service or its pods."""
     recovery_seconds: float | None
     """The longest wait after healing until all was well; None if it never was."""
     unrecovered: str = ""
@@ -117,7 +118,7 @@ class Verdict:
         if lost := self.lost_writes:
             names = ", ".join(lost[:NAMES_SHOWN])
             found.append(f"{len(lost)} acknowledged write(s) were lost, such as {names}")
-        if not self.linearizable:
+        if self.linearizable is False:
             found.append(f"the history is {self.counterexample}")
         if self.recovery_seconds is None:
             found.append(f"the cluster did not recover: {self.unrecovered}")
@@ -142,12 +143,14 @@ class Verdict:
 
     def __str__(self) -> str:
         recovery = "never" if self.recovery_seconds is None else f"{self.recovery_seconds:.1f}s"
+        lacks_service = any(refusals.TRAFFIC in each for each in self.unchecked)
         rows = {
             "acknowledged writes lost": f"{len(self.lost_writes)} of {self.acknowledged_writes}",
-            "linearizable": "yes" if self.linearizable else "NO",
+            "linearizable": {True: "yes", False: "NO", None: "not checked"}[self.linearizable],
             "API writes": self.writes,
             "API reads": self.reads,
-            "Service requests": self.service or "none, because no node runs processes",
+            "Service requests": self.service
+            or ("not checked" if lacks_service else "none, because no node runs processes"),
             "time to recover": recovery,
         }
         return "\n".join(

@@ -20,10 +20,11 @@ from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.kube import kinds
 from podling.kube.objects import pod_state
 from podling.launcher import hollow_nodes
-from podling.tools.chaos import canaries, counter
+from podling.tools.chaos import canaries, counter, refusals
 from podling.tools.chaos.any_replica import FAILURES, AnyReplica
-from podling.tools.chaos.doors import Door, GrpcDoor, TokenDoor
+from podling.tools.chaos.doors import NAME, Door, GrpcDoor, TokenDoor
 from podling.tools.chaos.observer import Observer, is_ready
+from podling.tools.chaos.refusals import Refusals
 from podling.tools.chaos.starvation import Starvation
 
 READY_SECONDS = 60.0
@@ -69,12 +70,13 @@ def wait_until_fine(check: Callable[[], str], seconds: float = READY_SECONDS) ->
 class Witnesses:
     """The namespace must exist, and have the workload's Service if there are real nodes."""
 
-    def __init__(self, site: Site, namespace: str) -> None:
+    def __init__(self, site: Site, namespace: str, refused: Refusals | None = None) -> None:
         cluster = cluster_file.load(site.layout.cluster_file)
         self._namespace = namespace
         self._tls = ApiProbe.of(site.layout).tls
         self._token = ""
         self.site = site
+        self.refusals = refused or Refusals()
         self.timings = PROFILES[cluster.timings]
         self.unchecked: list[str] = []
         """What cannot be checked in this cluster, and why."""
@@ -86,7 +88,9 @@ class Witnesses:
             nodes_path = hollow_nodes.REAL
         self.api = AnyReplica(site.replicas, self._tls)
         self.observer = Observer(self.api, namespace, nodes_path)
-        self.canaries = canaries.Canaries(self.api, namespace, cluster.cluster_domain, site.nodes)
+        self.canaries = canaries.Canaries(
+            self.api, namespace, cluster.cluster_domain, site.nodes, self.refusals
+        )
         self.counter = counter.Counter(namespace)
         self.starvation = Starvation(site.pids)
 
@@ -106,8 +110,8 @@ class Witnesses:
             jobs: list[Callable[[threading.Event], None]] = [
                 self.observer.follow,
                 self.starvation.measure,
-                partial(self.counter.write, writer),
             ]
+            jobs += [partial(self.counter.write, writer)] if self.has_counter else []
             for client, door in self._doors():
                 undo.callback(door.close)
                 jobs.append(partial(self.counter.read, client, door))
@@ -123,12 +127,26 @@ class Witnesses:
         for job in started:
             job.result()
 
+    @property
+    def has_counter(self) -> bool:
+        return refusals.CLIENTS not in self.refusals
+
+    def check_replacement(self) -> None:
+        """Raise Refused if a quota has no room for the pod that replaces a lost one."""
+        web = self.api.get(kinds.DEPLOYMENT.path(self._namespace, "web"))
+        if self.refusals.note(refusals.of_deployment(web), refusals.REPLACEMENT):
+            raise refusals.Refused
+
     def late_clients(self, generation: int, entries: Sequence[ReplicaEntry] = ()) -> str:
         """Describe the clients that have not seen a write: those of `entries`, or else all."""
+        if not self.has_counter:
+            return ""
         if self.counter.acknowledged < generation:
             return f"no write succeeded at {self.site.shared.name}"
         entries = entries or [self.site.shared, *self.site.replicas]
-        clients = [client for entry in entries for client in _clients(entry)]
+        clients = [
+            client for entry in entries for client in _clients(entry)[: 2 if self._token else 1]
+        ]
         late = [each for each in clients if not self.counter.has_reached(each, generation)]
         return f"a write did not reach {', '.join(late)}" if late else ""
 
@@ -141,41 +159,57 @@ class Witnesses:
         """Replace lost canaries, and describe the nodes that still lack one."""
         view = self.observer.view
         self.canaries.reconcile(view, list(filter(view.is_well, self.site.nodes)))
-        late = [n for n in self.canaries.names if not (view.is_well(n) and self.has_canary(n))]
+        refused = self.canaries.refused
+        late = [
+            node
+            for node in self.canaries.names
+            if not (view.is_well(node) and (self.has_canary(node) or node in refused))
+        ]
         return f"no new pod is ready on {', '.join(late)}" if late else ""
 
     def _create_objects(self) -> str:
+        attempt = self.refusals.attempt
+        of_the_counter = refusals.CLIENTS, refusals.TOKENS
         for kind, obj in self.counter.objects():
-            self.api.create(kind.path(self._namespace), obj)
+            is_needed = kind in (kinds.CUSTOM_RESOURCE_DEFINITION, self.counter.kind)
+            create = partial(self.api.create, kind.path(self._namespace), obj)
+            attempt(create, *(of_the_counter if is_needed else [refusals.TOKENS]))
+        path = self.counter.kind.path(self._namespace, NAME)
+        attempt(partial(self.api.patch, path, {"value": -1}), *of_the_counter)
+        attempt(self._request_token, refusals.TOKENS)
+        if self.site.nodes:
+            self.canaries.create_objects()
+        return ""
+
+    def _request_token(self) -> None:
         path = kinds.SERVICE_ACCOUNT.path(self._namespace, counter.ACCOUNT, "token")
         made = self.api.create(path, {"spec": {"expirationSeconds": TOKEN_SECONDS}})
         self._token = made["status"]["token"]
-        self.canaries.create_objects()
-        return ""
 
     def _delete_definition(self) -> str:
-        self.api.delete(kinds.CUSTOM_RESOURCE_DEFINITION.path("", self.counter.kind.resource))
+        path = kinds.CUSTOM_RESOURCE_DEFINITION.path("", self.counter.kind.resource)
+        self.refusals.attempt(partial(self.api.delete, path))
         return ""
 
     def _doors(self) -> Iterator[tuple[str, Door]]:
         layout = self.site.layout
         kind = self.counter.kind
-        for entry in self.site.shared, *self.site.replicas:
+        for entry in (self.site.shared, *self.site.replicas) if self.has_counter else ():
             over_grpc, with_token = _clients(entry)
             address = f"{entry.address}:{entry.grpc_port}"
             yield over_grpc, GrpcDoor(layout, address, kind, self._namespace)
-            address = f"{entry.address}:{entry.api_port}"
-            yield with_token, TokenDoor(layout, address, kind.path(self._namespace), self._token)
+            if self._token:
+                address, path = f"{entry.address}:{entry.api_port}", kind.path(self._namespace)
+                yield with_token, TokenDoor(layout, address, path, self._token)
 
     def _start_canaries(self) -> None:
         """A node on which no canary works without a fault is judged without one."""
-        fact = f"Service {canaries.FIRST_CHANGE}"
+        if refusals.NEW_PODS in self.refusals:
+            self.canaries.names.clear()
 
         def waiting() -> list[str]:
             nodes = self.canaries.names
-            return [
-                n for n in nodes if not (self.has_canary(n) and self.canaries.has_seen(n, fact))
-            ]
+            return [n for n in nodes if not (self.has_canary(n) and self.canaries.works(n))]
 
         def give_up(node: str, reason: str) -> None:
             self.canaries.retired.add(self.canaries.names.pop(node))
@@ -196,6 +230,8 @@ class Witnesses:
 
     def _refusal(self, node: str) -> str:
         view = self.observer.view
+        if node in self.canaries.refused:
+            return self.canaries.refused[node]
         if is_ready(view.nodes.get(node, {})) and not view.is_well(node):
             taints = view.nodes[node]["spec"]["taints"]
             if not any(each["key"].startswith("node.kubernetes.io/") for each in taints):

@@ -20,7 +20,9 @@ from podling.aiokit.clock import system_stopwatch
 from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSession
 from podling.cluster.state.cluster_file import HOLLOW_LABEL, ReplicaEntry
 from podling.kube import kinds
+from podling.tools.chaos import refusals
 from podling.tools.chaos.fault_verdict import Call
+from podling.tools.chaos.refusals import Refusals
 from podling.tools.chaos.verdict import INITIAL, Access
 from podling.tools.simulate.checkers.histories import Recorder
 
@@ -72,6 +74,12 @@ def deployment(image: str, replicas: int) -> dict[str, Any]:
     return {"metadata": {"name": "web"}, "spec": spec}
 
 
+def token_volume(refused: Refusals) -> dict[str, Any]:
+    """Return the fields of a pod that must do without the volume of a token and a ConfigMap."""
+    is_lacking = refusals.TOKENS in refused or refusals.LINEARIZABILITY in refused
+    return {"automountServiceAccountToken": False} if is_lacking else {}
+
+
 def service_responds(address: str) -> bool:
     """Make one request to `address`, which is HOST:PORT."""
     connection = http.client.HTTPConnection(address, timeout=REQUEST_SECONDS)
@@ -104,6 +112,9 @@ class Workload:
         self._stop = threading.Event()
         self._lock = threading.Lock()
         self._numbers = itertools.count(1)
+        self.refusals = Refusals()
+        self.registers = list(REGISTERS)
+        """Those that the cluster has admitted."""
         self.recorder = Recorder(system_stopwatch)
         self.acknowledged: list[str] = []
         self.service_calls: list[Call] = []
@@ -116,7 +127,7 @@ class Workload:
         for replica in self._replicas:
             clients.append(partial(self._create, replica))
             # One client only reads, so that reads go on while writes wait for their timeouts.
-            for share in (0.6, 0.0):
+            for share in (0.6, 0.0) if self.registers else ():
                 clients.append(
                     partial(self._access_registers, replica, share, Random(self._rng.random()))
                 )
@@ -136,7 +147,7 @@ class Workload:
 
         Returns the acknowledged objects that one lacks, and the replicas that did not respond.
         """
-        expected, silent = [*REGISTERS, *self.acknowledged], []
+        expected, silent = [*self.registers, *self.acknowledged], []
         missing: set[str] = set()
         for replica in self._replicas:
             with self._probe.session(FINAL_SECONDS) as session:
@@ -146,19 +157,22 @@ class Workload:
                     silent.append(replica.name)
                     continue
                 missing |= {*expected} - {each["metadata"]["name"] for each in found}
-                for key in REGISTERS:
+                for key in self.registers:
                     self._access(session, replica, Access(key))
         return [name for name in expected if name in missing], silent
 
     def _create(self, replica: ReplicaEntry) -> None:
         with self._probe.session(REQUEST_SECONDS) as session:
             while not self._stop.wait(CREATE_PAUSE * self._pace):
+                if refusals.LOST_WRITES in self.refusals:
+                    return
                 name = f"write-{next(self._numbers)}"
                 body = json.dumps({"metadata": {"name": name}}).encode()
                 try:
                     session.request("POST", replica.address, replica.api_port, self._path, body)
-                except ProbeError:
-                    self._record_result("write", False)
+                except ProbeError as error:
+                    if not self.refusals.note(error.message, refusals.LOST_WRITES):
+                        self._record_result("write", False)
                 else:
                     self.acknowledged.append(name)
                     self._record_result("write", True)
@@ -167,7 +181,7 @@ class Workload:
         known: dict[str, tuple[str, str]] = {}
         with self._probe.session(REQUEST_SECONDS) as session:
             while not self._stop.wait(ACCESS_PAUSE * self._pace):
-                key, version = rng.choice(REGISTERS), ""
+                key, version = rng.choice(self.registers), ""
                 access = Access(key)
                 if rng.random() < write_share:
                     access = Access(key, f"v{next(self._numbers)}")
@@ -193,8 +207,9 @@ class Workload:
                 session.request(method, replica.address, replica.api_port, path, body)
             )
         except ProbeError as error:
-            # A conflict is the correct response to a swap that came too late.
+            # A conflict is the correct response to a late swap, and a refusal has no effect either.
             conflict = error.status == http.HTTPStatus.CONFLICT
+            conflict |= bool(body) and self.refusals.note(error.message, refusals.LINEARIZABILITY)
             with self._lock:
                 if error.status == http.HTTPStatus.NOT_FOUND:  # No register is ever deleted.
                     self.recorder.returned(number, "not found")
