@@ -222,9 +222,7 @@ class Trial:
         def start() -> str:
             ready = list(filter(observer.view.is_well, nodes))
             self._canaries.reconcile(observer.view, ready)
-            for node in self._canaries.refused.keys() & ready:
-                refused.note(self._canaries.refused.get(node, ""), refusals.NEW_PODS)
-                raise refusals.Refused
+            self._give_up_if_refused(ready)
             late = [node for node in ready if not self._canaries.starts(node)]
             return _naming("no new pod started on the Ready node", late)
 
@@ -252,6 +250,12 @@ class Trial:
                 self.expect({"replacement": replacement}, toleration)
             if not (refusals.TRAFFIC in refused or self._has_lost_service()):
                 self.expect({"traffic": traffic})
+
+    def _give_up_if_refused(self, nodes: Sequence[str]) -> None:
+        """Only a new pod shows that a node which was hit still works, and needs no replacements."""
+        for reason in filter(None, map(self._canaries.refused.get, nodes)):
+            self._witnesses.refusals.note(reason, refusals.NEW_PODS, refusals.REPLACEMENT)
+            raise refusals.Refused
 
     def _has_lost_service(self) -> bool:
         """Return whether the Service's last pod was hit, and no other is admitted."""
