@@ -1,7 +1,7 @@
 """Finds out whether a connection that has chosen HTTP/2 is for gRPC or for REST.
 
 Only its first request tells, and gRPC's clients send none before they have the server's settings.
-So they get neutral ones, and what they send is kept for the server that then takes over. That
+So they get provisional ones, and what they send is kept for the server that then takes over. That
 server must not see the acknowledgment of those settings, or a ping that has had its answer.
 """
 
@@ -12,8 +12,9 @@ from collections.abc import Callable
 from podling.aiokit import http2
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-SETTINGS = bytes.fromhex("000006 04 00 00000000 0009 00000001")
-"""They only turn off the old priorities, which later settings may not do (RFC 9218)."""
+SETTINGS = bytes.fromhex("00000c 04 00 00000000 0003 00000064 0009 00000001")
+"""They allow 100 streams, which both servers take, and turn off the old priorities, which later
+settings may not do (RFC 9218)."""
 BYTES_MAX = 1 << 20
 """The most that a client may send until its first request is complete."""
 HASTY_SECONDS = 0.25

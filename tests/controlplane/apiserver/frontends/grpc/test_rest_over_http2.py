@@ -228,7 +228,7 @@ async def test_before_its_first_request_a_connection_answers_pings_but_takes_no_
     opening = http2_opening.PREFACE + SETTINGS + ping
     async with both_ports() as ports, raw(ports, opening) as (reader, writer):
         answer = bytes.fromhex("000008 06 01 00000000") + b"12345678"
-        assert await reader.readexactly(32) == http2_opening.SETTINGS + answer
+        assert await reader.readexactly(38) == http2_opening.SETTINGS + answer
         writer.write(bytes.fromhex("ffffff 00 00 00000001") + bytes(http2_opening.BYTES_MAX))
         assert await asyncio.wait_for(rest_of(reader), 20) == b""
 

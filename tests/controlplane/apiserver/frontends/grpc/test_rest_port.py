@@ -16,6 +16,7 @@ from podling.controlplane.apiserver.audit.audit_log import AuditConfig
 from podling.controlplane.apiserver.audit.log_file import LogFileConfig
 from podling.controlplane.apiserver.frontends import http2_relay
 from podling.controlplane.apiserver.frontends.grpc import server as grpc_server
+from podling.controlplane.apiserver.frontends.grpc.gate import HTTP2_STREAMS_MAX
 from podling.controlplane.clusterpb import cluster_pb2 as pb
 from tests.controlplane.apiserver.api import CONFIG, PATIENCE, config_map
 from tests.controlplane.apiserver.audit.audit_log import Log
@@ -124,6 +125,12 @@ async def test_a_connection_without_a_call_is_closed():
     ):
         assert chosen == "h2"
         await ends(reader)
+
+
+@pytest.mark.ci
+async def test_a_channel_may_begin_with_more_calls_than_a_connection_takes_at_once():
+    async with both_ports() as ports, ports.client("admin") as client:
+        await asyncio.gather(*(client.objects.List(LIST) for _ in range(HTTP2_STREAMS_MAX + 200)))
 
 
 async def test_a_closed_connection_leaves_nothing_in_the_relay():
