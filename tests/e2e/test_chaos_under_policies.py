@@ -4,6 +4,7 @@ import contextlib
 
 import pytest
 
+from podling.cluster.state.faults import ChaosError
 from podling.kube import kinds
 from podling.kube.objects.errors import ApiError
 from podling.tools.chaos import refusals
@@ -22,7 +23,6 @@ CASES = {
         "!('podling.io/chaos-run' in object.metadata.?labels.orValue({}))",
         "",
     ),
-    "namespaces": ("namespaces", "false", refusals.LINEARIZABILITY),
     "configmaps": ("configmaps", "false", refusals.LINEARIZABILITY),
     "services": ("services", "false", refusals.TRAFFIC),
     "deployments": ("deployments", "false", refusals.REPLACEMENT),
@@ -81,6 +81,16 @@ def test_a_run_names_the_checks_that_a_policy_prevents(podling_cluster, case):
     assert check in " ".join(verdict.unchecked) if check else not verdict.unchecked
     assert (verdict.linearizable is None) == (check == refusals.LINEARIZABILITY)
     assert verdict.service is None or verdict.service.requests
+
+
+@pytest.mark.release
+@pytest.mark.podling(fresh=True, replicas=1, nodes=1)
+def test_a_run_without_a_namespace_gives_no_verdict(podling_cluster):
+    with (
+        policy(podling_cluster.api, "namespaces", "false"),
+        pytest.raises(ChaosError, match=r"cannot create the workload.*denied request"),
+    ):
+        podling_cluster.chaos.run(5, 5, print)
 
 
 @pytest.mark.release

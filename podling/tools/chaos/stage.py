@@ -251,7 +251,7 @@ class Stage:
             self._request("POST", kinds.NAMESPACE.path(), {"metadata": metadata})
 
         if not self._refusals.attempt(partial(create, labels={LABEL: self._namespace})):
-            self._refusals.attempt(create, *refusals.OF_THE_API, *refusals.OF_PODS)
+            create()  # Without a namespace, too little could be checked for any verdict.
 
     def _create_register(self, key: str) -> bool:
         return self._create(kinds.CONFIG_MAP, workload.register(key), refusals.LINEARIZABILITY)
