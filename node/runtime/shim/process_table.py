@@ -150,10 +150,31 @@ def all_processes() -> Iterator[Stat]:
 
 def environment_value(pid: int, name: str) -> str:
     """The variable `name` with which the process was started; empty if unknown."""
+    return _value(_environment(pid), name)
+
+
+def settled_environment_value(pid: int, name: str) -> str | None:
+    """Like `environment_value`, but None while an exec or an exit hides the environment."""
+    if text := _environment(pid):
+        return _value(text, name)
     try:
-        text = inspection.read_proc(pid, "environ", lambda path: Path(path).read_bytes())
-    except OSError:
+        status = inspection.read_proc(pid, "stat", lambda path: Path(path).read_bytes())
+        fields = status.rpartition(b") ")[2].split()
+        state, start_code, env_start, env_end = (fields[each - 3] for each in (3, 26, 50, 51))
+    except (OSError, IndexError):
         return ""
+    # An exec sets `start_code` after the environment. It is 1 for a process that we may not read.
+    return "" if state == b"Z" or (start_code != b"0" and env_start == env_end) else None
+
+
+def _environment(pid: int) -> bytes:
+    try:
+        return inspection.read_proc(pid, "environ", lambda path: Path(path).read_bytes())
+    except OSError:
+        return b""
+
+
+def _value(text: bytes, name: str) -> str:
     wanted = name.encode() + b"="
     for entry in text.split(b"\0"):
         if entry.startswith(wanted):

@@ -112,7 +112,7 @@ class Reaper:
             self._kill_each([o.pid for o in self._living.values() if o.owner == process.owner])
 
     def _kill_remains(self, process: Supervised) -> bool:
-        """Kill the processes that `process` left behind, and return whether there were any."""
+        """Kill the processes that `process` left behind, and return whether there may be any."""
         if cgroup := process.cgroup:
             return cgroup.kill()
         if process.spec.pids == "container":
@@ -120,17 +120,16 @@ class Reaper:
         search = (
             process_table.children if process.mount_namespace < 0 else process_table.descendants
         )
-        remains = [
-            pid
-            for pid in search(os.getpid())
-            if pid not in self._living and self._belongs(pid, process)
-        ]
+        orphans = (pid for pid in search(os.getpid()) if pid not in self._living)
+        verdicts = {pid: self._belongs(pid, process) for pid in orphans}
+        remains = [pid for pid, belongs in verdicts.items() if belongs]
         for pid in list(remains):
             remains += process_table.descendants(pid)
         self._kill_each(remains)
-        return bool(remains)
+        return bool(remains) or None in verdicts.values()
 
-    def _belongs(self, pid: int, process: Supervised) -> bool:
+    def _belongs(self, pid: int, process: Supervised) -> bool | None:
+        """Return whether `process` has left that one behind, or None if it is too early to tell."""
         if process.mount_namespace >= 0:
             return process_table.in_mount_namespace(pid, process.mount_namespace)
         try:
@@ -142,8 +141,8 @@ class Reaper:
         # itself started: only the container's own end takes all of that.
         if process.is_exec:
             return False
-        marker = process_table.environment_value(pid, MARKER)
-        return marker == f"{self._marker}/{process.owner}"
+        marker = process_table.settled_environment_value(pid, MARKER)
+        return None if marker is None else marker == f"{self._marker}/{process.owner}"
 
     def _kill_each(self, pids: list[int]) -> None:
         # Children of this process are not reaped meanwhile, so their ids cannot be used again;

@@ -84,6 +84,24 @@ async def test_a_container_takes_its_commands_and_daemons_along_and_nobody_elses
     assert all(map(alive, others))
 
 
+async def test_a_daemon_is_found_also_while_it_starts_another_program(bench):
+    """During execve(2), a process has no environment, and so no marker."""
+    again = 'again=\'exec sh -c "$0" "$0"\'; echo; exec sh -c "$again" "$again"'
+    for number in range(25):
+        container, _ = bench.supervise(f"c{number}")
+        daemon, _ = bench.spawn(again, f"{SHIM}/c{number}")
+        bench.reaper.signal(container, signal.SIGKILL)
+        await bench.exit_of(container)
+        assert not alive(daemon)
+
+
+async def test_a_neighbor_without_an_environment_delays_no_end(bench, caplog):
+    neighbor, _ = bench.spawn("exec env -i sh -c 'echo; read line'", "")
+    await bench.exit_of(bench.supervise("c1", "exit 0")[0])
+    assert alive(neighbor)
+    assert not caplog.records
+
+
 async def test_the_end_of_a_command_leaves_the_container_and_its_daemons_running(bench):
     container, _ = bench.supervise("c1")
     daemon = bench.daemon(f"{SHIM}/c1")

@@ -427,7 +427,7 @@ async def test_without_mounts_a_bind_is_refused_unless_it_changes_nothing(folder
         launched.close()
 
 
-@pytest.mark.release
+@pytest.mark.ci_root
 async def test_many_at_once_all_end_with_everything_they_left(
     shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
