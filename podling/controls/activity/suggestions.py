@@ -43,6 +43,8 @@ class Suggestions:
                 return json_response({})
             case "GET", "activity":
                 return json_response(_activity(await self._gather(query)))
+            case "POST", "recent":
+                return json_response({"requests": self._usage.take_recent(query["user"])})
             case "GET", "local":
                 return json_response(self._local(query))
         raise errors.MethodNotAllowed(verb=request.method)

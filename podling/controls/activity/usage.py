@@ -12,6 +12,8 @@ NAMES_MAX = 3
 TEXT_MAX = 512
 """The most characters in a user's name, in an object's, or in the rest of a use."""
 AGENT_MAX = 100
+RECENT_MAX = 1000
+"""The most requests that `take_recent` returns."""
 NOT_RECORDED = ("system:node:", "system:kube-", "system:anonymous", "podling:")
 """The beginnings of the names of the cluster's components, and of the anonymous user."""
 ALWAYS_NAMED = frozenset({"bind", "impersonate", "approve", "sign", "attest"})
@@ -35,11 +37,17 @@ class Usage:
         self.lists: dict[str, int] = {}
         """How many lists and watches each user has asked for."""
         self._count = 0
+        self._followed: str | None = None
+        self._recent: set[str] = set()
 
     def note(self, asked: Attributes, allowed: bool) -> None:
         user = asked.user.name
         if user.startswith(NOT_RECORDED):
             return
+        if user == self._followed and asked.resource != "leases" and len(self._recent) < RECENT_MAX:
+            target = asked.group, asked.full_resource, asked.namespace, asked.name
+            what = "/".join(target) if asked.is_resource else asked.path
+            self._recent.add(f"{asked.verb} {what}"[:TEXT_MAX])
         if asked.verb in ("list", "watch") and len(user) <= TEXT_MAX:
             self.lists[user] = self.lists.pop(user, 0) + 1
             if len(self.lists) > CLIENTS_MAX:
@@ -61,6 +69,15 @@ class Usage:
         elif names and name not in names:
             fits = 0 < len(name) <= TEXT_MAX and len(names) < NAMES_MAX
             uses[use] = (*names, name) if fits else ()
+
+    def take_recent(self, user: str) -> list[str]:
+        """Return the verb and target of a user's requests since the last call, apart from Leases.
+
+        They are recorded only for the user of the latest call.
+        """
+        recent = sorted(self._recent) if user == self._followed else []
+        self._followed, self._recent = user, set()
+        return recent
 
     def forget(self, user: str) -> None:
         for client in [each for each in self.clients if each[0] == user]:

@@ -126,6 +126,11 @@ class Explorer:
         search = self._try(runs, baseline, trials, faults)
         if faults is None:  # To count them would take further runs without faults.
             report.left_out.append("all other schedules")
+        if runs.patience.spins:
+            report.notes.append(
+                "Warning: the operator keeps a CPU busy even at rest, so the explorer cannot tell "
+                "when it has finished, and may have missed what it does late."
+            )
         report.notes += [f"Warning: {each}." for each in report.idle_options(self._scenario)]
         search.verdicts.check(is_out_of_time=runs.is_out_of_time())
 

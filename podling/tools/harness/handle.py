@@ -146,7 +146,7 @@ class ClusterHandle(ObjectHelpers):
     def fork(self) -> Iterator["ClusterFork"]:
         """Yield a copy of this in-memory cluster as it is now, and end the copy afterwards."""
         created = self.api.control("POST", "forks")
-        fork = ClusterFork(self, created["id"], created["server"])
+        fork = ClusterFork(self, created["id"], created["server"], created["pid"])
         try:
             fork.directory.mkdir(mode=0o700)
             write_private(fork.kubeconfig, json.dumps(created["kubeconfig"]))
@@ -212,7 +212,8 @@ class ClusterHandle(ObjectHelpers):
 class ClusterFork(ClusterHandle):
     """A copy of an in-memory cluster, in a process and at a port of its own."""
 
-    def __init__(self, parent: ClusterHandle, identifier: str, server: str) -> None:
+    def __init__(self, parent: ClusterHandle, identifier: str, server: str, pid: int = 0) -> None:
+        self.pid = pid
         self._parent = parent
         self._api = AdminClient(server, parent.api.tls, one_server=True)
         self._directory = parent.directory / f"fork-{identifier}"

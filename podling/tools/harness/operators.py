@@ -213,6 +213,10 @@ class Operator:
         """Return whether one of its threads is runnable or waits for the disk."""
         return self._process is not None and self._process.is_busy()
 
+    def pids(self) -> list[int]:
+        """Return the IDs of its processes. Without /proc, there are none."""
+        return self._process.pids() if self._process else []
+
     def cpu_seconds(self) -> float:
         """Return the CPU time of all its processes so far."""
         return self._earlier_cpu + (self._process.cpu_seconds() if self._process else 0.0)

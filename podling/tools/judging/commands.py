@@ -178,7 +178,7 @@ class Command:
         """
         if self._final_cpu is not None:
             return self._final_cpu
-        ticks = sum(stat.cpu_ticks for stat in map(process_table.stat, self._tree()) if stat)
+        ticks = sum(stat.cpu_ticks for stat in map(process_table.stat, self.pids()) if stat)
         # Add the keeper's cutime and cstime, which cover the processes that it has reaped.
         with contextlib.suppress(OSError):
             stat = Path(f"/proc/{self._keeper.process.pid}/stat").read_bytes()
@@ -187,7 +187,7 @@ class Command:
 
     def is_busy(self) -> bool:
         """Return whether a thread is runnable or waits for the disk. Without /proc, none is."""
-        for pid in self._tree():
+        for pid in self.pids():
             with contextlib.suppress(OSError):
                 for thread in os.listdir(f"/proc/{pid}/task"):
                     with open(f"/proc/{pid}/task/{thread}/stat", "rb", buffering=0) as file:
@@ -195,7 +195,8 @@ class Command:
                             return True
         return False
 
-    def _tree(self) -> list[int]:
+    def pids(self) -> list[int]:
+        """Return the IDs of the command and its descendants. Without /proc, there are none."""
         process = self._keeper.process
         is_known = portable.HAS_PROC and self._final_cpu is None and process.returncode is None
         return process_table.descendants(process.pid) if is_known else []

@@ -21,6 +21,15 @@ class Patience:
         self.takeover = 0.0
         """How long a restarted operator waits for the lock of its predecessor."""
         self.knows_takeover = False
+        self._settle = scenario.settle
+        self._pauses = [0.0]
+        self.spins = False
+        """Whether the operator computes even at rest, so that this is no sign of work."""
+
+    @property
+    def rest(self) -> float:
+        """The time without a sign of work after which a right state is final."""
+        return min(2 * self._settle, max(self._settle, MARGIN * max(self._pauses)))
 
     @property
     def seconds(self) -> float:
@@ -32,6 +41,12 @@ class Patience:
         """Return `seconds`, or more if the operator paused in this step or a retry is pending."""
         own = PATIENCE_MAX if awaits_repeat else MARGIN * longest_pause
         return self._configured or max(self.seconds, own)
+
+    def note_step(self, longest_rest: float, *, spins: bool) -> None:
+        """Learn how the operator has behaved in a step without faults."""
+        self._pauses.append(longest_rest)
+        if spins:
+            self.spins = True
 
     def assume_the_longest(self) -> None:
         self.back_offs.append(PATIENCE_MAX)

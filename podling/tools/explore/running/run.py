@@ -6,10 +6,11 @@ import tempfile
 import threading
 from collections.abc import Callable, Sequence
 from typing import Self
+from urllib.parse import urlencode
 
 from podling.kube import kinds
 from podling.kube.objects import errors
-from podling.tools.explore.errors import Interrupted, Looping, Skipped, Stuck
+from podling.tools.explore.errors import Inconclusive, Interrupted, Looping, Skipped, Stuck
 from podling.tools.explore.observing.ignoring import Ignored
 from podling.tools.explore.observing.journal import Journal, Request
 from podling.tools.explore.observing.states import Masking
@@ -17,7 +18,8 @@ from podling.tools.explore.planning.patience import TAKEOVER_MAX, Patience
 from podling.tools.explore.running import actions
 from podling.tools.explore.running.actions import Action
 from podling.tools.explore.running.companions import Companions
-from podling.tools.explore.running.pace import Pace
+from podling.tools.explore.running.cpu_times import CpuTimes
+from podling.tools.explore.running.pace import BUSY_WEIGHT, Pace, Rest, Work
 from podling.tools.explore.running.supervised import OperatorState, SupervisedOperator
 from podling.tools.explore.scenario import Scenario
 from podling.tools.harness.handle import ClusterHandle
@@ -159,20 +161,24 @@ class Run:
         self.pace.reset_idle()
 
     def is_resting(self, seconds: float) -> bool:
-        return self.is_step_done and self.pace.idle >= seconds
+        """Return whether the step is done, and the operator has shown no work for `seconds`."""
+        rest = self.pace.rest
+        return self.is_step_done and rest.quiet + rest.spun * self.patience.spins >= seconds
 
     def has_settled(self) -> bool:
         """Return whether the operator seems done, for runs without an expected state.
 
         This requires twice the settle time, so that a pause of exactly that length is not mistaken
-        for the end.
+        for the end. An operator that has computed for ten times as long is taken to spin.
         """
-        return self.is_resting(2 * self.scenario.settle)
+        rest = self.pace.rest
+        return self.is_step_done and rest.quiet + rest.spun >= 2 * self.scenario.settle
 
     def wait(self, is_over: Callable[[], object]) -> None:
         while not is_over():
             self._poll()
             self._check_limits()
+            self._check_rest()
 
     def timeout_error(self) -> Stuck:
         """Return the error for a step or an operator start that has timed out."""
@@ -208,8 +214,10 @@ class Run:
             self._action = None
 
     def _poll(self) -> None:
+        times = CpuTimes([self.cluster.pid, *self.operator.pids()])
         if self._stop.wait(self.pace.interval):
             raise Interrupted
+        ran, waited = times.shares()
         for each in self._companions.programs:
             if each.status is not None:
                 log = self.redacted_tail(commands.read_log_end(each.log_file), 3)
@@ -220,11 +228,17 @@ class Run:
             *self._companions.programs,
         ]
         is_busy = any(each.is_busy() for each in programs if each is not None)
+        query = urlencode({"user": self.operator.username})
+        requests = set(self.cluster.api.control("POST", f"rbac/recent?{query}")["requests"])
+        if not self.is_step_done:
+            self.pace.rest = Rest()  # Any pause so far may have been the step's own.
         # Check the processes before the journal, so that it has all writes of one that has ended.
         has_new_state = self.supervised.check(self.pace.interval, may_exit=self.has_fault)
         has_ended = self._check_action()
         changes, is_progress = self.journal.poll()
-        self.pace.advance(changes, is_progress=is_progress, is_busy=is_busy)
+        self.pace.advance(
+            changes, is_progress=is_progress, work=Work(is_busy, requests, ran, waited)
+        )
         self.is_computing = is_busy or changes > 0
         if self.supervised.state is OperatorState.SCANNING:
             self.pace.elapsed = 0  # That state has a time limit of its own.
@@ -274,6 +288,16 @@ class Run:
                 raise Skipped(f"the cluster keeps changing even without the operator: {busiest[0]}")
             origins = {("loops", each.split()[0]) for each in busiest[:1]}
             raise Looping("the cluster never comes to rest", "\n".join(busiest), origins)
+
+    def _check_rest(self) -> None:
+        """Raise Inconclusive if the operator neither writes nor comes to rest."""
+        rest = self.pace.rest
+        if self.has_settled() and self.is_resting(self.patience.rest):
+            rest.awaited = 0.0
+        elif rest.awaited > self.scenario.timeout + 2 * self.scenario.settle / BUSY_WEIGHT:
+            raise Inconclusive(
+                "the operator was still working, or waiting for a CPU, when the timeout had passed"
+            )
 
     def _changes_without_operator(self) -> bool:
         """Kill the operator, and return whether the cluster keeps changing without it."""

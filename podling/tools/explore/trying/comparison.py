@@ -35,6 +35,8 @@ def observe(run: Run, shift: int) -> list[Observation]:
         journal.history.mark()
         run.begin(step)
         run.wait(run.has_settled)
+        rest = run.pace.rest
+        run.patience.note_step(run.pace.longest_rest, spins=rest.spun > rest.quiet)
         seen.append(_observation(run))
     return seen
 
@@ -97,7 +99,7 @@ class Comparison:
         run = self._run
         try:
             injection.inject(run, schedule, revision)
-            problem = self._await_expected_state(run.scenario.settle)
+            problem = self._await_expected_state(run.patience.rest)
         except Stuck as stuck:
             problem = self._problem(stuck)
         finally:
@@ -204,7 +206,10 @@ class Comparison:
 
         def is_over() -> bool:
             self._time_back_off()
-            return (run.is_resting(seconds) and self._is_final()) or self._is_out_of_patience()
+            is_late = self._is_out_of_patience()
+            if run.is_step_done and (is_late or run.is_resting(seconds)) and self._is_final():
+                return run.is_resting(seconds)  # A lack of patience is no reason to pass it.
+            return is_late
 
         try:
             run.wait(is_over)

@@ -75,7 +75,7 @@ class User:
         run = self.run
 
         def is_over() -> bool:
-            if not run.is_resting(run.scenario.settle):
+            if not run.is_resting(run.patience.rest):
                 return False
             is_refused = complaints.refusals(run, self.usual)
             patience = run.patience.seconds if is_refused else self.patience
@@ -84,7 +84,7 @@ class User:
             return is_late or not (is_refused or is_wrong())
 
         run.seconds_max = run.scenario.timeout + run.patience.takeover * run.has_fault
-        run.wait(lambda: run.is_resting(run.scenario.settle))
+        run.wait(lambda: run.is_resting(run.patience.rest))
         run.seconds_max += 2 * max(self.patience, run.patience.seconds)
         run.wait(is_over)
 

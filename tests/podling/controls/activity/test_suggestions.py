@@ -116,3 +116,21 @@ async def test_a_star_in_a_url_does_not_become_a_wildcard(cluster):
         await cluster.client.get(path)
     everything = await suggested(cluster, "&includeDenied=true")
     assert rules(everything) == {("default", "", "configmaps", "list")}
+
+
+async def test_the_recent_requests_of_one_user_are_given_once(cluster):
+    one = cluster.servers[0]
+
+    async def recent(user="operator"):
+        return (await one.post(f"{CONTROLS}rbac/recent?user={user}", {})).json["requests"]
+
+    operator = acting_as(one, OPERATOR)
+    await operator.get("/apis")
+    assert await recent() == []
+    for path in ("/version", f"{MAPS}/a", f"{MAPS}/a", "/apis/coordination.k8s.io/v1/leases"):
+        await operator.get(path)
+    await one.get(MAPS)
+    assert await recent() == ["get /configmaps/default/a", "get /version"]
+    assert await recent() == []
+    await operator.get("/apis")
+    assert await recent("another") == []

@@ -46,3 +46,11 @@ def test_a_run_needs_longer_only_if_it_has_waited_much_too_little(waited, needed
 )
 def test_a_step_gets_more_after_a_pause_or_a_failed_write(given, pause, awaits_repeat, seconds):
     assert Patience(Scenario(patience=given)).in_step(pause, awaits_repeat=awaits_repeat) == seconds
+
+
+@pytest.mark.parametrize(("pause", "seconds"), [(1, 4), (4, 6), (7, 8)])
+def test_a_pause_without_faults_lengthens_the_rest_up_to_twice_the_settle_time(pause, seconds):
+    patience = Patience(Scenario(settle=4))
+    patience.note_step(pause, spins=True)
+    patience.note_step(0, spins=False)
+    assert (patience.rest, patience.spins) == (seconds, True)

@@ -37,6 +37,9 @@ def keep_route(site):
     elif not read(path):
         sites.request("POST", sites.ROUTES, {"metadata": {"name": name}, "data": data})
     elif "overwrite" in FLAWS:
+        for number in range(10 if "slow" in FLAWS and "labels" in read(path)["metadata"] else 0):
+            threading.Event().wait(0.25)
+            read(f"{path}-{number}")
         sites.request("PUT", path, {"metadata": {"name": name}, "data": data})
     elif "no-update" not in FLAWS:
         sites.request("PATCH", path, {"data": data, "immutable": "immutable" in FLAWS})
@@ -50,16 +53,12 @@ def keep_pod(site):
     containers = [{"name": "web", "image": site.spec["image"]}]
     if not (pod := read(f"{pods}/{name}")):
         metadata = owned(site, name) | {"labels": labels}
-        wanted = {"metadata": metadata, "spec": {"containers": containers}}
-        pod = sites.request("POST", pods, wanted)
-        # This loop only writes: on a busy machine, a few slow reads in a row would look like rest.
-        while "no-sidecars" in FLAWS and len(pod["spec"]["containers"]) > 1:
-            sites.request("DELETE", f"{pods}/{name}?gracePeriodSeconds=0")
-            pod = sites.request("POST", pods, wanted)
+        sites.request("POST", pods, {"metadata": metadata, "spec": {"containers": containers}})
         return
     images = [each["image"] for each in pod["spec"]["containers"]]
     is_ready = all(each["ready"] for each in pod["status"].get("containerStatuses", ()))
-    if images[0] != site.spec["image"] and (is_ready or "waits" not in FLAWS):
+    is_old = images[0] != site.spec["image"] or ("no-sidecars" in FLAWS and len(images) > 1)
+    if is_old and (is_ready or "waits" not in FLAWS):
         sites.request("DELETE", f"{pods}/{name}?gracePeriodSeconds=0")
 
 

@@ -25,6 +25,15 @@ def delete_route(site, delete=sites.Site.delete_route):
         delete(site)
 sites.Site.delete_route = delete_route
 """
+SLOW_AND_HARMFUL = """
+import time
+if sites.request("GET", "/apis/example.podling.dev/v1/sites")["items"]:
+    for number in range(30):
+        with sites.tolerating(404):
+            sites.request("GET", f"{sites.ROUTES}/{number}")
+        time.sleep(0.15)
+    fixed.reconcile = sites.Site.delete_route
+"""
 AFTER_A_RESTART = """
 if sites.request("GET", "/apis/example.podling.dev/v1/sites")["items"]:
     sites.Site.delete_route = lambda site: None
@@ -91,6 +100,12 @@ def test_a_write_that_is_never_repeated_uses_up_all_patience_and_is_named(new_ru
     assert problem.is_unrepeated
     assert 3 <= problem.seconds_idle == problem.patience < 6
     assert (run.patience.back_offs, run.patience.awaited) == ([], {})
+
+
+def test_a_right_state_is_not_final_while_the_operator_still_works(new_run, baseline):
+    with new_run(SLOW_AND_HARMFUL, patience=1) as run:
+        problem = Comparison(run, baseline).attempt(Schedule(1, Fault.RESTART))
+    assert symptoms(problem.differences) == ["ConfigMap gateway/default.shop missing"]
 
 
 def test_the_steps_after_the_fault_are_judged_too(new_run, baseline):

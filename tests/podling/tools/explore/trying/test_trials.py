@@ -79,6 +79,12 @@ def test_each_of_many_flaws_gets_one_finding(judge):
 
 
 @pytest.mark.release
+def test_a_flaw_is_found_although_the_operator_reads_for_longer_than_the_settle_time(judge):
+    (headline,) = headlines(failure_of(judge, "slow overwrite", "labels"))
+    assert headline.startswith("the operator removes another writer's label")
+
+
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("flaws", "only", "headline"),
     [
