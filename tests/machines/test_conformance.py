@@ -35,14 +35,8 @@ def start(machine, options=""):
 
 
 @pytest.mark.ci_root
-def test_the_api_and_the_nodes_conform(lan: Lan) -> None:
-    """The twin compares workloads and scheduling with Kubernetes', which takes less time."""
-    sigs = "api-machinery,architecture,auth,cli,instrumentation,network,node,storage"
-    check_all_pass(start(lan[1]), 391, f"--sig {sigs}")
-
-
-@pytest.mark.release
 def test_three_nodes_conform(lan: Lan) -> None:
+    """One test waits ten minutes for a compaction, and all the others fit into that time."""
     check_all_pass(start(lan[1]))
 
 
@@ -56,16 +50,16 @@ def test_a_strict_cluster_conforms(lan: Lan) -> None:
     check_all_pass(start(lan[1], f"--strict {mirror}"))
 
 
-def check_all_pass(machine, count=462, filters="") -> None:
+def check_all_pass(machine) -> None:
     def count_passed(workers: int, selection: str) -> int:
-        options = f"--patience 5 --workers {workers} {filters} -- --tb=short -k '{selection}'"
+        options = f"--patience 5 --workers {workers} -- --tb=short -k '{selection}'"
         said = machine(f"podling conformance {options}", 2200)
         return int(re.findall(r"(\d+) passed", said)[-1])
 
     # In one run, the tests that need the cluster to themselves would wait for the compaction.
     with ThreadPoolExecutor() as threads:
         counts = threads.map(count_passed, (1, 3), ("compaction", "not compaction"))
-        assert sum(counts) == count
+        assert sum(counts) == 462
     assert not machine.run("grep -h -B1 -A40 Traceback .podling/logs/node-*.log").stdout
 
 
