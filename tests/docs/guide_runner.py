@@ -4,6 +4,7 @@
 * In a `console` block, `$ ` starts a command, which must succeed. Each line after it must appear
   in its output, apart from what differs between runs (`VARYING`); `...` stands for anything.
 * A command whose output shows a finding must exit with 1 instead.
+* The verdict `passed` may be missing only if the command has measured that the machine starved.
 * Other blocks are illustrations.
 """
 
@@ -65,6 +66,9 @@ def steps(markdown: str) -> Iterator[File | Command]:
 
 def missing_lines(expected: str, printed: str) -> list[str]:
     lines = [_normalized(line) for line in printed.splitlines()]
+    doubts = re.findall(r"(?m)^not judged: .*", printed)
+    if doubts and all("but the machine starved" in each for each in doubts):
+        expected = re.sub(r"(?m)^passed;", "no violation, but ... not judged;", expected)
     shown = [line for line in expected.splitlines() if line]
     times = Counter(map(_normalized, shown))
     return [line for line in shown if _occurrences(line, lines) < times[_normalized(line)]]

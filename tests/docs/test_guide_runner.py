@@ -40,6 +40,17 @@ def test_one_healthy_pod_does_not_stand_for_two():
     assert missing_lines(shown, "web-x7k2p 1/1 Running\nweb-q9w4z 0/1 Error")
 
 
+def test_only_a_starved_machine_excuses_a_verdict_other_than_passed():
+    shown = "passed; repeat with: --seed 1"
+    verdict = "no violation, but 1 of 2 faults were not judged; repeat with: --seed 1"
+    starved = "not judged: cut: a write was late, but the machine starved: a process waited\n"
+    assert not missing_lines(shown, shown)
+    assert not missing_lines(shown, starved + verdict)
+    assert missing_lines(shown, verdict)
+    assert missing_lines(shown, f"{starved}not judged: cut: it hit nothing\n{verdict}")
+    assert missing_lines(shown, f"{starved}FAILED; repeat with: --seed 1")
+
+
 def test_a_command_that_shows_a_finding_exits_with_1(tmp_path):
     block = "$ echo Finding 1: a bug; exit 1\nFinding 1: a bug"
     Reader(tmp_path, os.environ).follow(f"```console\n{block}\n```\n")
