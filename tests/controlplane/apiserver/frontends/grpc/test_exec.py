@@ -20,7 +20,6 @@ from tests.controlplane.apiserver.frontends.grpc.pod_rig import (
     nothing_is_left,
     permit,
     pod_rig,
-    standstill,
 )
 from tests.waiting import until
 
@@ -217,15 +216,25 @@ async def test_unread_input_and_output_are_bounded_and_do_not_hide_a_cancellatio
 
     async def requests():
         yield shell("while head -c 1048576 /dev/zero; do printf . >> printed; done")
-        while len(sent) < 400:
+        while True:
             sent.append(1)
             yield MEBIBYTE
 
+    def mebibytes():
+        moved = len(sent), printed.stat().st_size
+        assert max(moved) < 1000, "it never stops, and would use up the machine's memory"
+        return moved
+
+    async def has_stopped():
+        """A pause proves nothing on a busy machine, unless another command gets data through."""
+        before = mebibytes()
+        for _ in range(3):
+            other = rig.pods.Exec(iter([shell("cat"), MEBIBYTE]))
+            assert sum([len(each.stdout) async for each in other]) == len(MEBIBYTE.stdin)
+        return all(before) and mebibytes() == before
+
     (printed := tmp_path / "printed").touch()
     call = rig.pods.Exec(requests())
-    await until(lambda: printed.stat().st_size, "the first output")
-    assert await standstill(lambda: printed.stat().st_size) < 100
-    # gRPC's window and the kernel's buffers grow with the speed that they see, to tens of MiB.
-    assert await standstill(sent.__len__) < 200
+    await until(has_stopped, "the input and the output to stop", lambda: str(mebibytes()))
     call.cancel()
     await nothing_is_left(rig.node)
