@@ -88,7 +88,7 @@ def test_a_pause_in_a_run_without_faults_is_learned(new_run):
 
 
 def test_a_pause_that_was_learned_is_waited_for(new_run):
-    with new_run("time.sleep(2.2)", settle=2) as run:
+    with new_run("time.sleep(3.6)", settle=2) as run:
         run.patience.note_step(3, spins=False)
         assert writes_until_rest(run) == ["create"]
 
