@@ -2,9 +2,10 @@
 
     python -m tests.releases.record COMMIT VENV
 
-VENV has that release installed, with pytest and the extra `kubectl`. Run this as an ordinary user,
-so that every user can open the cluster. Its keys are made for this fixture and protect nothing.
-Use a new network namespace, or else the cluster records the ports of this machine's servers.
+VENV has that release installed, with pytest and the extra `kubectl`. Run this as an ordinary user
+without subordinate IDs, so that every user can open the cluster. Its keys are made for this fixture
+and protect nothing. Use a new network namespace, or else the cluster records the ports of this
+machine's servers, and a new UTS namespace with the host name `recorder`.
 The list of public Python names is read from this checkout, so it must be that of the release.
 Add by hand the `machines.json` of `podling up --advertise 192.168.77.1 --name vm1`, and the
 output of `record_workloads.py`.
@@ -24,11 +25,20 @@ from pathlib import Path
 
 from podling.cluster.waiting import wait_for
 from tests.node.images import made_images
-from tests.releases import defaults, modules, record_layers, record_volumes, surface
+from tests.releases import (
+    defaults,
+    modules,
+    record_addresses,
+    record_layers,
+    record_volumes,
+    surface,
+)
 
 HERE = Path(__file__).parent
 NETWORK = "127.255"
 """No new cluster takes this network, so the recorded one collides with no other test's."""
+TWO_PORTS = f"{NETWORK}.1.200"
+"""The address of a pod that binds both a moved port and its substitute."""
 PASSPHRASE = "fixture"
 KINDS = "configmaps,secrets,services,deployments,replicasets,pods"
 SUBSTITUTE_LOG = "./logs/substitutes.1.jsonl"
@@ -70,6 +80,7 @@ def record(commit: str, venv: Path, scratch: Path) -> None:
         _run_unknown_image(podling)
         _use_other_formats(podling, target, scratch)
         _copy_view(root / "run/node-1.view", target)
+        shutil.copy(root / "run/host.1.json", target)
         status = json.loads(podling("status", "-o", "json"))
         listed = json.loads(podling("kubectl", "get", KINDS, "-n", "kept", "-o", "json"))["items"]
         podling("backup", target.absolute() / "backup.tar.gz")
@@ -86,8 +97,10 @@ def record(commit: str, venv: Path, scratch: Path) -> None:
     (target / "uids.json").write_text(json.dumps(uids, indent=2) + "\n")
     with tarfile.open(target / "cluster.tar.gz", "w:gz") as archive:
         archive.add(root, ".", filter=_anonymous)
+    _store_addresses(venv, target, root)
     try:
         _drill(podling, target)
+        _orphan(podling, target)
         podling("chaos", "kill", "--silent", "node-1")
         shutil.copy(root / "run/faults.json", target)
         volumes = root / "data/volumes"
@@ -171,6 +184,32 @@ def _drill(podling: Release, target: Path) -> None:
     podling("kubectl", "apply", "--namespace=drilled", "-f", HERE / "drilled.yaml")
     podling("kubectl", "rollout", "status", "--namespace=drilled", "deployment/web", "--timeout=2m")
     podling("chaos", "drill", "--file", shutil.copy(HERE / "drill.yaml", target))
+
+
+def _store_addresses(venv: Path, target: Path, root: Path) -> None:
+    """Archive the cluster's claim of its network, the ports of a pod, and a prepared relocation."""
+    links = Path("/var/tmp").glob("podling-network-*")
+    (claim,) = (each for each in links if os.path.realpath(each) == str(root / "cluster.yaml"))
+    copy = root.with_name("relocated")
+    copy.mkdir()
+    subprocess.check_call(["tar", "-xzf", target / "cluster.tar.gz", "-C", copy])
+    subprocess.check_call([venv / "bin/python", "-I", record_addresses.__file__, copy, TWO_PORTS])
+    with tarfile.open(target / "addresses.tar.gz", "w:gz") as archive:
+        archive.add(claim, f"claims/{claim.name}", filter=_anonymous)
+        for name in (f"data/moved_ports.1/addresses.1/{TWO_PORTS}", "data/new_addresses.1"):
+            archive.add(copy / name, name, filter=_anonymous)
+
+
+def _orphan(podling: Release, target: Path) -> None:
+    """Save the record of an owner that is orphaned while some dependents cannot be listed."""
+    podling("kubectl", "apply", "-f", HERE / "absent-server.yaml")
+    podling("kubectl", "wait", "--for=condition=Available=false", "-f", HERE / "absent-server.yaml")
+    owner = json.loads(podling("kubectl", "create", "configmap", "owner", "-o", "json"))
+    podling("kubectl", "delete", "configmap", "owner", "--cascade=orphan")
+    name = "configmap/garbage-collector-orphaning-owners.v1"
+    found = json.loads(podling("kubectl", "get", "--namespace=kube-system", name, "-o", "json"))
+    text = json.dumps({"owner": owner, "record": found}, indent=2)
+    (target / "orphaning-owners.json").write_text(text + "\n")
 
 
 def _store_layers(venv: Path, target: Path, folder: Path) -> None:
