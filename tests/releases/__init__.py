@@ -3,7 +3,13 @@
 Each release has a directory here, which `record.py` writes with that release's own code.
 """
 
+import subprocess
 from pathlib import Path
 
 RELEASES = {path.parent.name: path.parent for path in Path(__file__).parent.glob("*/surface.txt")}
 """The commit of a release -> its directory."""
+
+
+def unpack(archive: Path, folder: Path) -> Path:
+    subprocess.run(["tar", "-xzf", archive, "--no-same-owner", "-C", folder], check=True)
+    return folder

@@ -98,6 +98,13 @@ def record(commit: str, venv: Path, scratch: Path) -> None:
     with tarfile.open(target / "cluster.tar.gz", "w:gz") as archive:
         archive.add(root, ".", filter=_anonymous)
     _store_addresses(venv, target, root)
+    _store_leftovers(podling, venv, target, root)
+    _store_layers(venv, target, scratch / "layers")
+    _explore(venv, target, scratch / "operator")
+
+
+def _store_leftovers(podling: Release, venv: Path, target: Path, root: Path) -> None:
+    """Use the features that would disturb the archived cluster, and then purge it."""
     try:
         _drill(podling, target)
         _orphan(podling, target)
@@ -109,9 +116,7 @@ def record(commit: str, venv: Path, scratch: Path) -> None:
         podling("down", "--purge", "--keep-volumes")
     with tarfile.open(target / "leftovers.tar.gz", "w:gz") as archive:
         for name in ("cluster", "home/.local"):
-            archive.add(scratch / name, name, filter=_anonymous)
-    _store_layers(venv, target, scratch / "layers")
-    _explore(venv, target, scratch / "operator")
+            archive.add(root.parent / name, name, filter=_anonymous)
 
 
 def _make(podling: Release, root: Path) -> None:

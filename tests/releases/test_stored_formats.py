@@ -1,7 +1,6 @@
 """Single files that a release has written keep their meaning. These tests start no cluster."""
 
 import json
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -13,7 +12,7 @@ from podling.node.images.image_store import ImageStore
 from podling.node.images.overlay import Overlay
 from podling.node.substitute_log import SubstituteLog
 from podling.tools.explore.planning import continuation
-from tests.releases import RELEASES
+from tests.releases import RELEASES, unpack
 from tests.releases.record import FAILED_SCHEDULE, NETWORK, PASSED_SCHEDULE
 
 
@@ -21,11 +20,6 @@ from tests.releases.record import FAILED_SCHEDULE, NETWORK, PASSED_SCHEDULE
 @pytest.fixture(params=sorted(n for n, p in RELEASES.items() if (p / "layers.tar.gz").exists()))
 def release(request):
     return RELEASES[request.param]
-
-
-def unpack(archive, folder):
-    subprocess.run(["tar", "-xzf", archive, "--no-same-owner", "-C", folder], check=True)
-    return folder
 
 
 @pytest.fixture

@@ -17,8 +17,8 @@ from podling.launcher import new_addresses
 from podling.launcher.forking import host_record
 from tests.controlplane.bench import on_bench
 from tests.manifests import owner_reference
+from tests.releases import unpack
 from tests.releases.record import HERE, NETWORK, TWO_PORTS
-from tests.releases.test_stored_formats import unpack
 from tests.twin import objects as a
 
 # All of these formats began in the same release.
