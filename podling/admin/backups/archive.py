@@ -203,10 +203,18 @@ def _snapshot_from_files(stores: list[Path], path: Path, say: Callable[[str], No
     if not (skipped := replay.save(OsDisk(), stores, path, skip_damaged=True)):
         return
     # An acknowledged write is on a majority, so it survives if the damaged ones are no majority.
-    outcome = "the other replicas have every acknowledged write"
-    if 2 * len(skipped) > len(stores):
-        outcome = "that is a majority, so the backup may lack the latest acknowledged writes"
-    say(f"warning: the data of {', '.join(each.name for each in skipped)} is unusable; {outcome}")
+    problem = f"the data of {', '.join(each.name for each in skipped)} is unusable"
+    if 2 * len(skipped) <= len(stores):
+        say(f"warning: {problem}; the other replicas have every acknowledged write")
+        return
+    problem += "; that is a majority, so the backup may lack the latest acknowledged writes"
+    # A purge often follows a backup, and must not delete the only traces of those writes.
+    if left := [str(each) for each in skipped if each.exists()]:
+        raise BackupError(
+            f"{problem}. Nothing was saved. To accept that loss, move {' and '.join(left)} out of "
+            "the cluster's directory, which keeps the damaged files, and run this again"
+        )
+    say(f"warning: {problem}")
 
 
 async def _has_quorum(address: str) -> bool:

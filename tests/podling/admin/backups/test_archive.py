@@ -2,6 +2,7 @@
 
 import io
 import os
+import re
 import tarfile
 from dataclasses import replace
 
@@ -179,7 +180,7 @@ def test_a_backup_that_would_be_useless_does_not_replace_the_last_one(served, ba
 
 @pytest.mark.parametrize(
     ("replicas", "lost", "outcome"),
-    [(3, 0, ""), (3, 1, "every acknowledged"), (2, 1, "every acknowledged"), (3, 2, "may lack")],
+    [(3, 0, ""), (3, 1, "every acknowledged"), (2, 1, "every acknowledged")],
 )
 def test_a_backup_passes_over_damaged_replicas_and_says_what_that_costs(
     stopped, backup, target, replicas, lost, outcome
@@ -191,3 +192,22 @@ def test_a_backup_passes_over_damaged_replicas_and_says_what_that_costs(
     said = []
     archive.save(target, backup, said.append)
     assert [outcome in each for each in said if "warning" in each] == [True] * bool(lost)
+
+
+def test_a_damaged_majority_stops_a_backup_until_its_files_are_kept_elsewhere(
+    stopped, backup, target, tmp_path
+):
+    archive.save(stopped.layout, backup, print)
+    restore(target, backup, replicas=3)
+    before, said = backup.read_bytes(), []
+    damaged = [target.data("replica-1"), target.data("replica-2")]
+    for data in damaged:
+        (data / "member.json").write_text("")
+    for data in damaged:
+        with pytest.raises(BackupError, match=f"a majority.*move {re.escape(str(data))}"):
+            archive.save(target, backup, said.append)
+        data.rename(tmp_path / f"kept-{data.name}")
+    assert backup.read_bytes() == before
+
+    archive.save(target, backup, said.append)
+    assert ["may lack" in each for each in said if "warning" in each] == [True]
