@@ -9,6 +9,7 @@ import contextlib
 import ctypes
 import os
 import re
+import shutil
 import socket
 import subprocess
 import sys
@@ -33,6 +34,8 @@ def main() -> int | str:
     parser.add_argument("--any-name", action="store_true", help="allow every name (default: no)")
     parser.add_argument("command", nargs=argparse.PARSER, help="a program and its arguments")
     options = parser.parse_args()
+    if not shutil.which(options.command[0]):
+        parser.error(f"{options.command[0]} is not a program")
     if ctypes.CDLL(None).unshare(CLONE_NEWNET):
         return "this needs the right to make namespaces, which root has outside a container"
     subprocess.check_call(["ip", "link", "set", "lo", "up"])

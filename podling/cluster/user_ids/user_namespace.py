@@ -57,8 +57,11 @@ def enter(layout: Layout) -> None:
             return os.open(f"/proc/{member}/ns/user", os.O_RDONLY)
         return None
 
+    awaited = (
+        "the cluster's user namespace; if the cluster runs in another container, run this there"
+    )
     try:
-        namespace = wait_for(find, JOIN_SECONDS, lambda: "the cluster's user namespace")
+        namespace = wait_for(find, JOIN_SECONDS, lambda: awaited)
     except IdsUnavailable as error:
         os.close(lock)
         raise lost_ids(layout, ids, error) from None
