@@ -95,6 +95,6 @@ def select(resource: Resource, namespace: str, labels: str = "", fields: str = "
     selection = Selection(
         resource.storage_range(namespace), label_selectors.parse(labels), stored, converted
     )
-    if selection.requirements > REQUIREMENTS_MAX:
+    if len(selection.labels.requirements) + len(selection.fields.requirements) > REQUIREMENTS_MAX:
         raise SelectorError(f"a selector must not have more than {REQUIREMENTS_MAX} requirements")
     return selection

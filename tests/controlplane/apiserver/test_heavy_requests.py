@@ -142,8 +142,9 @@ async def test_the_lightest_that_waits_for_the_thread_is_next() -> None:
 
 
 async def test_selectors_have_their_limits(api: Api) -> None:
-    many = ",".join(f"!k{n}" for n in range(2000))
-    reply = await api.get(f"{PODS}?labelSelector={many}")
+    most = ",".join(f"!k{n}" for n in range(1000))
+    assert (await api.get(f"{PODS}?labelSelector={most}")).status == 200
+    reply = await api.get(f"{PODS}?labelSelector={most},!one-more")
     assert reply.status == 400
     assert "more than 1000 requirements" in reply.json["message"]
     values = ",".join(f"v{n}" for n in range(2000))
