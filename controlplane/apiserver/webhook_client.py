@@ -146,8 +146,10 @@ class WebhookClient:
         else:
             host = f"{service['name']}.{service['namespace']}.svc"
             address = f"https://{host}:{service.get('port') or HTTPS}{service.get('path') or ''}"
+        # `remaining` is a difference of two times, whose rounding error must not add a second.
+        announced = max(1, math.ceil(round(min(seconds, remaining), 6)))
         try:
-            target = _target(address, max(1, math.ceil(min(seconds, remaining))))
+            target = _target(address, announced)
             context = _context(bundle)
         except (OSError, ValueError) as error:
             raise WebhookError(f"unable to load root certificates or the URL: {error}") from None
