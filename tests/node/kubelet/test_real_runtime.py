@@ -158,7 +158,7 @@ async def test_a_secrets_bytes_arrive_as_they_are(real: Node) -> None:
 
 @pytest.mark.release
 async def test_a_pod_without_anything_to_run_waits_with_a_reason(real: Node) -> None:
-    await real.create(pod(image="example.com/unknown:1"))
+    await real.create(pod(image="127.0.0.1:1/unknown:1"))
     waiting = await real.until_pod(
         lambda p: (
             bool(state_of(p).get("waiting", {}).get("message"))
@@ -170,7 +170,7 @@ async def test_a_pod_without_anything_to_run_waits_with_a_reason(real: Node) -> 
     assert waiting["status"]["phase"] == "Pending"
     state = state_of(waiting)["waiting"]
     assert state["reason"] in ("ErrImagePull", "ImagePullBackOff")
-    assert "example.com/unknown:1" in state["message"]
+    assert "127.0.0.1:1/unknown:1" in state["message"]
 
 
 @pytest.mark.release
