@@ -43,8 +43,10 @@ spec:
       terminationGracePeriodSeconds: 10
       containers:
       - name: store
-        image: podling
+        image: python  # Without a tag, this is Podling's own environment.
         command:
+        - python
+        - -m
         - podling
         - store
         - --name=$(NAME)

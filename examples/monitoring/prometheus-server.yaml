@@ -67,7 +67,7 @@ spec:
         - {name: config, mountPath: /config}
         - {name: targets, mountPath: /targets}
       - name: prometheus
-        image: prometheus
+        image: busybox  # Without a tag, this runs the programs of the machine.
         command:
         - prometheus
         - --config.file=/config/prometheus.yml
