@@ -78,4 +78,5 @@ def view(of: Object, *parts: Sandbox | Container, **more: Any) -> PodView:
 
 
 def shell(script: str, **more: object) -> Object:
-    return container_spec(image="busybox", command=["sh", "-c", script], **more)
+    """The image is not `busybox`, whose `sleep` ignores SIGTERM."""
+    return container_spec(image="python", command=["sh", "-c", script], **more)
