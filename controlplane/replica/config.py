@@ -60,7 +60,7 @@ class ReplicaConfig:
     with the state (`log_growth` has the rule).
     """
     snapshot_bytes: int = 64 * 1024 * 1024
-    """Number of applied entry bytes that always triggers a snapshot."""
+    """Number of applied entry bytes that triggers a snapshot, unless the state is far larger."""
     catch_up_entries: int = 5_000
     """Most entries kept before a snapshot's index, so that a slow follower can catch up without
     it.

@@ -22,6 +22,9 @@ from podling.controlplane.store.proposer import Proposer
 
 log = logging.getLogger(__name__)
 
+FREED = 0.99
+"""The share of its quota below which a store has room again, so that the alarm does not flap."""
+
 
 class StoreAlarms:
     """Checks one member's quota and consistency, and raises and lists the cluster's alarms."""
@@ -76,6 +79,18 @@ class StoreAlarms:
             self._checked_revision = store.revision
             if store.size > self._quota:
                 await self._raise(rq.AlarmType.NOSPACE)
+
+    async def disarm_if_freed(self) -> None:
+        """Disarm every NOSPACE alarm if this member has room again. Only the leader calls this.
+
+        All members hold the same data, and one that is still full raises its alarm again.
+        """
+        if self._machine.store.size > FREED * self._quota:
+            return
+        for alarm in self._machine.alarms.listed(rq.AlarmType.NOSPACE):
+            log.warning("disarming the alarm NOSPACE of member %x", alarm.member_id)
+            request = rq.AlarmRequest(rq.AlarmAction.DEACTIVATE, *alarm)
+            await self._proposer.propose(request, self._machine.auth.root())
 
     async def compare(self) -> None:
         """Have every member compare its keys with this one's. Only the leader calls this."""

@@ -7,6 +7,8 @@ from podling.controlplane.store.machine.auth import tokens
 
 DEFAULT_QUOTA = 2 * 1024**3
 NO_QUOTA = 2**63 - 1
+CLUSTER_HISTORY_BYTES = 128 * 1024**2
+"""The `history_bytes` of a cluster's own store, which has no operator."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +55,11 @@ class StoreConfig:
     """Most committed but unapplied entries before new proposals are refused, as in etcd."""
     max_reads: int = 10_000
     """Most linearizable reads that may wait for the leader's confirmation."""
+    history_bytes: int = 0
+    """Size of replaced and deleted values beyond which the leader compacts the older ones. Such a
+    store also disarms NOSPACE once it has room again. With 0, both are left to an operator, as in
+    etcd.
+    """
 
     @property
     def quota(self) -> int:

@@ -2,7 +2,7 @@
 
 A revocation or an alarm may wait seconds for a quorum, and must not hold up freeing history. Every
 member frees compacted history, forgets old tokens and checks its size. The leader also revokes
-expired leases, raises the cluster's version and starts the consistency checks.
+expired leases, raises the cluster's version, starts the consistency checks and makes room.
 """
 
 import asyncio
@@ -97,6 +97,27 @@ class Housekeeping:
         while True:
             await asyncio.sleep(self._config.housekeeping_interval)
             await self._alarms.check_quota()
+            if self._leading and self._config.history_bytes:
+                await self._make_room()
+
+    async def _make_room(self) -> None:
+        """Compact the older half of a history that is too large, and end an outdated NOSPACE.
+
+        A client that updates a large object in a loop fills the store long before the API server's
+        periodic compaction, which itself needs a write. A full store keeps no history.
+        """
+        store = self._machine.store
+        try:
+            await self._alarms.disarm_if_freed()
+            is_full = bool(self._machine.alarms.listed(rq.AlarmType.NOSPACE))
+            limit = 0 if is_full else self._config.history_bytes
+            if store.history_size > limit and not store.unswept:
+                oldest = store.revision if is_full else max(store.compact_revision, 0)
+                request = rq.CompactionRequest((oldest + store.revision + 1) // 2)
+                if request.revision > store.compact_revision:
+                    await self._proposer.propose(request, self._machine.auth.root())
+        except errors.StoreError as error:
+            log.info("no room was made this time: %s", error)
 
     async def _lead(self) -> None:
         while True:

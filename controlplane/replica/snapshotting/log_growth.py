@@ -8,7 +8,7 @@ applied since the last one:
 * `snapshot_count` entries that together are at least as large as the last snapshot, so that
   writing the state costs at most about as much as writing the entries did;
 * ten times `snapshot_count` entries;
-* `snapshot_bytes` of entries.
+* `snapshot_bytes` of entries, or a quarter of the last snapshot's size if that is more.
 
 Entries before the snapshot stay in the log up to `catch_up_entries` and `catch_up_bytes`. On disk
 they stay as long as the second newest snapshot, which needs them.
@@ -23,6 +23,8 @@ from podling.controlplane.replica.config import ReplicaConfig
 
 COUNT_LIMIT = 10
 """The multiple of `snapshot_count` at which a snapshot is due however large the state is."""
+REWRITE_LIMIT = 4
+"""The most bytes of state that are rewritten for each byte of large entries."""
 
 
 class Mark(NamedTuple):
@@ -53,14 +55,18 @@ class LogGrowth:
     def due(self) -> bool:
         """Whether the next snapshot is due."""
         count = self.config.snapshot_count
-        if self.entries >= COUNT_LIMIT * count or self.size >= self.config.snapshot_bytes:
+        if self.entries >= COUNT_LIMIT * count or self.size >= self._most_bytes:
             return True
         return self.entries >= count and self.size >= self.state_size
 
     @property
     def overdue(self) -> bool:
         """Whether entries pile up in memory, because they come faster than snapshots are saved."""
-        return self.size >= 2 * self.config.snapshot_bytes
+        return self.size >= 2 * self._most_bytes
+
+    @property
+    def _most_bytes(self) -> int:
+        return max(self.config.snapshot_bytes, self.state_size // REWRITE_LIMIT)
 
     def mark(self) -> Mark:
         """Return the current counts. Call this when starting a snapshot, and pass the result to

@@ -59,6 +59,10 @@ class Found(NamedTuple):
     """The store's revision when it was read, also where an older one was requested."""
 
 
+def _size_of(record: KeyValue) -> int:
+    return len(record.key) + len(record.value) + RECORD_OVERHEAD
+
+
 class Mvcc:
     """The multi-version key-value data of one store. Not thread-safe; no method ever waits."""
 
@@ -69,6 +73,8 @@ class Mvcc:
         """The oldest revision that can be read, after the first compaction."""
         self.size = 0
         """Estimated bytes of all records."""
+        self.history_size = 0
+        """The part of `size` that compaction can free: replaced records, and tombstones."""
         self._indexes: dict[bytes, KeyIndex] = {}
         self._live = SortedList()
         self._dead = SortedList()
@@ -89,6 +95,7 @@ class Mvcc:
             self._live.add(key)
         elif index.newest.version:
             previous = index.newest
+            self.history_size += _size_of(previous)
             kv = KeyValue(
                 previous.key, value, previous.create_revision, at, previous.version + 1, lease
             )
@@ -112,7 +119,8 @@ class Mvcc:
         index.append(kv)
         self._live.remove(key)
         self._dead.add(previous.key)
-        self.size += len(key) + RECORD_OVERHEAD
+        self.size += _size_of(kv)
+        self.history_size += _size_of(previous) + _size_of(kv)
         self._changes.append(Event(kv, previous, True))
         return previous
 
@@ -308,7 +316,7 @@ class Mvcc:
         """Fill an empty store with records older than any history; keys must be distinct."""
         for kv in records:
             self._indexes[kv.key] = KeyIndex(kv)
-            self.size += len(kv.key) + len(kv.value) + RECORD_OVERHEAD
+            self.size += _size_of(kv)
         self._live.update(self._indexes)
 
     def load_revision(self, at: int, records: Iterable[KeyValue]) -> None:
@@ -338,8 +346,12 @@ class Mvcc:
             if bool(index.newest.version) != bool(kv.version):
                 (self._dead if kv.version else self._live).remove(kv.key)
                 (self._live if kv.version else self._dead).add(kv.key)
+            if index.newest.version:
+                self.history_size += _size_of(index.newest)
             index.append(kv)
-        self.size += len(kv.key) + len(kv.value) + RECORD_OVERHEAD
+        self.size += _size_of(kv)
+        if not kv.version:
+            self.history_size += _size_of(kv)
 
     def _forget(self, key: bytes) -> None:
         index = self._indexes.get(key)
@@ -349,7 +361,9 @@ class Mvcc:
             del self._indexes[key]
             self._dead.remove(key)
         for record in index.compact(self.compact_revision):
-            self.size -= len(record.key) + len(record.value) + RECORD_OVERHEAD
+            freed = _size_of(record)
+            self.size -= freed
+            self.history_size -= freed
 
     def _range_now(self, key: bytes, range_end: bytes, limit: int, now: int) -> Found:
         first, last = self._positions(key, range_end)

@@ -42,6 +42,7 @@ from podling.controlplane.replica.peers.peer_security import PeerTls
 from podling.controlplane.replica.repair.promises import OlderLog
 from podling.controlplane.replica.repair.rejoining import NotRepaired, Rejoining
 from podling.controlplane.replica.transport import TransportError
+from podling.controlplane.store.config import CLUSTER_HISTORY_BYTES, StoreConfig
 from podling.controlplane.store.etcd.grpc_listener import ListenerConfig
 from podling.controlplane.store.etcd.publication import Publication
 from podling.controlplane.store.metrics import StoreMetrics
@@ -109,7 +110,7 @@ async def _serve(
     server_type, transport_type = _parts(layout)
     rng = ids.system_rng()
     server = server_type(
-        StoreServerConfig(config, listener=listener),
+        StoreServerConfig(config, StoreConfig(history_bytes=CLUSTER_HISTORY_BYTES), listener),
         disk=OsDisk(metrics.synced, partial(_obey_disk_fault, injected)),
         transport=transport_type(
             GrpcTransportConfig(*identity, config.members, tls), rng, injected.links

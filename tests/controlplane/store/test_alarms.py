@@ -97,6 +97,34 @@ async def test_an_alarm_is_proposed_once_and_stays_disarmed_until_the_next_write
         assert server.replica.applied_index == before + 1
 
 
+@in_virtual_time
+async def test_with_a_limit_on_history_a_hot_loop_never_fills_the_store():
+    async with cluster(quota_bytes=100_000, history_bytes=20_000) as (_, leader, follower, _):
+        for _ in range(300):
+            await follower.store.put(rq.PutRequest(b"hot", bytes(1000)))
+            await asyncio.sleep(0.1)
+        await asyncio.sleep(2)
+        for server in (leader, follower):
+            assert 5_000 < server.machine.store.history_size <= 20_000
+        assert leader.store.alarms.raised() == []
+
+
+@in_virtual_time
+async def test_with_a_limit_on_history_a_full_store_takes_writes_again_after_a_deletion():
+    async with cluster(quota_bytes=5000, history_bytes=20_000) as (_, leader, follower, _):
+        await leader.store.put(rq.PutRequest(b"large", bytes(6000)))
+        await asyncio.sleep(5)
+        assert len(leader.store.alarms.raised()) == 3
+        with pytest.raises(errors.NoSpace):
+            await follower.store.put(PUT)
+
+        await follower.store.delete_range(rq.DeleteRangeRequest(b"large"))
+        await asyncio.sleep(3)
+
+        await follower.store.put(PUT)
+        assert leader.store.alarms.raised() == []
+
+
 @pytest.mark.parametrize("damage", ["another key", "a lost write"])
 @in_virtual_time
 async def test_a_member_that_differs_raises_an_alarm_for_itself_and_only_reads_go_on(damage):

@@ -49,9 +49,16 @@ def test_many_entries_are_enough_however_large_the_state(growth: LogGrowth) -> N
 
 
 def test_large_entries_need_not_be_many(growth: LogGrowth) -> None:
-    growth.state_size = 300 * MEGABYTE
+    growth.state_size = 200 * MEGABYTE
 
     assert until_due(growth, MEGABYTE) == 64
+
+
+def test_a_very_large_state_is_rewritten_in_proportion_to_what_came(growth: LogGrowth) -> None:
+    growth.state_size = 1000 * MEGABYTE
+
+    assert until_due(growth, MEGABYTE) == 250
+    assert not growth.overdue
 
 
 def test_what_comes_while_a_snapshot_is_made_counts_for_the_next(growth: LogGrowth) -> None:

@@ -156,6 +156,8 @@ def check_history(store, model, key, end):
     assert store.readable_records(key, oldest, model.revision) == own
     if not store.unswept:
         assert store.size == sum(len(kv.key) + len(kv.value) + 200 for kv in records)
+        live = sum(len(kv.key) + len(kv.value) + 200 for kv in store.live_records())
+        assert store.history_size == store.size - live
         assert store.next_keys(key, 2) == sorted({kv.key for kv in records if kv.key > key})[:2]
         assert not any(map(store.events, range(oldest)))
 
