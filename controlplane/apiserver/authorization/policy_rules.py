@@ -5,9 +5,10 @@ upstream, `*` matches all resources and their subresources, `*/scale` matches on
 resources, and a path that ends in `*` matches by prefix.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import product
+from functools import cache
+from itertools import islice, product
 from typing import Any
 
 from podling.controlplane.apiserver.authorization.authz import Attributes
@@ -105,6 +106,10 @@ class PolicyRule:
         return f"{{{', '.join(shown)}}}"
 
 
+_Field = list[tuple[Any, frozenset[PolicyRule]]]
+"""Each value of one field of a rule, with the owned rules that grant it."""
+
+
 class RuleSet:
     """The rules of one role, indexed by resource so that a decision checks only a few."""
 
@@ -137,17 +142,65 @@ def rules_of(role: Mapping[str, Any]) -> tuple[PolicyRule, ...]:
     return tuple(map(PolicyRule.from_object, role.get("rules") or ()))
 
 
-def uncovered(owned: Sequence[PolicyRule], wanted: Iterable[PolicyRule]) -> list[PolicyRule]:
-    """The parts of `wanted` that no rule of `owned` grants; empty if all are granted."""
+def uncovered(
+    owned: Sequence[PolicyRule], wanted: Iterable[PolicyRule], most: int | None = None
+) -> list[PolicyRule]:
+    """The first `most` parts of `wanted` that no rule of `owned` grants; empty if all are
+    granted.
+    """
     # Most often both sides have the same rules, and a role of all controllers has a thousand parts.
     whole = frozenset(owned)
-    return [
-        part
-        for rule in wanted
-        if rule not in whole
-        for part in rule.parts()
-        if not any(own.covers(part) for own in owned)
-    ]
+    parts = (part for rule in wanted if rule not in whole for part in _gaps(whole, rule))
+    return list(islice(parts, most))
+
+
+def _gaps(owned: frozenset[PolicyRule], rule: PolicyRule) -> Iterator[PolicyRule]:
+    """Yield the parts of a rule that are not granted, without visiting those that are."""
+
+    def field(values: Iterable[Any], grants: Callable[[PolicyRule, Any], bool]) -> _Field:
+        return [(each, frozenset(own for own in owned if grants(own, each))) for each in values]
+
+    verbs = field(rule.verbs, lambda own, verb: _has_all(own.verbs, (verb,)))
+    groups = field(rule.api_groups, lambda own, group: _has_all(own.api_groups, (group,)))
+    resources = field(rule.resources, lambda own, each: _resource_covers(own.resources, each))
+    names = field(
+        [(name,) for name in rule.resource_names] or [()],
+        lambda own, name: not own.resource_names or any(n in own.resource_names for n in name),
+    )
+    for group, resource, verb, name in _ungranted(owned, [groups, resources, verbs, names]):
+        yield PolicyRule((verb,), (group,), (resource,), name)
+    urls = field(
+        rule.non_resource_urls,
+        lambda own, url: own.covers(PolicyRule((), non_resource_urls=(url,))),
+    )
+    for url, verb in _ungranted(owned, [urls, verbs]):
+        yield PolicyRule((verb,), non_resource_urls=(url,))
+
+
+def _ungranted(owned: frozenset[PolicyRule], fields: list[_Field]) -> Iterator[tuple[Any, ...]]:
+    """Yield each combination of the fields' values that no single rule grants.
+
+    A few lists of a hundred values have millions of combinations. But values that the same rules
+    grant are alike, and so only a few have to be tried to know whether there is a gap.
+    """
+    alike = [{granting for _, granting in each} for each in fields]
+
+    @cache
+    def has_gap(rules: frozenset[PolicyRule], depth: int) -> bool:
+        if depth == len(fields):
+            return not rules
+        return any(has_gap(rules & granting, depth + 1) for granting in alike[depth])
+
+    def gaps(rules: frozenset[PolicyRule], chosen: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
+        if not has_gap(rules, len(chosen)):
+            return
+        if len(chosen) == len(fields):
+            yield chosen
+            return
+        for value, granting in fields[len(chosen)]:
+            yield from gaps(rules & granting, (*chosen, value))
+
+    return gaps(owned, ())
 
 
 def compact(parts: Iterable[PolicyRule]) -> list[PolicyRule]:

@@ -29,6 +29,8 @@ _PLURALS = {
     "RoleBinding": "rolebindings",
     "ClusterRoleBinding": "clusterrolebindings",
 }
+_MOST_LISTED = 5000
+"""The most missing permissions that a refusal names."""
 _EVERYTHING = (
     PolicyRule((ALL,), api_groups=(ALL,), resources=(ALL,)),
     PolicyRule((ALL,), non_resource_urls=(ALL,)),
@@ -83,7 +85,7 @@ class EscalationCheck:
 
     def _check_rules(self, user: User, obj: Object, wanted: Iterable[PolicyRule]) -> None:
         held, problems = self._index.rules_for(user, meta.namespace(obj))
-        missing = policy_rules.uncovered(held, wanted)
+        missing = policy_rules.uncovered(held, wanted, _MOST_LISTED)
         if not missing:
             return
         listed = "\n".join(sorted({str(rule) for rule in policy_rules.compact(missing)}))

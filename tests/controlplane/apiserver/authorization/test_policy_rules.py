@@ -156,6 +156,24 @@ def test_who_covers_a_rule_may_do_all_that_it_allows(
                     assert mine.allows(requested) or not theirs.allows(requested)
 
 
+@given(st.lists(ANY_RULE, max_size=4), ANY_RULE)
+def test_the_uncovered_parts_are_those_that_no_rule_covers(owned, wanted):
+    parts = [part for part in wanted.parts() if not any(own.covers(part) for own in owned)]
+
+    assert policy_rules.uncovered(owned, [wanted]) == parts
+
+
+def test_a_rule_of_a_billion_parts_is_not_taken_apart():
+    many = tuple(f"name-{number}" for number in range(1000))
+    wanted = PolicyRule(("get", "list"), many, many, many)
+    get, list_ = (PolicyRule((verb,), ("*",), ("*",)) for verb in wanted.verbs)
+
+    assert policy_rules.uncovered([get, list_], [wanted]) == []
+    assert policy_rules.uncovered([get], [wanted], most=1) == [
+        PolicyRule(("list",), many[:1], many[:1], many[:1])
+    ]
+
+
 @given(ANY_RULE)
 def test_a_rule_survives_its_object(rule: PolicyRule) -> None:
     assert PolicyRule.from_object(rule.to_object()) == rule
