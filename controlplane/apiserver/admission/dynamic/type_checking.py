@@ -1,6 +1,5 @@
 """Checks the expressions of a validating policy against the schemas of what it matches. Pure."""
 
-import itertools
 import re
 from collections.abc import Iterator, Set
 
@@ -26,12 +25,21 @@ def resources(spec: Object, catalogue: Catalogue) -> tuple[list[Resource], Resou
     paths = {
         path
         for rule in (spec.get("matchConstraints") or {}).get("resourceRules") or ()
-        for path in itertools.product(rule["apiGroups"], rule["apiVersions"], rule["resources"])
+        for path in _served(rule, catalogue)
     }
-    found = filter(None, itertools.starmap(catalogue.find, sorted(paths)))
+    found = filter(None, (catalogue.find(*path) for path in sorted(paths)))
     wanted = spec.get("paramKind")
     params = catalogue.find_kind(wanted["apiVersion"], wanted["kind"]) if wanted else None
     return list(found)[:TYPES_MAX], params
+
+
+def _served(rule: Object, catalogue: Catalogue) -> Iterator[tuple[str, str, str]]:
+    """Yield the served paths that a rule names. The product of its lists could be billions."""
+    versions, plurals = set(rule["apiVersions"]), set(rule["resources"])
+    for group in set(rule["apiGroups"]):
+        for resource in catalogue.in_group(group):
+            if resource.kind.version in versions and resource.kind.plural in plurals:
+                yield group, resource.kind.version, resource.kind.plural
 
 
 def warnings(spec: Object, matched: list[Resource], params: Resource | None) -> list[Object]:
