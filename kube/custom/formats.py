@@ -94,7 +94,7 @@ def _is_uri(text: str) -> bool:
     match = _REQUEST_URI.fullmatch(text)
     if match is None or _BAD_URI.search(text):
         return False
-    return not re.search(r"[ <>\"\\^`{|}]|:[^:\]]*[^0-9:\]][^:\]]*$", match["host"] or "")
+    return not re.search(r"[ <>\"\\^`{|}]|:[0-9]*[^0-9:\]][^:\]]*$", match["host"] or "")
 
 
 _ATOM = r"[A-Za-z0-9!#$%&'*+/=?^_`{|}~\-\u0080-\U0010ffff]+"
@@ -150,7 +150,7 @@ def _is_date_time(text: str) -> bool:
     return _is_date(day) and _CLOCK(clock) is not None
 
 
-_WORDED = re.compile(r"\d+\s*([A-Za-zµ]+)")
+_WORDED = re.compile(r"\d\s*([A-Za-zµ]+)")
 _UNITS = frozenset(["ns", "us", "µs", "ms", "s", "m", "h", "hr", "d", "w", "wk"])
 _UNIT_BEGINNINGS = ("nano", "micro", "milli", "sec", "min", "hour", "day", "week")
 

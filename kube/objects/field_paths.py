@@ -4,11 +4,8 @@ Source: the Kubernetes page "Downward API".
 """
 
 import json
-import re
 from collections.abc import Mapping
 from typing import Any
-
-_SUBSCRIPTED = re.compile(r"(.+?)\['(.*)'\]", re.DOTALL)
 
 
 class FieldPathError(ValueError):
@@ -19,8 +16,10 @@ def split(path: str) -> tuple[str, str | None]:
     """Split `metadata.labels['app']` into (path, subscript). The subscript is None if there is
     none.
     """
-    match = _SUBSCRIPTED.fullmatch(path)
-    return (match[1], match[2]) if match else (path, None)
+    bracket = path.find("['", 1, -2)
+    if bracket < 0 or not path.endswith("']"):
+        return path, None
+    return path[:bracket], path[bracket + 2 : -2]
 
 
 def value(obj: Mapping[str, Any], path: str) -> str:

@@ -30,7 +30,7 @@ _TEXT_OPERATORS = {
     "<": LESS_THAN,
 }  # fmt: skip
 _EXPECTED_OPERATORS = "in, notin, =, ==, !=, gt, lt"
-_TOKEN = re.compile(r"\s*(?:(==|!=|[=!<>(),])|([^\s=!<>(),]+))")
+_TOKEN = re.compile(r"(==|!=|[=!<>(),])|([^\s=!<>(),]+)")
 _SYMBOLS = frozenset(("=", "==", "!=", "!", "<", ">", "(", ")", ","))
 _INTEGER = re.compile(r"[+-]?[0-9]{1,19}", re.ASCII)
 _END = ""

@@ -12,7 +12,7 @@ CERTIFICATE = "CERTIFICATE"
 
 _BLOCK = re.compile(
     r"^-----BEGIN (?P<label>[^\n]*?)-----[ \t\r]*\n"
-    r"(?P<headers>(?:[^\n:]+:[^\n]*\n)*)(?P<body>[^-:]*?)"
+    r"(?P<headers>(?:(?!-----BEGIN )[^\n:]+:[^\n]*\n)*)(?P<body>[^-:]*?)"
     r"^-----END (?P=label)-----",
     re.MULTILINE,
 )
