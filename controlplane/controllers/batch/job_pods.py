@@ -245,12 +245,14 @@ def _surplus(tally: Tally, count: int) -> list[Object]:
     kept = sorted(tally.active, key=pod_ranking.progress)
     if tally.is_indexed:
         crowd = Counter(map(index_of, kept))
-        for pod in tuple(kept):
+        ranked, kept = kept, []
+        for pod in ranked:
             index = index_of(pod)
             if not tally.counts(pod) or crowd[index] > 1:
                 crowd[index] -= 1
                 extra.append(pod)
-                kept.remove(pod)
+            else:
+                kept.append(pod)
     return extra + kept[: max(0, count - len(extra))]
 
 

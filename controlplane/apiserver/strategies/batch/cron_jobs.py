@@ -19,6 +19,8 @@ from podling.kube.objects.pod_defaults import default_pod_template
 
 NAME_MAX = 52
 """The longest CronJob name; the name of each Job adds 11 characters for its scheduled time."""
+_ZONE_DEPTH = 8
+"""No zone has as many parts, and Python would look for a very deep one until it overflows."""
 _ZONE_PART = re.compile(r"(?!-)(?!\.{1,2}$)[A-Za-z._0-9+-]{1,14}")
 
 
@@ -104,7 +106,8 @@ def _validate_zone(zone: str | None) -> list[FieldError]:
         )
         return [FieldError.invalid(path, zone, text)]
     try:
-        if all(map(_ZONE_PART.fullmatch, zone.split("/"))):
+        parts = zone.split("/")
+        if len(parts) <= _ZONE_DEPTH and all(map(_ZONE_PART.fullmatch, parts)):
             ZoneInfo(zone)
             return []
     except (ZoneInfoNotFoundError, OSError, ValueError):
