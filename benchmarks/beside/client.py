@@ -10,6 +10,7 @@ JSON = "application/json"
 MERGE = "application/merge-patch+json"
 STRATEGIC = "application/strategic-merge-patch+json"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
+PROTOBUF = "application/vnd.kubernetes.protobuf"
 PATIENCE = 300.0
 POLL_SECONDS = 0.005
 
@@ -35,7 +36,7 @@ class Connection:
         data = encoded(body)
         self._writer.write(
             f"{method} {path} HTTP/1.1\r\nHost: cluster\r\nUser-Agent: beside\r\n"
-            f"Accept: {TABLE if media == TABLE else JSON}\r\nContent-Type: {media}\r\n"
+            f"Accept: {media if media in (TABLE, PROTOBUF) else JSON}\r\nContent-Type: {media}\r\n"
             f"Content-Length: {len(data)}\r\n\r\n".encode()
             + data
         )
@@ -73,6 +74,9 @@ class Connection:
         async with asyncio.timeout(PATIENCE):
             while (await self.ask(*request))[0] != wanted:
                 await asyncio.sleep(POLL_SECONDS)
+
+    def stop_reading(self) -> None:
+        self._writer.transport.pause_reading()  # type: ignore[attr-defined]
 
     def close(self) -> None:
         self._writer.transport.abort()

@@ -245,6 +245,11 @@ class Podling(Server):
             (self._folder / name).write_bytes(base64.b64decode(fields[f"{name}-data"]))
         self.url, self.tls = fields["server"], _client_tls(*(self._folder / n for n in names))
 
+    async def restart(self) -> None:
+        self._warm.adopt(self.root)
+        _podling("--dir", str(self.root), "down")
+        await self.start()
+
     def stop(self) -> None:
         self._warm.adopt(self.root)
         _podling("--dir", str(self.root), "down", "--purge")
