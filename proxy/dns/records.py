@@ -29,6 +29,9 @@ class Host(NamedTuple):
     address: str
     ports: tuple[Port, ...]
 
+    def __hash__(self) -> int:
+        return hash(self[:2])  # All hosts of a slice have the same ports, which may be thousands.
+
 
 @dataclass(frozen=True, slots=True)
 class ServiceRecords:
