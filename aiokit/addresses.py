@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import errno
 import functools
+import os
 import socket
 import struct
 from collections.abc import Sequence
@@ -12,6 +13,8 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Network, ip_address
 from podling.aiokit import kept_listeners
 
 BACKLOG = 1024
+SPARE_FILES = 64
+"""The open files that shared listeners leave to their process, since users decide their number."""
 SOCKET_TYPES = {"TCP": socket.SOCK_STREAM, "UDP": socket.SOCK_DGRAM}
 IP_FREEBIND = 15
 IP_BIND_ADDRESS_NO_PORT = 24
@@ -75,6 +78,9 @@ def listen(
     with contextlib.ExitStack() as undo:
         kind = family_of(address), SOCKET_TYPES[protocol]
         listener = undo.enter_context(unbound.dup() if unbound else socket.socket(*kind))
+        # A new descriptor is the lowest free one, so it shows how many the process has open.
+        if shared and SPARE_FILES < os.sysconf("SC_OPEN_MAX") <= listener.fileno() + SPARE_FILES:
+            raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
         listener.setblocking(False)
         with contextlib.suppress(OSError):  # gVisor lacks it
             listener.setsockopt(socket.IPPROTO_IP, IP_FREEBIND, 1)

@@ -7,7 +7,7 @@ translates, so manifests and programs still say 80.
 
 import functools
 import socket
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -51,6 +51,12 @@ def asked_port(address: str, port: int, protocol: str) -> int:
 
 def separate_ports(address: str, ports: Iterable[tuple[int, str]]) -> None:
     """Give each of these ports and protocols its own real port. Those that are moved give way."""
+    for _ in separating(address, ports):
+        pass
+
+
+def separating(address: str, ports: Iterable[tuple[int, str]]) -> Iterator[None]:
+    """Do what `separate_ports` does, and pause after each port, since each costs system calls."""
     if moved is None:
         return
     shifted = sorted({(shifted_port(address, port), protocol) for port, protocol in ports})
@@ -60,6 +66,7 @@ def separate_ports(address: str, ports: Iterable[tuple[int, str]]) -> None:
         if port not in (real, holder):
             others = [each for each, its_protocol in shifted if its_protocol == protocol]
             moved.separate(address, port, protocol, others)
+        yield
 
 
 def forget_address(address: str) -> None:

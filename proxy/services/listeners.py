@@ -8,10 +8,11 @@ no endpoints, their packets are dropped, so that a load balancer's check fails.
 import asyncio
 import errno
 import socket
-from collections.abc import Callable, Collection
+from collections import Counter
+from collections.abc import AsyncIterator, Callable, Collection, Iterable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Protocol
+from typing import Protocol, TypeVar
 
 from podling.aiokit import addresses, full_ports
 from podling.aiokit.full_ports import FullPorts
@@ -24,6 +25,7 @@ from podling.aiokit.low_ports import (
     listening_port,
     moved_port,
     separate_ports,
+    separating,
 )
 from podling.aiokit.relay.connection import Connection
 from podling.aiokit.relay.destinations import Address, OnDial, Outbound, PortMap, SourceSockets
@@ -44,6 +46,12 @@ PRIVILEGED_PORT = "PrivilegedPort"
 """The reason that is reported when a Service listens on a higher port than its own."""
 PORT_MOVED = "PortMoved"
 """The same, if that is because the machine uses the port."""
+BATCH = 128
+"""The number of ports that are opened or closed before other work gets its turn."""
+EVENTS_MAX = 20
+"""The most Events with one reason that a Service gets about its ports at one time."""
+
+T = TypeVar("T")
 
 
 class ProxySockets(Protocol):
@@ -110,6 +118,8 @@ class _Listener:
             self.checking.cancel()
 
     def reroute(self, route: Route) -> None:
+        if route is self.balancer.route:
+            return
         if route.only_for != self.balancer.route.only_for:
             addresses.accept_only(self.listening, route.only_for)
         self.balancer.route = route
@@ -123,13 +133,32 @@ def listening_place(frontend: Frontend) -> Frontend:
 
 def separate(frontends: Collection[Frontend], new: Collection[Frontend]) -> set[Frontend]:
     """Give the frontends that share an address with a `new` one their own ports; returns them."""
+    affected, ports = _neighbors(frontends, new)
+    for address, its_ports in ports.items():
+        separate_ports(address, its_ports)
+    return affected
+
+
+def with_sockets(table: Table, kept_open: Collection[Frontend]) -> Table:
+    """Return the part of the table that needs sockets."""
+    return {at: route for at, route in table.items() if route.endpoints or at in kept_open}
+
+
+def _neighbors(
+    frontends: Collection[Frontend], new: Collection[Frontend]
+) -> tuple[set[Frontend], dict[str, list[tuple[int, str]]]]:
     ports: dict[str, list[tuple[int, str]]] = {each.address: [] for each in new}
     affected = {each for each in frontends if each.address in ports}
     for each in affected:
         ports[each.address].append((each.port, each.protocol))
-    for address, its_ports in ports.items():
-        separate_ports(address, its_ports)
-    return affected
+    return affected, ports
+
+
+async def _in_batches(items: Iterable[T]) -> AsyncIterator[T]:
+    for count, item in enumerate(items, 1):
+        yield item
+        if count % BATCH == 0:
+            await asyncio.sleep(0)
 
 
 def _has_moved(frontend: Frontend, listener: _Listener) -> bool:
@@ -164,43 +193,59 @@ class Listeners:
         self._on_problem = on_problem
         self._open: dict[Frontend, _Listener] = {}
         self._reported: set[tuple[Frontend, str]] = set()
+        self._events: Counter[tuple[str, str]] = Counter()
+        self._separated: set[Frontend] = set()
+        """The frontends that have been given their own port, and have not failed since."""
+        self._failed: dict[Frontend, int] = {}
+        """The number of failed attempts to open each frontend."""
         self._relays = Relays("service-proxy")
         self._tasks = TaskSet("service-proxy")
 
-    async def apply(self, table: Table, kept_open: Collection[Frontend] = ()) -> bool:
+    async def apply(
+        self,
+        table: Table,
+        kept_open: Collection[Frontend] = (),
+        is_outdated: Callable[[], bool] = lambda: False,
+    ) -> bool:
         """Open, close and reroute listeners to match the table. If it returns False, apply again
         later.
 
-        False means that a socket could not be opened. `kept_open` need no endpoints.
+        False means that a socket could not be opened. `kept_open` need no endpoints. Once the
+        table `is_outdated`, the ports of large Services are left for the next call.
         """
         if self._callers.ready is not None:
             await self._callers.ready.wait()
-        wanted = {
-            frontend: route
-            for frontend, route in table.items()
-            if route.endpoints or frontend in kept_open
-        }
+        wanted = with_sockets(table, kept_open)
+        self._events.clear()
         self._reported = {problem for problem in self._reported if problem[0] in table}
         for frontend, route in table.items():
             if route.problem:
                 self._report(frontend, route, "AddressRefused", route.problem)
-        affected = separate(table, wanted.keys() - self._open.keys())
+        affected = await self._separate(table, wanted)
         await self._sockets.keep_internal(
             [at for at, route in wanted.items() if route.for_own_pods]
         )
-        for frontend, listener in list(self._open.items()):
+        obsolete = []
+        for frontend, listener in self._open.items():
             is_displaced = listener.at != frontend and (
                 listener.at in wanted or (frontend in affected and _has_moved(frontend, listener))
             )
             if frontend in wanted and not is_displaced:
                 listener.reroute(wanted[frontend])
             else:
-                self._open.pop(frontend).close()
-                await self._sockets.release(listener.at)
-        for frontend in wanted:
-            if frontend not in self._open:
-                await self._listen(frontend, wanted)
-        return len(self._open) == len(wanted)
+                obsolete.append(frontend)
+        # Only what is in the way is closed first, and enough to free a descriptor for each new one.
+        missing = wanted.keys() - self._open.keys()
+        needed = {each.address for each in missing} | {
+            at.address for at in obsolete if at in wanted
+        }
+        sizes = Counter(each.address for each in obsolete)
+        obsolete.sort(key=lambda each: (each.address not in needed, sizes[each.address]))
+        first = max(BATCH, len(missing), sum(each.address in needed for each in obsolete))
+        await self._close(obsolete[:first], lambda: False)
+        await self._open_missing(wanted, is_outdated)
+        await self._close(obsolete[first:], is_outdated)
+        return self._open.keys() == wanted.keys()
 
     async def close(self) -> None:
         """Close the listeners, and then all open connections."""
@@ -208,6 +253,38 @@ class Listeners:
             self._open.popitem()[1].close()
         await self._tasks.close()
         await self._relays.close()
+
+    async def _close(self, frontends: list[Frontend], is_outdated: Callable[[], bool]) -> None:
+        async for frontend in _in_batches(frontends):
+            if is_outdated():
+                return
+            listener = self._open.pop(frontend)
+            listener.close()
+            await self._sockets.release(listener.at)
+
+    async def _separate(self, table: Table, wanted: Table) -> set[Frontend]:
+        affected, ports = _neighbors(table, wanted.keys() - self._separated)
+        steps = (step for each in ports.items() for step in separating(*each))
+        async for _ in _in_batches(steps):
+            pass
+        self._separated = set(wanted)
+        return affected
+
+    async def _open_missing(self, wanted: Table, is_outdated: Callable[[], bool]) -> None:
+        """Begin with the smallest Services, and end with what has failed most often."""
+        missing = [frontend for frontend in wanted if frontend not in self._open]
+        sizes = Counter(wanted[each].service for each in missing)
+        self._failed = {each: self._failed.get(each, 0) for each in missing}
+        missing.sort(key=lambda each: (self._failed[each], sizes[wanted[each].service]))
+        slow = 0
+        async for frontend in _in_batches(missing):
+            slow += sizes[wanted[frontend].service] > BATCH or self._failed[frontend] > 0
+            if slow > BATCH and is_outdated():
+                return
+            await self._listen(frontend, wanted)
+            if frontend not in self._open:
+                self._failed[frontend] += 1
+                self._separated.discard(frontend)
 
     async def _listen(self, frontend: Frontend, wanted: Table, offset: int = 0) -> None:
         route = wanted[frontend]
@@ -307,4 +384,6 @@ class Listeners:
     def _report(self, frontend: Frontend, route: Route, reason: str, text: str) -> None:
         if (frontend, reason) not in self._reported:
             self._reported.add((frontend, reason))
-            self._on_problem(route.service, reason, text)
+            self._events[route.service, reason] += 1
+            if self._events[route.service, reason] <= EVENTS_MAX:
+                self._on_problem(route.service, reason, text)

@@ -20,6 +20,8 @@ from typing import Literal, NamedTuple
 from podling.kube.objects import meta
 from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
+from podling.proxy.services.endpoints import Endpoint as Endpoint
+from podling.proxy.services.endpoints import by_address, joined, on_port
 
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
 """The label of a Service that another proxy serves."""
@@ -63,13 +65,6 @@ class Frontend(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.address}:{self.port}/{self.protocol}"
-
-
-class Endpoint(NamedTuple):
-    """The address and port on which a pod listens."""
-
-    address: str
-    port: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -249,14 +244,15 @@ def read_slice(endpoint_slice: Object, *, headless: bool = False) -> list[PortEn
     service = meta.join_key(meta.namespace(endpoint_slice), name) if name else ""
     named = endpoint_slice.get("addressType") == "FQDN"
     endpoints = () if named else endpoint_slice.get("endpoints") or ()
-    ready, draining = list(filter(_is_ready, endpoints)), list(filter(_is_draining, endpoints))
+    ready = _with_nodes(filter(_is_ready, endpoints))
+    draining, hints = _with_nodes(filter(_is_draining, endpoints)), _with_hints(endpoints)
     return [
         PortEndpoints(
             service,
             port.get("name") or "",
-            _with_nodes(ready, port["port"]),
-            _with_nodes(draining, port["port"]),
-            _with_hints(endpoints, port["port"]),
+            on_port(ready, port["port"]),
+            on_port(draining, port["port"]),
+            on_port(hints, port["port"]),
             port.get("protocol") or "TCP",
         )
         for port in endpoint_slice.get("ports") or ()
@@ -333,7 +329,7 @@ def health_checks(services: Iterable[Service], slices: Slices, node: str) -> dic
 def ready_nodes(service: Service, slices: Slices) -> list[str]:
     """Return the node name of each of the Service's ready pods."""
     ports = slices.get(service.key, ())
-    return list({one.address: node for port in ports for one, node in port.ready.items()}.values())
+    return list(by_address(port.ready for port in ports).values())
 
 
 class _Routes:
@@ -353,9 +349,9 @@ class _Routes:
         self._node = node
         self._nodes = nodes
         self._location = nodes.get(node.name, Location())
-        self._ready = {one: where for found in behind for one, where in found.ready.items()}
-        self._draining = {one: where for found in behind for one, where in found.draining.items()}
-        self._hints = {one: hints for found in behind for one, hints in found.hints.items()}
+        self._ready = joined(found.ready for found in behind)
+        self._draining = joined(found.draining for found in behind)
+        self._hints = joined(found.hints for found in behind)
         if node.dns and (service.key, port.port) == (DNS_SERVICE, DNS_PORT):
             self._ready = self._ready or {Endpoint(*node.dns): node.name}
         self._all = Route(
@@ -452,17 +448,17 @@ def _addresses(texts: Iterable[str | None]) -> tuple[str, ...]:
     return tuple(str(ip_address(text)) for text in texts if text and text != "None")
 
 
-def _with_nodes(endpoints: Iterable[Object], port: int) -> dict[Endpoint, str]:
+def _with_nodes(endpoints: Iterable[Object]) -> dict[str, str]:
     return {
-        Endpoint(address, port): one.get("nodeName") or ""
+        address: one.get("nodeName") or ""
         for one in endpoints
         for address in one["addresses"][:1]  # The API gives the others no meaning.
     }
 
 
-def _with_hints(endpoints: Iterable[Object], port: int) -> dict[Endpoint, Hints]:
+def _with_hints(endpoints: Iterable[Object]) -> dict[str, Hints]:
     return {
-        Endpoint(address, port): Hints(
+        address: Hints(
             tuple(node["name"] for node in hints.get("forNodes") or ()),
             tuple(zone["name"] for zone in hints.get("forZones") or ()),
         )

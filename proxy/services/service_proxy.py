@@ -5,9 +5,12 @@ of that Service.
 import asyncio
 import contextlib
 import logging
-from collections.abc import Collection, Iterable
+import resource
+from collections.abc import Collection
 from functools import partial
+from ipaddress import ip_network
 
+from podling.aiokit import addresses
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube import kinds
 from podling.kube.control.event_recorder import EventRecorder
@@ -21,17 +24,12 @@ from podling.proxy.services.listeners import (
     Callers,
     Listeners,
     ProxySockets,
+    with_sockets,
 )
 from podling.proxy.services.metrics import ProxyMetrics
-from podling.proxy.services.routing_table import (
-    Frontend,
-    NodeNetworks,
-    PortEndpoints,
-    ProxyNode,
-    Service,
-    Slices,
-    Table,
-)
+from podling.proxy.services.port_budget import PortBudget
+from podling.proxy.services.routing_table import Frontend, NodeNetworks, ProxyNode, Table
+from podling.proxy.services.table_builder import TableBuilder as TableBuilder
 from podling.proxy.services.unsafe_addresses import without_unsafe
 
 log = logging.getLogger(__name__)
@@ -45,25 +43,8 @@ so that the cost of a burst of changes is proportional to its length.
 """
 RETRY_SECONDS = 2.0
 """Seconds before retrying a port that was in use."""
-
-
-class TableBuilder:
-    """Builds one node's routing tables, and reuses the routes of Services that have not changed."""
-
-    def __init__(self, node: ProxyNode) -> None:
-        self._node = node
-        self._nodes: NodeNetworks = {}
-        self._built: dict[str, tuple[Service, list[PortEndpoints] | None, Table]] = {}
-
-    def build(self, services: Iterable[Service], slices: Slices, nodes: NodeNetworks) -> Table:
-        before = self._built if nodes == self._nodes else {}
-        self._built, self._nodes = {}, nodes
-        for service in services:
-            built, behind = before.get(service.key), slices.get(service.key)
-            if built is None or built[:2] != (service, behind):
-                built = service, behind, routing_table.build([service], slices, self._node, nodes)
-            self._built[service.key] = built
-        return routing_table.merge(table for _, _, table in self._built.values())
+NODES_SECONDS, USUAL_NODES = 2.0, 3
+"""How long to wait for the number of the machine's nodes, and what to assume after that."""
 
 
 class ServiceProxy:
@@ -82,7 +63,13 @@ class ServiceProxy:
         on_death: OnDeath | None = None,
         callers: Callers | None = None,
         metrics: ProxyMetrics | None = None,
+        *,
+        open_files: int = 0,
     ) -> None:
+        """`open_files` takes the place of the process's limit."""
+        self._open_files = open_files
+        self._shares_sockets = not node.own_machine and addresses.can_steer()
+        self._left_out: dict[str, str] = {}
         self._metrics = metrics
         self._services: Informer = informers.informer(kinds.SERVICE)
         self._slices: Informer = informers.informer(kinds.ENDPOINT_SLICE)
@@ -119,6 +106,8 @@ class ServiceProxy:
             self._changed.clear()
             with self._metrics.syncing() if self._metrics else contextlib.nullcontext():
                 complete = await self._apply()
+            if not self._tables.is_complete:
+                self._changed.set()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(None if complete else RETRY_SECONDS):
                     await self._changed.wait()
@@ -129,24 +118,58 @@ class ServiceProxy:
         slices = routing_table.by_service(self._read_slices.current())
         located = routing_table.needs_nodes(services, slices, self._node)
         nodes = await self._node_networks() if located else {}
-        table = without_unsafe(self._tables.build(services, slices, nodes), self._node)
+        table = self._tables.step(services, slices, nodes)
+        table = without_unsafe(table, self._node, self._tables.addresses())
         plain = table
         kept_open: Collection[Frontend] = ()
         if (interceptor := self._callers.interceptor) is not None:
             kept_open = await interceptor.prepare(table, self._changed.set)
             plain = {at: each for at, each in table.items() if not interceptor.takes(each.service)}
         self._callers.offload(plain)
-        listening = await self._listeners.apply(table, kept_open)
+        table = await self._affordable(table, kept_open)
+        listening = await self._listeners.apply(table, kept_open, self._changed.is_set)
         checks = routing_table.health_checks(services, slices, self._node.name)
         return await self._health_checks.apply(checks) and listening
 
+    async def _affordable(self, table: Table, kept_open: Collection[Frontend]) -> Table:
+        """Return the table without the frontends for which there are too few open files."""
+        budget = PortBudget(self._open_files or resource.getrlimit(resource.RLIMIT_NOFILE)[0])
+        wanted = with_sockets(table, kept_open)
+        if self._shares_sockets and not budget.is_ample(len(wanted)):
+            budget = PortBudget(budget.open_files, await self._sharing(), self._node.address)
+        beyond = budget.beyond(wanted)
+        if self._tables.is_complete:
+            said, self._left_out = self._left_out, self._tables.left_out()
+            self._left_out |= {key: budget.explain(each) for key, each in beyond.items()}
+            for key, text in self._left_out.items() - said.items():
+                self._report(key, "PortsNotServed", text)
+        left_out = {frontend for each in beyond.values() for frontend in each}
+        return {at: each for at, each in table.items() if at not in left_out} if beyond else table
+
+    async def _sharing(self) -> int:
+        """Return the number of this machine's nodes, whose addresses differ in the last byte."""
+        is_new, nodes = self._nodes is None, self._watched_nodes()
+        with contextlib.suppress(TimeoutError):  # Services must also work without the API.
+            async with asyncio.timeout(NODES_SECONDS if is_new else 0):
+                await nodes.wait_synced()
+        near = ip_network((self._node.address, 24), strict=False)
+        found = sum(
+            any(each.network_address in near and each.num_addresses == 1 for each in place.networks)
+            for _, place in nodes.read(routing_table.read_node)
+        )
+        return found or USUAL_NODES
+
     async def _node_networks(self) -> NodeNetworks:
-        """Return each node's location. Nodes are watched only once a Service needs them."""
+        """Return each node's location."""
+        await self._watched_nodes().wait_synced()
+        return dict(self._watched_nodes().read(routing_table.read_node))
+
+    def _watched_nodes(self) -> Informer:
+        """Nodes are watched only once they are needed."""
         if self._nodes is None:
             self._nodes = self._informers.informer(kinds.NODE, label_selector="!podling.io/hollow")
             self._nodes.subscribe(lambda _: self._changed.set())
-            await self._nodes.wait_synced()
-        return dict(self._nodes.read(routing_table.read_node))
+        return self._nodes
 
     def _report(self, key: str, reason: str, text: str) -> None:
         # Inside the cluster, such a Service works as usual.

@@ -1,10 +1,12 @@
 """The proxy's tables cost in proportion to a Service's ports, and to what has changed."""
 
+from functools import partial
 from ipaddress import ip_network
 
 import pytest
 
 from podling.firewall.address_sets import AddressSet
+from podling.proxy.dns import records
 from podling.proxy.policy import frontends
 from podling.proxy.policy.topology import Topology
 from podling.proxy.services import routing_table
@@ -91,3 +93,61 @@ def test_reused_routes_settle_conflicts_as_new_ones_do(order):
     services, builder = list(map(routing_table.read_service, made[::order])), TableBuilder(NODE)
     for present in (services, services[1:], services):
         assert builder.build(present, {}, {}) == routing_table.build(present, {}, NODE, {})
+
+
+def wide(ports, pods, name="web"):
+    """Returns a Service and its slice."""
+    listed = [{"name": f"p{number}", "port": 1000 + number} for number in range(ports)]
+    behind = [endpoint(f"127.23.{65 + number // 250}.{2 + number % 250}") for number in range(pods)]
+    return service(name, ports=listed), endpoint_slice(behind, name) | {"ports": listed}
+
+
+@pytest.mark.parametrize("read", [routing_table.read_slice, records.read_slice])
+def test_reading_a_slice_costs_its_ports_plus_its_pods(read):
+    assert growth(lambda count: partial(read, wide(count, count)[1]), 20) < 11
+
+
+@pytest.mark.parametrize("own_machine", [False, True])
+def test_a_change_to_one_service_does_not_cost_the_ports_times_the_pods_of_another(own_machine):
+    node = NODE._replace(own_machine=own_machine)
+
+    def prepare(count):
+        made, found = wide(count, count)
+        services = list(map(routing_table.read_service, (made, service("db", DB.address))))
+        builder, slices = TableBuilder(node), grouped(found)
+        builder.build(services, slices, {})
+        slices = slices | grouped(endpoint_slice([endpoint("127.23.65.2")], "db"))
+        return lambda: without_unsafe(builder.step(services, slices, {}), node, builder.addresses())
+
+    assert growth(prepare, 20) < 11
+
+
+def test_a_large_service_is_built_in_steps_that_small_ones_do_not_wait_for():
+    made, found = wide(200, 200)
+    services = list(map(routing_table.read_service, (made, service("db", DB.address))))
+    builder, last = TableBuilder(NODE), Frontend(WEB.address, 1199)
+    first = builder.step(services, grouped(found), {})
+    assert DB in first and last not in first and not builder.is_complete
+    # Although its pods change again, the ports that have waited get their turn.
+    assert len(builder.step(services, grouped(wide(200, 199)[1]), {})[last].ready) == 199
+    whole = builder.build(services, grouped(found), {})
+    assert whole == routing_table.build(services, grouped(found), NODE, {})
+    assert builder.step(services, grouped(wide(200, 198)[1]), {}).keys() == whole.keys()
+
+
+def test_the_ports_beyond_the_limit_of_one_service_are_left_out():
+    made, found = wide(1001, 1000)
+    builder = TableBuilder(NODE)
+    builder.step([routing_table.read_service(made)], grouped(found), {})
+    assert "first 1000 of the Service's 1001 ports" in builder.left_out()["default/web"]
+
+
+def test_the_addresses_of_the_endpoints_do_not_hide_an_unsafe_one():
+    node, builder = NODE._replace(own_machine=True), TableBuilder(NODE)
+    services = list(map(routing_table.read_service, (service(), service("db", DB.address))))
+    slices = grouped(
+        endpoint_slice([endpoint(DB.address)], port=80),
+        endpoint_slice([endpoint("127.0.0.1")], "db"),
+    )
+    safe = without_unsafe(builder.build(services, slices, {}), node, builder.addresses())
+    assert not safe[WEB].ready and not safe[DB].ready

@@ -63,10 +63,12 @@ class Mesh:
 class Proxy:
     """A `ServiceProxy` with these surroundings, which runs inside `async with`."""
 
-    def __init__(self, cluster, node):
+    def __init__(self, cluster, node, **options):
         self.sockets, self.mesh, self.events, self.offloaded = AnyPortSockets(), Mesh(), [], []
         callers = Callers(interceptor=self.mesh, offload=self.offloaded.append)
-        self._proxy = ServiceProxy(node, cluster.informers, self.sockets, self, callers=callers)
+        self._proxy = ServiceProxy(
+            node, cluster.informers, self.sockets, self, callers=callers, **options
+        )
 
     def event(self, obj, type_, reason, message):
         self.events.append((meta.key(obj), type_, reason, message))

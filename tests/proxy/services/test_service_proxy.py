@@ -8,6 +8,7 @@ from random import Random
 import aiohttp
 import pytest
 
+from podling.aiokit import addresses
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
@@ -161,3 +162,44 @@ async def test_a_health_check_follows_the_endpoints_of_the_node():
                 }
             cluster.put(kinds.ENDPOINT_SLICE, endpoint_slice([]))
     socket.create_server((NODE.address, port)).close()
+
+
+def put_ports(cluster, name, address, count):
+    ports = [{"name": f"p{number}", "port": 2000 + number} for number in range(count)]
+    cluster.put(kinds.SERVICE, service(name, address, ports=ports))
+    cluster.put(kinds.ENDPOINT_SLICE, endpoint_slice([endpoint(ADDRESS)], name) | {"ports": ports})
+
+
+async def test_a_large_service_gives_way_to_small_ones_when_open_files_are_few():
+    cluster = Cluster()
+    put_ports(cluster, "media", "127.23.0.20", 100)
+    async with Proxy(cluster, NODE._replace(own_machine=True), open_files=80) as proxy:
+        await until(lambda: len(proxy.sockets.held) == 60)
+        ((key, _, reason, text),) = proxy.events
+        assert (key, reason) == ("default/media", "PortsNotServed")
+        assert "40 of the Service's ports, from 127.23.0.20:2060/TCP" in text
+        put_ports(cluster, "web", "127.23.0.21", 2)
+        await until(lambda: Frontend("127.23.0.21", 2001) in proxy.sockets.held)
+        await until(lambda: len(proxy.sockets.held) == 60)
+
+
+async def test_each_node_of_a_machine_takes_a_share_of_its_open_files():
+    cluster = Cluster()
+    put_ports(cluster, "media", "127.23.0.20", 100)
+    for address in ("127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4", "10.9.9.9"):
+        status = {"addresses": [{"type": "InternalIP", "address": address}]}
+        cluster.put(kinds.NODE, {"metadata": {"name": address}, "status": status})
+    async with Proxy(cluster, NODE, open_files=80) as proxy:
+        served = 70 // 5 if addresses.can_steer() else 60
+        await until(lambda: len(proxy.sockets.held) == served)
+    assert f"{100 - served} of the Service's ports" in proxy.events[0][3]
+
+
+@in_virtual_time
+async def test_a_service_whose_ports_all_fail_gets_only_some_events():
+    cluster = Cluster()
+    put_ports(cluster, "media", "127.23.0.20", 100)
+    async with Proxy(cluster, NODE._replace(own_machine=True)) as proxy:
+        proxy.sockets.errors = dict.fromkeys(range(2000, 2100), errno.EADDRINUSE)
+        await asyncio.sleep(5)
+    assert len(proxy.events) == 20
