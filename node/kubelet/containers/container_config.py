@@ -86,7 +86,8 @@ def container(
 
 
 def _expand_arguments(words: Sequence[str] | None, environment: Mapping[str, str]) -> list[bytes]:
-    return [_bytes(expansion.expand(word, environment)) for word in words or ()]
+    allowance = expansion.Allowance()
+    return [_bytes(allowance.take(expansion.expand(word, environment))) for word in words or ()]
 
 
 def _bytes(text: str) -> bytes:

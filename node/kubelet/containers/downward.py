@@ -7,6 +7,7 @@ ResourceFieldSelector.
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 
 from podling.kube.objects import meta, quantity
 from podling.kube.objects.meta import Object
@@ -35,6 +36,10 @@ def field_value(pod: Object, path: str, facts: PodFacts) -> str:
         "kubernetes.io/config.seen": pod["metadata"].get("creationTimestamp", ""),
         "kubernetes.io/config.source": "api",
     }
+    if path == "metadata.labels":
+        return _lines(meta.labels(pod))
+    if path == "metadata.annotations":
+        return _lines({**origin, **meta.annotations(pod)})
     values: dict[str, str] = {
         "metadata.name": meta.name(pod),
         "metadata.namespace": meta.namespace(pod),
@@ -45,8 +50,6 @@ def field_value(pod: Object, path: str, facts: PodFacts) -> str:
         "status.podIPs": ",".join(facts.pod_ips),
         "status.hostIP": next(iter(facts.host_ips), ""),
         "status.hostIPs": ",".join(facts.host_ips),
-        "metadata.labels": _lines(meta.labels(pod)),
-        "metadata.annotations": _lines({**origin, **meta.annotations(pod)}),
     }
     if path not in values:
         raise ValueError(f"unsupported fieldPath: {path}")
@@ -80,11 +83,15 @@ def resource_value(pod: Object, reference: Object, container_name: str, facts: P
 
 def _lines(values: Mapping[str, str]) -> str:
     """Format labels or annotations as sorted `key="value"` lines, quoted as Go does."""
-    return "\n".join(
-        f'{key}="{"".join(map(_escaped, value))}"' for key, value in sorted(values.items())
-    )
+    return _formatted(tuple(values.items()))
 
 
+@lru_cache(2)  # Any number of a pod's files may show the same 256 KiB.
+def _formatted(items: tuple[tuple[str, str], ...]) -> str:
+    return "\n".join(f'{key}="{"".join(map(_escaped, value))}"' for key, value in sorted(items))
+
+
+@lru_cache(256)
 def _escaped(character: str) -> str:
     if "\x80" <= character <= "\xff" and not character.isprintable():
         return f"\\u{ord(character):04x}"

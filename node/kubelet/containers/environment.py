@@ -12,8 +12,10 @@ gets the original bytes.
 """
 
 import re
+from collections import ChainMap
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import lru_cache, partial
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
@@ -48,19 +50,26 @@ class EnvironmentInputs:
 def build(pod: Object, spec: Object, inputs: EnvironmentInputs) -> dict[str, str]:
     """The variables of container `spec`; MissingReferenceError names what is missing."""
     values: dict[str, str] = {}
+    known, allowance = ChainMap(values, dict(inputs.services)), expansion.Allowance()
+    files = lru_cache(8)(partial(_assignments, inputs))
     for source in spec.get("envFrom") or []:
-        values.update(_all_of(source, inputs))
+        values.update(_all_of(source, inputs, allowance))
     for entry in spec.get("env") or []:
-        value = _value(pod, spec, entry, {**inputs.services, **values}, inputs)
+        if selector := (entry.get("valueFrom") or {}).get("fileKeyRef"):
+            value = _file_key(selector, files(selector["volumeName"], selector["path"]))
+        else:
+            value = _value(pod, spec, entry, known, inputs)
         if value is not None:
-            values[entry["name"]] = value
+            values[entry["name"]] = allowance.take(value)
     gaps = dict(inputs.services)
     if inputs.facts.pod_ips:
         gaps["POD_IP"] = inputs.facts.pod_ips[0]
     return values | {name: value for name, value in gaps.items() if name not in values}
 
 
-def _all_of(source: Object, inputs: EnvironmentInputs) -> dict[str, str]:
+def _all_of(
+    source: Object, inputs: EnvironmentInputs, allowance: expansion.Allowance
+) -> dict[str, str]:
     prefix = source.get("prefix", "")
     found: dict[str, str] = {}
     for field_name, kind in (("configMapRef", CONFIG_MAP), ("secretRef", SECRET)):
@@ -69,7 +78,8 @@ def _all_of(source: Object, inputs: EnvironmentInputs) -> dict[str, str]:
             reference = Reference(kind, named.get("name", ""), bool(named.get("optional")))
             for key, value in sorted((inputs.sources.data(reference) or {}).items()):
                 if _is_usable(kind, reference.name, key, inputs):
-                    found[prefix + key] = value.decode(errors="surrogateescape")
+                    text = allowance.take(value.decode(errors="surrogateescape"))
+                    found[allowance.take(prefix + key)] = text
     return found
 
 
@@ -93,8 +103,6 @@ def _value(
             return downward.resource_value(pod, reference, spec["name"], inputs.facts)
     except ValueError as error:
         raise MissingReferenceError(f"variable {entry['name']}: {error}") from None
-    if "fileKeyRef" in origin:
-        return _file_key(origin["fileKeyRef"], inputs)
     if "configMapKeyRef" in origin:
         return _key(pod, CONFIG_MAP, origin["configMapKeyRef"], inputs)
     if "secretKeyRef" in origin:
@@ -115,12 +123,17 @@ def _key(pod: Object, kind: str, selector: Object, inputs: EnvironmentInputs) ->
     raise MissingReferenceError(f"couldn't find key {key} in {kind} {meta.namespace(pod)}/{name}")
 
 
-def _file_key(selector: Object, inputs: EnvironmentInputs) -> str | None:
-    """Return the value of a `fileKeyRef`, from a file of `NAME='value'` lines in a volume."""
+def _assignments(inputs: EnvironmentInputs, volume: str, path: str) -> dict[str, str]:
+    """Read a file of `NAME='value'` lines in a volume. The first line for a name counts."""
+    lines = _ASSIGNMENT.findall(inputs.read_file(volume, path))
+    return {name: quoted or plain for name, quoted, plain in reversed(lines)}
+
+
+def _file_key(selector: Object, assignments: Mapping[str, str]) -> str | None:
+    """Return the value of a `fileKeyRef`."""
     key, path = selector["key"], selector["path"]
-    for match in _ASSIGNMENT.finditer(inputs.read_file(selector["volumeName"], path)):
-        if match[1] == key:
-            return match[3] if match[2] is None else match[2]
+    if key in assignments:
+        return assignments[key]
     if selector.get("optional"):
         return None
     raise MissingReferenceError(f'environment variable key "{key}" not found in file "{path}"')

@@ -93,17 +93,23 @@ class Sources:
     """The PersistentVolumes of the pod's claims, by the name of the pod's volume."""
     published: Mapping[str, PublishedVolume] = field(default_factory=dict)
     """The pod's volumes that CSI drivers serve, by name."""
+    _decoded: dict[tuple[str, str], tuple[Object, dict[str, bytes]]] = field(
+        default_factory=dict, init=False, repr=False, compare=False
+    )
 
     def data(self, reference: Reference) -> dict[str, bytes] | None:
         """Return the decoded entries of a ConfigMap or Secret, or None if it is optional and
-        absent.
+        absent. Callers share the result, and must not change it.
         """
         found = self.objects.get((reference.kind, reference.name))
         if found is None:
             if reference.optional:
                 return None
             raise MissingReferenceError(f'{reference.kind.lower()} "{reference.name}" not found')
-        return _entries(reference, found)
+        key = reference.kind, reference.name
+        if key not in self._decoded or self._decoded[key][0] is not found:
+            self._decoded[key] = found, _entries(reference, found)
+        return self._decoded[key][1]
 
 
 def of_environment(spec: Object) -> Iterator[Reference]:
