@@ -6,6 +6,7 @@ the runtime's events          -> notify the worker of that UID
 a sandbox without a pod       -> a worker removes it (deleted while the kubelet was down)
 """
 
+import asyncio
 import logging
 from collections.abc import Callable
 
@@ -168,10 +169,21 @@ class PodWorkers:
                 self._end_orphan(uid)
         for uid in self._settings.tools.csi.uids() - self._workers.keys():
             self._settings.tools.csi.release(uid)
-        for uid in self._settings.tools.volumes.uids():
-            if uid not in self._workers:
-                self._settings.tools.volumes.tear_down(uid)
+        volumes = self._settings.tools.volumes
+        for uid in volumes.uids():
+            if uid in self._workers:
+                continue
+            # The UID of a static pod has no dashes, and may come back while a thread is at work.
+            if "-" in uid and volumes.exist(uid):
+                self._tasks.spawn(self._tear_down(uid), name="orphaned-volumes")
+            else:
+                volumes.tear_down(uid)
         self._settings.tools.logs.keep(self._workers)
+
+    async def _tear_down(self, uid: str) -> None:
+        """Use a thread, because an emptyDir may hold any number of files."""
+        tear_down = self._settings.tools.volumes.tear_down
+        await asyncio.get_running_loop().run_in_executor(None, tear_down, uid)
 
     def _volumes_released(self, uid: str) -> None:
         if worker := self._workers.get(uid):

@@ -7,6 +7,7 @@ import posixpath
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers import downward, references, security_context
 from podling.node.kubelet.containers.downward import PodFacts
@@ -21,6 +22,10 @@ from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.volumes import trust_bundles
 
 DEFAULT_MODE = 0o644
+FILES_FEW = 200
+"""As many files as take a few hundredths of a second to write."""
+_FILE_BYTES = 16 << 10
+"""So many bytes cost about as much as one more file."""
 MISSING_KEY = {
     CONFIG_MAP: "configmap references non-existent config key",
     SECRET: "references non-existent secret key",
@@ -58,20 +63,48 @@ def files(pod: Object, volume: Object, sources: Sources, facts: PodFacts) -> lis
     if "projected" in volume:
         projected = volume["projected"]
         mode = projected.get("defaultMode", DEFAULT_MODE)
-        parts = [
+        parts: Iterator[VolumeFile] = (
             file
             for source in projected.get("sources") or []
             for file in _of_source(pod, source, mode, sources, facts)
-        ]
+        )
     else:
         holder = next(
             volume[kind] for kind in ("configMap", "secret", "downwardAPI") if kind in volume
         )
         mode = holder.get("defaultMode", DEFAULT_MODE)
-        parts = list(_of_source(pod, volume, mode, sources, facts))
-    # Where two sources give the same path the later one wins, as in upstream.
-    checked = (_checked(volume, file) for file in parts)
-    return list({file.path: file for file in checked}.values())
+        parts = _of_source(pod, volume, mode, sources, facts)
+    found: dict[str, VolumeFile] = {}
+    contents: dict[bytes, bytes] = {}  # Files with the same content share its memory.
+    for file in parts:
+        # Where two sources give the same path the later one wins, as in upstream.
+        path = _checked(volume, file).path
+        found[path] = replace(
+            file, path=path, content=contents.setdefault(file.content, file.content)
+        )
+    return list(found.values())
+
+
+def is_much(pod: Object, sources: Sources) -> bool:
+    """Whether setting up the pod's volumes may write too many files or bytes for an event loop."""
+    sizes = {
+        key: sum(
+            1 + len(value) // _FILE_BYTES
+            for field in ("data", "binaryData")
+            for value in (found.get(field) or {}).values()
+        )
+        for key, found in sources.objects.items()
+    }
+    notes = sum(map(len, meta.annotations(pod).values())) // _FILE_BYTES
+    total = 0
+    for volume in pod["spec"].get("volumes") or ():
+        for source in (volume, *((volume.get("projected") or {}).get("sources") or ())):
+            size = sum(sizes.get((one.kind, one.name), 0) for one in references.of_volume(source))
+            total += 1 + size
+            for holder in filter(None, map(source.get, ("configMap", "secret", "downwardAPI"))):
+                for item in holder.get("items") or ():
+                    total += 1 + item["path"].count("/") + max(size, notes)
+    return total > FILES_FEW
 
 
 def _of_source(

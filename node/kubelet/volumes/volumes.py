@@ -12,7 +12,7 @@ ROOT/secrets/UID/NAME           the files of a volume that is kept in memory
 
 import contextlib
 import os
-from collections.abc import AsyncIterator, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from functools import partial
 from pathlib import Path
 
@@ -40,6 +40,7 @@ from podling.node.kubelet.volumes.pod_threads import PodThreads, may_hang
 from podling.node.kubelet.volumes.volume_types import NodeDirectories, SetUp
 
 LASTING = frozenset({"persistentVolumeClaim", "ephemeral", "hostPath", "nfs"})
+MOUNTS_FEW = 50
 READ_LIMIT = 1 << 20
 """The most characters that are read from a file in a volume."""
 PROPAGATIONS = {
@@ -62,11 +63,15 @@ class Volumes:
         self._threads = PodThreads()
         self._done: dict[str, set[str]] = {}
         """The names of the volumes that `set_up` has completed, by their pod's UID."""
+        self._large: set[str] = set()
+        """The pods whose volumes have had many files, which an update may have to remove."""
         self.metrics = VolumeMetrics(self._done)
 
     async def prepare(self, pod: Object, sources: Sources, facts: PodFacts) -> list[str]:
         """Call `set_up`, in a thread of the pod if it may take long. Raises VolumeError."""
-        if may_hang(pod):
+        if volume_files.is_much(pod, sources):
+            self._large.add(meta.uid(pod))
+        if may_hang(pod) or meta.uid(pod) in self._large:
             return await self._threads.run(meta.uid(pod), partial(self.set_up, pod, sources, facts))
         return self.set_up(pod, sources, facts)
 
@@ -77,8 +82,9 @@ class Volumes:
         """Like `mounts`, which is entered in a thread of the pod if it may take long."""
         stack = contextlib.ExitStack()
         enter = partial(stack.enter_context, self.mounts(pod, spec, environment, pin=pin))
+        is_slow = may_hang(pod) or len(spec.get("volumeMounts") or ()) > MOUNTS_FEW
         try:
-            found = await self._threads.run(meta.uid(pod), enter) if may_hang(pod) else enter()
+            found = await self._threads.run(meta.uid(pod), enter) if is_slow else enter()
         except BaseException:
             if not self._threads.defer(meta.uid(pod), stack.close):
                 stack.close()
@@ -132,12 +138,12 @@ class Volumes:
         places = self._root / meta.uid(pod) / "volume-subpaths" / spec["name"]
         with contextlib.ExitStack() as stack:
             found, logs = [], []
-            of_all_pods = []
+            of_all_pods, volume_of = [], _volumes(pod)
             for index, entry in enumerate(spec.get("volumeMounts") or []):
-                volume = _volume(pod, entry["name"])
+                volume = volume_of(entry["name"])
                 if (volume.get("emptyDir") or {}).get("medium") == "Memory":
                     node_mounts.renew_memory(self.directory(meta.uid(pod), entry["name"]))
-                mount = self._mount(pod, entry)
+                mount = self._mount(pod, entry, volume)
                 below = _sub_path(entry, environment)
                 if volume_files.has_files(volume):  # Lasting volumes keep the names that they have.
                     below = os_text.of(below)
@@ -161,9 +167,11 @@ class Volumes:
                             f'container "{spec["name"]}": {os_errors.describe(error)}'
                         ) from None
                 found.append(mount)
+            inside = _nested(found)
             for entry, mount in zip(spec.get("volumeMounts") or [], found, strict=True):
-                if volume_files.has_files(_volume(pod, entry["name"])):
-                    _make_mount_points(mount, found, self._directories.nests_files)
+                if volume_files.has_files(volume_of(entry["name"])):
+                    inner = inside.get(_parts(mount), [])
+                    _make_mount_points(mount, inner, self._directories.nests_files)
             taken = {Path(mount.container_path) for mount in found}
             added = logs + self._claims(pod, of_all_pods)
             yield found + [mount for mount in added if Path(mount.container_path) not in taken]
@@ -171,9 +179,10 @@ class Volumes:
     def lasting(self, pod: Object, spec: Object) -> dict[str, str]:
         """Return the container's volumes in the form that `lasting_volumes` describes."""
         found, claims = {}, dict(claims_of(pod))
+        volume_of = _volumes(pod)
         for entry in spec.get("volumeMounts") or []:
-            volume = _volume(pod, entry["name"])
-            if LASTING.isdisjoint(volume) or (mount := self._mount(pod, entry)).readonly:
+            volume = volume_of(entry["name"])
+            if LASTING.isdisjoint(volume) or (mount := self._mount(pod, entry, volume)).readonly:
                 continue
             name, path = mount.host_path, Path(mount.host_path)
             if export := volume.get("nfs"):
@@ -187,12 +196,12 @@ class Volumes:
 
     def devices(self, pod: Object, spec: Object) -> list[cri.Device]:
         """The container's raw block volumes. Raises MissingReferenceError."""
-        found = []
+        found, volume_of = [], _volumes(pod)
         for entry in spec.get("volumeDevices") or []:
             path = self.directory(meta.uid(pod), entry["name"]).resolve()
             if not path.is_block_device():
                 raise MissingReferenceError(f'volume "{entry["name"]}" is not a block device')
-            access = "r" if self._is_read_only(pod, _volume(pod, entry["name"])) else "mrw"
+            access = "r" if self._is_read_only(pod, volume_of(entry["name"])) else "mrw"
             found.append(
                 cri.Device(
                     container_path=entry["devicePath"], host_path=str(path), permissions=access
@@ -233,6 +242,7 @@ class Volumes:
         # A setup that was given up on may still create something.
         self._threads.defer(uid, partial(self.tear_down, uid, only_volumes=only_volumes))
         self._done.pop(uid, None)
+        self._large.discard(uid)
         self.metrics.forget(uid)
         directory = self._root / uid
         doomed = directory / "volumes" if only_volumes else directory
@@ -298,9 +308,8 @@ class Volumes:
         marker = volume_types.read_only_marker(self.directory(meta.uid(pod), volume["name"]))
         return _is_read_only(volume) or marker.exists()
 
-    def _mount(self, pod: Object, entry: Object) -> cri.Mount:
+    def _mount(self, pod: Object, entry: Object, volume: Object) -> cri.Mount:
         """Return the CRI mount for a volumeMount, ignoring its subPath."""
-        volume = _volume(pod, entry["name"])
         mount = cri.Mount(
             container_path=os.path.join("/", entry["mountPath"]),
             readonly=bool(entry.get("readOnly")) or self._is_read_only(pod, volume),
@@ -316,12 +325,34 @@ class Volumes:
         return mount
 
 
-def _volume(pod: Object, name: str) -> Object:
-    volumes: list[Object] = pod["spec"].get("volumes") or []
-    for volume in volumes:
-        if volume["name"] == name:
-            return volume
-    raise MissingReferenceError(f'cannot find volume "{name}" to mount into container')
+def _volumes(pod: Object) -> Callable[[str], Object]:
+    """Return a function that finds a volume by its name, or raises MissingReferenceError."""
+    by_name: dict[str, Object] = {
+        each["name"]: each for each in reversed(pod["spec"].get("volumes") or [])
+    }
+
+    def find(name: str) -> Object:
+        if name not in by_name:
+            raise MissingReferenceError(f'cannot find volume "{name}" to mount into container')
+        return by_name[name]
+
+    return find
+
+
+def _parts(mount: cri.Mount) -> tuple[str, ...]:
+    return tuple(filter(None, os.path.normpath(mount.container_path).split("/")))
+
+
+def _nested(mounts: list[cri.Mount]) -> dict[tuple[str, ...], list[cri.Mount]]:
+    """Return the mounts below each mount, by the `_parts` of its path."""
+    found: dict[tuple[str, ...], list[cri.Mount]] = {_parts(mount): [] for mount in mounts}
+    depths = set(map(len, found))
+    for mount in mounts:
+        parts = _parts(mount)
+        for depth in depths:
+            if depth < len(parts) and parts[:depth] in found:
+                found[parts[:depth]].append(mount)
+    return found
 
 
 def _protect_logs(mount: cri.Mount, sub_path: str, logs: Path) -> list[cri.Mount]:

@@ -1,3 +1,4 @@
+import asyncio
 import os
 import shutil
 from pathlib import Path
@@ -25,6 +26,7 @@ from podling.node.kubelet.volumes.volume_types import NodeDirectories
 from podling.node.kubelet.volumes.volumes import Volumes
 from tests import abilities
 from tests.aiokit.deep_tree import make_deep_tree
+from tests.growth import growth
 from tests.node.kubelet.builders import UID, pod
 from tests.node.kubelet.volumes.builders import FACTS, SOURCES, volumes, with_volume
 
@@ -453,3 +455,32 @@ def test_a_secret_is_kept_in_memory(tmp_path: Path) -> None:
         assert not list(tmp_path.rglob("password"))
     finally:
         node_mounts.release_node(tmp_path)
+
+
+def test_mounts_cost_in_proportion_to_their_number(tmp_path: Path) -> None:
+    def prepare(count: int) -> Any:
+        names = [f"v{number}" for number in range(count)]
+        of = pod(volumes=[{"name": name, "configMap": {"name": "settings"}} for name in names])
+        spec = {"name": "c", "volumeMounts": [{"name": each, "mountPath": each} for each in names]}
+        made = volumes(tmp_path / str(count))
+        made.set_up(of, SOURCES, FACTS)
+
+        def mount() -> None:
+            with made.mounts(of, spec, {}):
+                made.lasting(of, spec)
+
+        return mount
+
+    assert growth(prepare, 5) < 11
+
+
+@pytest.mark.parametrize("keys", [10, 300])
+async def test_only_few_files_are_written_without_letting_others_run(
+    tmp_path: Path, keys: int
+) -> None:
+    sources = Sources({("ConfigMap", "big"): {"data": {f"k{each}": "" for each in range(keys)}}})
+    made, others = volumes(tmp_path), []
+    asyncio.get_running_loop().call_soon(others.append, "ran")
+    await made.prepare(with_volume(configMap={"name": "big"}), sources, FACTS)
+    assert bool(others) == (keys == 300)
+    assert len(os.listdir(made.directory(UID, "v") / "..data")) == keys
