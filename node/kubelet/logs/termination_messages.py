@@ -47,8 +47,10 @@ class TerminationMessages:
 
     def add_to(self, pod: Object, runtime: PodRuntime) -> PodRuntime:
         """Return `runtime` with termination messages added to the containers that have ended."""
+        specs = pod_spec.by_name(pod)
+        share = POD_LIMIT // max(1, len(list(pod_spec.all_containers(pod))))
         containers = tuple(
-            replace(each, message=self._read(pod, each))
+            replace(each, message=self._read(pod, specs.get(each.name, {}), each, share))
             if each.ended and not each.message
             else each
             for each in runtime.containers
@@ -65,7 +67,7 @@ class TerminationMessages:
                 elif not path.stat().st_size:
                     path.unlink()
 
-    def _read(self, pod: Object, container: Container) -> str:
+    def _read(self, pod: Object, spec: Object, container: Container, share: int) -> str:
         path = self._path(meta.uid(pod), container.name, container.attempt)
         try:
             with path.open("rb") as file:
@@ -73,10 +75,9 @@ class TerminationMessages:
                 message = file.read(FILE_LIMIT)
         except OSError:
             message = b""
-        policy = (pod_spec.container(pod, container.name) or {}).get("terminationMessagePolicy")
+        policy = spec.get("terminationMessagePolicy")
         if not message and container.exit_code and policy == "FallbackToLogsOnError":
             message = end_of_log(Path(container.log_path))
-        share = POD_LIMIT // max(1, len(list(pod_spec.all_containers(pod))))
         return message[:share].decode(errors="replace")
 
     def _path(self, uid: str, name: str, attempt: int) -> Path:

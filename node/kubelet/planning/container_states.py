@@ -84,7 +84,7 @@ class _Maker:
         The API would treat its terminated state as final, and reject every later state.
         """
         view = self._view
-        spec = pod_spec.container(view.pod, ended.name)
+        spec = view.specs.get(ended.name)
         if spec is None or view.stop_reason is not None or self._plan.finished:
             return False
         code = ended.exit_code

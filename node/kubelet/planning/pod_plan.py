@@ -172,12 +172,16 @@ def _kill_in_order(view: PodView, result: PodPlan) -> None:
     sidecars = [s["name"] for s in pod_spec.init_containers(view.pod) if pod_spec.is_sidecar(s)]
     # The last sidecar has turn 1. A Counter gives all containers that are not sidecars turn 0.
     turns = Counter({name: turn for turn, name in enumerate(reversed(sidecars), 1)})
+    grace = view.grace_period
+    after: dict[int, tuple[str, ...]] = {}
     for container in sorted(running, key=lambda each: turns[each.name]):
         if container.id not in view.killing:
-            name = container.name
-            message = f"Stopping container {container.name}"
-            after = tuple(each.id for each in running if turns[each.name] < turns[name])
-            result.kill.append(Kill(container.id, name, view.grace_period, message, after))
+            name, turn = container.name, turns[container.name]
+            if turn not in after:
+                after[turn] = tuple(each.id for each in running if turns[each.name] < turn)
+            result.kill.append(
+                Kill(container.id, name, grace, f"Stopping container {name}", after[turn])
+            )
 
 
 def _stop(view: PodView, result: PodPlan) -> None:
@@ -194,7 +198,7 @@ def _kill(container: Container, grace: int, message: str, *, restart: bool = Fal
 
 
 def _restarts_on_failure(view: PodView, name: str) -> bool:
-    spec = pod_spec.container(view.pod, name) or {}
+    spec = view.specs.get(name, {})
     return (spec.get("restartPolicy") or pod_spec.policy(view.pod)) != restart_policy.NEVER
 
 

@@ -46,6 +46,12 @@ def container(pod: Object, name: str) -> Object | None:
     return next((spec for spec in specs if spec["name"] == name), None)
 
 
+def by_name(pod: Object) -> dict[str, Object]:
+    """Return all of a pod's containers, for whoever looks up more than a few."""
+    specs = (*all_containers(pod), *ephemeral_containers(pod))
+    return {spec["name"]: spec for spec in reversed(specs)}
+
+
 def field_path(pod: Object, name: str) -> str:
     """Return an Event's field path for a container, such as `spec.initContainers{setup}`, or ""."""
     for field in STATUSES:

@@ -136,6 +136,20 @@ class PodView:
         return int(min(*limits, self.halt.grace if self.halt else math.inf))
 
     @cached_property
+    def specs(self) -> dict[str, Object]:
+        """The pod's containers of all kinds, by name."""
+        return pod_spec.by_name(self.pod)
+
+    @cached_property
+    def _restartable(self) -> set[str]:
+        return {spec["name"] for spec in pod_spec.all_containers(self.pod)}
+
+    @cached_property
+    def _recorded(self) -> dict[str, Object]:
+        entries = reversed(list(pod_spec.container_statuses(self.pod)))
+        return {entry["name"]: entry for entry in entries if entry.get("containerID")}
+
+    @cached_property
     def restart_trigger(self) -> Container | None:
         """The container whose exit last matched a rule RestartAllContainers, if any did."""
         if self.stop_reason is not None:
@@ -161,7 +175,7 @@ class PodView:
         ends = [
             self.timeline.finished(each)
             for each in filter(None, map(self.runtime.by_id, self.to_restart))
-            if container_hash.changed(pod_spec.container(self.pod, each.name), each.spec_hash)
+            if container_hash.changed(self.specs.get(each.name), each.spec_hash)
         ]
         return max(ends, default=-math.inf)
 
@@ -190,7 +204,7 @@ class PodView:
                 return False
         elif self._created_after(container, trigger):
             return False
-        return any(spec["name"] == container.name for spec in pod_spec.all_containers(self.pod))
+        return container.name in self._restartable
 
     def current(self, name: str) -> Container | None:
         """The newest container of this name, unless it is superseded."""
@@ -205,11 +219,9 @@ class PodView:
 
         A runtime that holds no such container has lost it: the machine was switched off.
         """
-        for entry in pod_spec.container_statuses(self.pod):
-            if entry["name"] == name and entry.get("containerID"):
-                only_created = "waiting" in entry.get("state", ()) and not entry.get("lastState")
-                return None if only_created else entry
-        return None
+        entry = self._recorded.get(name, {})
+        only_created = "waiting" in entry.get("state", ()) and not entry.get("lastState")
+        return entry if entry and not only_created else None
 
     def ran_real_image(self, name: str, image: str) -> bool:
         """Return whether a container last ran `image` itself, and not programs of the node."""
@@ -226,7 +238,7 @@ class PodView:
     def _restarts_all(self, container: Container) -> bool:
         if not container.ended:
             return False
-        spec = pod_spec.container(self.pod, container.name) or {}
+        spec = self.specs.get(container.name) or {}
         if restart_policy.rule_action(spec, container.exit_code) != restart_policy.RESTART_ALL:
             return False
         # A sidecar that is stopped because the pod has completed restarts nothing.

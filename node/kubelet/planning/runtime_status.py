@@ -6,6 +6,7 @@ Times are seconds since the Unix epoch; 0 means that it has not happened.
 import enum
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.planning.resources import LinuxResources
@@ -85,7 +86,7 @@ class Container:
         return self.state in (ContainerState.EXITED, ContainerState.UNKNOWN)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class PodRuntime:
     """Everything the runtime holds for one pod."""
 
@@ -110,7 +111,7 @@ class PodRuntime:
 
     def of(self, name: str) -> Iterator[Container]:
         """The containers called `name`, newest first."""
-        return (container for container in self.containers if container.name == name)
+        return iter(self._by_name.get(name, ()))
 
     def newest(self, name: str) -> Container | None:
         return next(self.of(name), None)
@@ -122,7 +123,18 @@ class PodRuntime:
         return next((c for index, c in enumerate(self.of(name)) if index == 1), None)
 
     def by_id(self, container_id: str) -> Container | None:
-        return next((c for c in self.containers if c.id == container_id), None)
+        return self._by_id.get(container_id)
+
+    @cached_property
+    def _by_id(self) -> dict[str, Container]:
+        return {container.id: container for container in reversed(self.containers)}
+
+    @cached_property
+    def _by_name(self) -> dict[str, list[Container]]:
+        found: dict[str, list[Container]] = {}
+        for container in self.containers:
+            found.setdefault(container.name, []).append(container)
+        return found
 
     @property
     def running(self) -> tuple[Container, ...]:
