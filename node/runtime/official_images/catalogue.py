@@ -53,12 +53,12 @@ def _add_nginx_paths(text: str) -> str:
     defaults = {f"{kind}_temp_path": f"/var/cache/nginx/{kind}" for kind in kinds}
     defaults["access_log"] = "/dev/stdout"
     added = "".join(f" {name} {path};" for name, path in defaults.items() if name not in text)
-    text, is_main = re.subn(r"(?m)(^|[;}])\s*http\s*\{", lambda block: block[0] + added, text)
+    text, is_main = re.subn(r"(?m)(^|[;}])[^\S\n]*http\s*\{", lambda block: block[0] + added, text)
     if not is_main:
         return text
     # Workers of another user could not reach the relocated files.
     own = "user root; pid /var/cache/nginx/nginx.pid; "
-    return own + re.sub(r"(?m)(^|(?<=[;}]))[ \t]*(user|pid) [^;\n]*;", "", text)
+    return own + re.sub(r"(?m)(^|(?<=[;}]))[ \t]*(user|pid) [^;}\n]*;", "", text)
 
 
 _APPLETS = {f"/bin/{name}": "@PROGRAM@" for name in ("httpd", "nc", "nslookup", "telnet", "wget")}
