@@ -3,6 +3,7 @@
 import contextlib
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
+from functools import cache
 
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
@@ -17,7 +18,7 @@ from podling.proxy.ingress.annotation_values import Problem
 from podling.proxy.ingress.reading import Ingress
 from podling.proxy.readings import Readings
 from podling.proxy.routes import entrances
-from podling.proxy.routes.backends import find_port
+from podling.proxy.routes.backends import find_port, tcp_ports
 from podling.proxy.routes.context import RoutesContext
 from podling.proxy.routes.external_names import ExternalNames, host_of, port_of
 from podling.proxy.routes.grants import Grants
@@ -170,11 +171,13 @@ class IngressController:
 
     def _check_backends(self, ingress: Ingress) -> Iterator[Problem]:
         rules = filter(None, (ingress.default, *(path.rule for path in ingress.paths)))
+        service = cache(self._needed_service)
+        ports = cache(lambda key: tcp_ports(service(key)))
         for key, port in {one.target for rule in rules for one in rule.backends if one.target}:
-            if host := host_of(self._needed_service(key)):
+            if host := host_of(service(key)):
                 yield from self._check_external_name(key, host, port)
-            elif ingress.options.rule.redirect is None:
-                yield from self._check_port(key, port)
+            elif ingress.options.rule.redirect is None and port not in ports(key):
+                yield _not_found(key, port)
 
     def _check_external_name(self, key: str, host: str, port: int | str) -> Iterator[Problem]:
         text = f"Service {key} is of type ExternalName"
@@ -192,7 +195,7 @@ class IngressController:
 
     def _check_port(self, key: str, port: int | str) -> Iterator[Problem]:
         if find_port(self._services.view(key), port) is None:
-            yield Problem("BackendNotFound", f"there is no Service {key} with TCP port {port}")
+            yield _not_found(key, port)
 
     def _needed_service(self, key: str) -> Object | None:
         self._needed_services.add(key)
@@ -250,3 +253,7 @@ class IngressController:
         elif entrances.is_entrance(labels) and not (self._config.enabled or self._statuses):
             with contextlib.suppress(NotFound):
                 await client.delete(kinds.SERVICE, names.ENTRANCE_NAME, names.ENTRANCE_NAMESPACE)
+
+
+def _not_found(key: str, port: int | str) -> Problem:
+    return Problem("BackendNotFound", f"there is no Service {key} with TCP port {port}")

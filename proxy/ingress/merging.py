@@ -94,6 +94,8 @@ class _Merger:
         self._result = Merged()
         self._hosts: dict[str, _Host] = {}
         self._users: dict[Authentication, tuple[BasicAuth, str]] = {}
+        self._covered: dict[str, dict[str, list[str]]] = {}
+        self._certificates: dict[tuple[str, str], Certificate | None] = {}
 
     def merge(self, oldest_first: Sequence[Ingress]) -> Merged:
         main = [one for one in oldest_first if one.options.canary is None]
@@ -164,7 +166,7 @@ class _Merger:
         """If the wildcard is another namespace's, the Secret is a spare one for its own hosts."""
         hosts = [name]
         if not (is_permitted := bool(self._host_for(ingress, name))):
-            below = (each for each in ingress.hosts if f"*.{each.partition('.')[2]}" == name)
+            below = (each for each in self._covered_by(ingress, name) if _wildcard(each) == name)
             hosts = [each for each in below if self._host_for(ingress, each)]
         if hosts and (certificate := self._certificate(ingress, key)):
             if is_permitted:
@@ -241,7 +243,22 @@ class _Merger:
         edits = replace(rule.request_headers or HeaderEdits(), remove=("authorization",))
         return replace(rule, basic_auth=users, request_headers=edits)
 
+    def _covered_by(self, ingress: Ingress, name: str) -> list[str]:
+        """Do what `Ingress.hosts_covered_by` does, with an index."""
+        if ingress.key not in self._covered:
+            index = self._covered[ingress.key] = {}
+            for host in ingress.hosts:
+                for each in {host, _wildcard(host)}:
+                    index.setdefault(each, []).append(host)
+        return self._covered[ingress.key].get(name, [])
+
     def _certificate(self, ingress: Ingress, key: str) -> Certificate | None:
+        """Read a Secret once for all hosts of an Ingress."""
+        if (ingress.key, key) not in self._certificates:
+            self._certificates[ingress.key, key] = self._read_certificate(ingress, key)
+        return self._certificates[ingress.key, key]
+
+    def _read_certificate(self, ingress: Ingress, key: str) -> Certificate | None:
         try:
             secret = self._secret(key)
             certificate = tls_secrets.certificate(secret)
@@ -276,7 +293,7 @@ class _Merger:
                 text += " certificate, which `podling up --ingress-default-certificate` sets"
                 self._report(ingress, "InvalidSecret", text)
             elif certificate := self._certificate(ingress, key):
-                for host in filter(None, ingress.hosts_covered_by(name)):
+                for host in filter(None, self._covered_by(ingress, name)):
                     if self._host_for(ingress, host):
                         self._result.certificates.setdefault(host, certificate)
 
@@ -289,6 +306,10 @@ class _Merger:
 
     def _report(self, ingress: Ingress, reason: str, message: str) -> None:
         self._result.problems.append((ingress.key, Problem(reason, message)))
+
+
+def _wildcard(host: str) -> str:
+    return f"*.{host.partition('.')[2]}"
 
 
 def _users(secret: Object, wanted: Authentication) -> tuple[BasicAuth, str]:

@@ -94,14 +94,7 @@ def read(ingress: Object) -> Ingress:
         hosts=hosts,
         default=default or None,
         tls=tuple(_tls(spec.get("tls") or (), hosts, namespace)),
-        tls_without_secret=tuple(
-            dict.fromkeys(
-                host
-                for entry in spec.get("tls") or ()
-                if not entry.get("secretName")
-                for host in entry.get("hosts") or hosts or ("",)
-            )
-        ),
+        tls_without_secret=tuple(_without_secret(spec.get("tls") or (), hosts)),
         shared_with=frozenset(annotation_values.listed(notes.get(SHARE_ANNOTATION, ""))),
         options=reader.options,
         problems=tuple(reader.problems),
@@ -118,6 +111,13 @@ def _tls(
         key = meta.join_key(namespace, entry["secretName"])
         yield from ((host, key) for host in entry.get("hosts") or implied)
         implied = implied if entry.get("hosts") else ()
+
+
+def _without_secret(entries: Sequence[Object], hosts: Sequence[str]) -> dict[str, None]:
+    lists = dict.fromkeys(
+        tuple(one.get("hosts") or ()) for one in entries if not one.get("secretName")
+    )
+    return dict.fromkeys(host for listed in lists for host in listed or hosts or ("",))
 
 
 class _Reader:

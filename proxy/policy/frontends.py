@@ -6,8 +6,9 @@ and the proxy then chooses among those.
 """
 
 import functools
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import chain, repeat
 from typing import NamedTuple
 
 from podling.firewall import address_sets
@@ -18,7 +19,9 @@ from podling.kube.objects.meta import Object
 from podling.proxy.policy.topology import CLUSTER_DNS, DNS_PORT, INGRESS_PROXY, Topology
 from podling.proxy.routes import entrances
 from podling.proxy.services import routing_table
+from podling.proxy.services.endpoints import OnPort
 from podling.proxy.services.routing_table import DNS_SERVICE, Slices
+from podling.proxy.services.table_builder import PAIRS_MAX
 
 Endpoint = tuple[int, int]
 """The number of an address, and a port."""
@@ -64,8 +67,12 @@ def frontends(
         behind: dict[str, list[routing_table.PortEndpoints]] = {}
         for one in slices.get(service.key, ()):
             behind.setdefault(one.port, []).append(one)
+        pairs, parsed = 0, _Numbers()
         for port in service.ports:
-            endpoints = _endpoints(behind.get(port.name, ()))
+            endpoints = _endpoints(behind.get(port.name, ()), parsed)
+            pairs += len(endpoints)
+            if pairs > PAIRS_MAX and not is_entrance:
+                break  # The proxy does not serve the other ports.
             if is_entrance:
                 endpoints = ((INGRESS_PROXY, port.port),)
             elif not endpoints and (service.key, port.port) == (DNS_SERVICE, DNS_PORT):
@@ -91,6 +98,8 @@ def for_node(
         allowed = 0
         for address, port in frontend.endpoints:
             allowed |= callers.of(address, frontend.protocol, port)
+            if allowed == callers.everybody:
+                break
         if frontend.endpoints and frontend.addresses:
             ports = Ports(frontend.protocol, frontend.port, frontend.port)
             grouped.setdefault((allowed, ports), []).extend(frontend.addresses.ranges())
@@ -105,11 +114,27 @@ def for_node(
     return replace(rules, frontends=permits)
 
 
-def _endpoints(behind: Sequence[routing_table.PortEndpoints]) -> tuple[Endpoint, ...]:
-    ready = [endpoint for one in behind for endpoint in one.ready]
-    serving = ready or [endpoint for one in behind for endpoint in one.draining]
-    valid = (one for one in serving if address_sets.is_valid(one.address))
-    return tuple(sorted({(address_sets.parse(one.address), one.port) for one in valid}))
+class _Numbers:
+    """Parses the addresses of a slice once for all of its ports."""
+
+    def __init__(self) -> None:
+        self._parsed: dict[int, list[int]] = {}
+
+    def of(self, endpoints: Mapping[routing_table.Endpoint, str]) -> Iterable[Endpoint]:
+        if not isinstance(endpoints, OnPort):
+            valid = (one for one in endpoints if address_sets.is_valid(one.address))
+            return ((address_sets.parse(one.address), one.port) for one in valid)
+        if (key := id(endpoints.by_address)) not in self._parsed:
+            addresses = filter(address_sets.is_valid, endpoints.by_address)
+            self._parsed[key] = sorted(map(address_sets.parse, addresses))
+        return zip(self._parsed[key], repeat(endpoints.port))
+
+
+def _endpoints(
+    behind: Sequence[routing_table.PortEndpoints], parsed: _Numbers
+) -> tuple[Endpoint, ...]:
+    serving = [one.ready for one in behind if one.ready] or [one.draining for one in behind]
+    return tuple(dict.fromkeys(sorted(chain.from_iterable(map(parsed.of, serving)))))
 
 
 class _Callers:
@@ -119,13 +144,13 @@ class _Callers:
         self._rules = rules
         self._bits = {pod: 1 << bit for bit, pod in enumerate(pods)}
         self._among = functools.cache(self._find_among)
-        self._all = (1 << len(pods)) - 1
-        self._free = self._all & ~self._among(rules.egress.isolated)
+        self.everybody = (1 << len(pods)) - 1
+        self._free = self.everybody & ~self._among(rules.egress.isolated)
         self._egress, self._ingress = map(self._relevant, (rules.egress, rules.ingress))
 
     def of(self, destination: int, protocol: str, port: int) -> int:
         leaving = self._free
-        arriving = 0 if destination in self._rules.ingress.isolated else self._all
+        arriving = 0 if destination in self._rules.ingress.isolated else self.everybody
         for callers, permit in self._egress:
             if callers & ~leaving and permit.leads_to(destination, protocol, port):
                 leaving |= callers

@@ -11,7 +11,7 @@ from podling.proxy.http_core.balancing import Endpoints
 from podling.proxy.http_core.table import Protocol, ServicePort
 from podling.proxy.routes.external_names import ExternalNames, host_of, port_of
 from podling.proxy.services import routing_table
-from podling.proxy.services.routing_table import Endpoint, ProxyNode
+from podling.proxy.services.routing_table import Endpoint, PortEndpoints, ProxyNode
 from podling.proxy.services.unsafe_addresses import is_machine_local
 
 APP_PROTOCOLS = {
@@ -32,6 +32,13 @@ def find_port(service: Object | None, port: int | str) -> Object | None:
     return next((one for one in tcp if one.get(field) == port), None)
 
 
+def tcp_ports(service: Object | None) -> set[int | str]:
+    """Return the numbers and names for which `find_port` finds a port."""
+    ports = (service or {}).get("spec", {}).get("ports") or ()
+    tcp = (one for one in ports if one.get("protocol", "TCP") == "TCP")
+    return {one[field] for one in tcp for field in ("name", "port") if field in one}
+
+
 class Backends:
     """Resolves Service ports. `changed` gets the key of each Service whose result may differ."""
 
@@ -45,6 +52,7 @@ class Backends:
         self._external = external
         self._node = node
         self._changed = changed
+        self._read: dict[str, dict[str, list[PortEndpoints]]] = {}
         self._services = informers.informer(kinds.SERVICE)
         self._slices = informers.informer(kinds.ENDPOINT_SLICE)
         self._slices.add_index(_BY_SERVICE, endpoint_slices.by_service)
@@ -76,15 +84,21 @@ class Backends:
         port = find_port(self._services.view(target.service), target.port)
         if port is None:
             return Endpoints()
-        found = [
-            each
-            for endpoint_slice in self._slices.by_index(_BY_SERVICE, target.service)
-            for each in routing_table.read_slice(endpoint_slice, headless=True)
-            if each.serves(port.get("name") or "", "TCP")
-        ]
+        found = self._ports_of(target.service).get(port.get("name") or "", ())
         ready = sorted({one for each in found for one in each.ready if self._is_safe(one)})
         draining = sorted({one for each in found for one in each.draining if self._is_safe(one)})
         return Endpoints(tuple(ready or draining), APP_PROTOCOLS.get(port.get("appProtocol") or ""))
+
+    def _ports_of(self, service: str) -> dict[str, list[PortEndpoints]]:
+        """Return the endpoints of a Service's TCP ports by name, read once for all backends."""
+        if service not in self._read:
+            ports: dict[str, list[PortEndpoints]] = {}
+            for endpoint_slice in self._slices.by_index(_BY_SERVICE, service):
+                for each in routing_table.read_slice(endpoint_slice, headless=True):
+                    if each.protocol == "TCP":
+                        ports.setdefault(each.port, []).append(each)
+            self._read[service] = ports
+        return self._read[service]
 
     def _is_safe(self, endpoint: Endpoint) -> bool:
         try:
@@ -99,6 +113,7 @@ class Backends:
                 self._service_changed(service)
 
     def _service_changed(self, key: str) -> None:
+        self._read.pop(key, None)
         self._changed(key)
         if self._external is not None:
             for alias in self._services.keys_by_index(_BY_ALIASED, key):

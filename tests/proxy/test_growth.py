@@ -1,4 +1,4 @@
-"""The proxy's tables cost in proportion to a Service's ports, and to what has changed."""
+"""The proxy's tables cost in proportion to their input, and to what has changed."""
 
 from functools import partial
 from ipaddress import ip_network
@@ -6,15 +6,25 @@ from ipaddress import ip_network
 import pytest
 
 from podling.firewall.address_sets import AddressSet
+from podling.kube import kinds
 from podling.proxy.dns import records
+from podling.proxy.http_core.table import ServicePort
+from podling.proxy.ingress import merging, reading
 from podling.proxy.policy import frontends
 from podling.proxy.policy.topology import Topology
+from podling.proxy.routes.backends import Backends
 from podling.proxy.services import routing_table
 from podling.proxy.services.routing_table import Frontend, Location, ProxyNode
 from podling.proxy.services.service_proxy import TableBuilder
 from podling.proxy.services.unsafe_addresses import without_unsafe
-from tests.growth import growth
+from tests.grown_specimens import SPECIMENS, collections, grown
+from tests.growth import calls, growth
+from tests.proxy.changes import Cluster
+from tests.proxy.gateway import objects as gateways
+from tests.proxy.gateway.world import World
+from tests.proxy.ingress.objects import ingress
 from tests.proxy.objects import endpoint, endpoint_slice, service, zone
+from tests.proxy.policy import objects as policies
 
 NODE = ProxyNode("a", "10.0.0.1")
 WEB, DB = Frontend("127.23.0.9", 80), Frontend("127.23.0.10", 80)
@@ -151,3 +161,87 @@ def test_the_addresses_of_the_endpoints_do_not_hide_an_unsafe_one():
     )
     safe = without_unsafe(builder.build(services, slices, {}), node, builder.addresses())
     assert not safe[WEB].ready and not safe[DB].ready
+
+
+SIZE = 10
+POD = policies.pod("web") | {"status": {"phase": "Running", "podIP": "10.44.64.2"}}
+SECRET = gateways.secret()
+WITH_DEFAULT = merging.HostSettings(default_certificate="default/tls")
+
+
+def ingress_table(*made):
+    merging.merge(map(reading.read, made), lambda _: SECRET, WITH_DEFAULT)
+
+
+def policy_rules(made):
+    made = made | {"spec": made["spec"] | {"podSelector": {}}}
+    frontends.for_node(policies.world([made], [POD], {"default": {}}).rules, [], [])
+
+
+STEPS = {
+    "Ingress": ingress_table,
+    "NetworkPolicy": policy_rules,
+    "Service": lambda made: zone([made], []),
+    "EndpointSlice": lambda made: zone([service()], [made]),
+}
+CHOSEN = {name: each for name, each in SPECIMENS.items() if each["kind"] in STEPS}
+
+
+@pytest.mark.parametrize("specimen", CHOSEN.values(), ids=CHOSEN)
+def test_ten_times_as_many_entries_cost_about_ten_times_as_much(specimen):
+    specimen = specimen | {"metadata": specimen["metadata"] | {"namespace": "default"}}
+    step = STEPS[specimen["kind"]]
+
+    def grows_too_fast(path):
+        base, few, many = (
+            calls(partial(step, grown(specimen, path, 1 + count))) for count in (0, SIZE, 10 * SIZE)
+        )
+        return many - base > 13 * max(few - base, SIZE)
+
+    step(specimen)  # Whatever is done only once.
+    # A number appended to a range of addresses would make it invalid.
+    paths = [path for path in collections(specimen) if "except" not in path]
+    assert not list(filter(grows_too_fast, paths))
+
+
+@pytest.mark.parametrize(
+    "entry", [lambda _: {}, lambda host: {"hosts": [host]}], ids=["all", "one"]
+)
+def test_an_ingress_does_not_cost_its_hosts_times_its_tls_entries(entry):
+    def prepare(count):
+        hosts = [f"h{number}.test" for number in range(count)]
+        made = ingress("a", *(f"{host}/ web" for host in hosts), tls=list(map(entry, hosts)))
+        return partial(ingress_table, made)
+
+    assert growth(prepare, 40) < 11
+
+
+def test_a_gateway_costs_in_proportion_to_its_routes():
+    def prepare(count):
+        routes = [
+            gateways.route(gateways.rule(f"/{each}"), key=f"r{each}") for each in range(count)
+        ]
+        return lambda: World(gateways.gateway(), *routes).sites()
+
+    assert growth(prepare, 10) < 11
+
+
+def test_the_frontends_of_policies_do_not_cost_calls_for_ports_times_pods():
+    def prepare(count):
+        rules, made = policies.world([], [], {}).rules, wide(count, count)
+        return lambda: frontends.for_node(rules, policy_frontends(*made), [1, 2])
+
+    assert growth(prepare, 20) < 11
+
+
+async def test_a_slice_is_read_once_for_all_backends():
+    cluster = Cluster()
+    for kind, made in zip((kinds.SERVICE, kinds.ENDPOINT_SLICE), wide(200, 1), strict=True):
+        cluster.put(kind, made)
+    backends = Backends(NODE, cluster.informers, lambda _: None)
+    first, second = (
+        calls(partial(backends.resolve, ServicePort("default/web", port))) for port in (1000, 1001)
+    )
+    assert second < first / 5
+    cluster.put(kinds.ENDPOINT_SLICE, wide(200, 2)[1])
+    assert len(backends.resolve(ServicePort("default/web", 1000)).addresses) == 2
