@@ -22,6 +22,7 @@ from podling.node.network.router import UPLINK, Router
 TRANSACTION_BYTES = 100_000
 """Chains are sent in parts of this size, because only root may enlarge a socket's buffer."""
 _PROTOCOLS = {"TCP": socket.IPPROTO_TCP, "UDP": socket.IPPROTO_UDP}
+_FEW_MARKS = 64
 _NODE_BITS = 0xFFFF0000
 """The bits of a conntrack mark that identify the node. The rest hash the frontend and endpoint."""
 
@@ -85,8 +86,12 @@ class ServiceTable:
             if frontend[2] == "UDP"
             for endpoint in {*target.endpoints, *target.serving}
         }
-        for stale in self._marks.keys() - marks.keys():
-            conntrack.delete_by_mark(self._connection, self._marks[stale])
+        stale = {self._marks[each] for each in self._marks.keys() - marks.keys()}
+        if len(stale) > _FEW_MARKS:  # For each deletion, the kernel walks its whole table.
+            found = conntrack.list_by_mark(self._connection, self.log_group << 16, _NODE_BITS)
+            stale &= {each.mark for each in found}
+        for mark in stale:
+            conntrack.delete_by_mark(self._connection, mark)
         self._marks = marks
 
     def delete(self) -> None:
