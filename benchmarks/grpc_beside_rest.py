@@ -7,6 +7,9 @@ Each gRPC port is compared with REST under the same credentials: gRPC's own port
 certificate, and the REST port with a ServiceAccount's token. REST has a connection for each client
 or watch, and gRPC has one for all. The objects are ConfigMaps of 1 KiB. An event's time includes
 its share of the write that causes it, which always goes over REST.
+
+The administrator skips authorization and pacing. So the token's own cost is measured against the
+certificate of an ordinary user with the same role.
 """
 
 import argparse
@@ -15,9 +18,11 @@ import contextlib
 import itertools
 import ssl
 import statistics
+import tempfile
 import time
 from collections import defaultdict
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
+from pathlib import Path
 from typing import Any
 
 import aiohttp
@@ -26,6 +31,7 @@ import grpc.aio
 import orjson
 from measuring import fresh_cluster
 
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.cluster.identity.tls import client_context
 from podling.cluster.layout import ADMIN
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
@@ -35,8 +41,9 @@ CONFIG_MAPS = {"kind": cluster_pb2.Kind(api_version="v1", kind="ConfigMap"), "na
 PAIRS = {
     "gRPC's port, certificate": "REST, certificate",
     "gRPC on the REST port, token": "REST, token",
+    "REST, token": "REST, ordinary certificate",
 }
-"""Each way to use gRPC, and the way to use REST with which it is compared."""
+"""Each way to call, and the way to use REST with which it is compared."""
 
 
 class Rest:
@@ -89,11 +96,22 @@ class Grpc:
 Way = Rest | Grpc
 
 
+def ordinary_context(cluster: TestCluster) -> ssl.SSLContext:
+    layout = cluster.launcher.layout
+    authority = Authority.load(layout.certificate("ca"), layout.key("ca"), time.time)
+    context = ssl.create_default_context(cafile=layout.certificate("ca"))
+    with tempfile.TemporaryDirectory() as folder:
+        files = Path(folder, "user.crt"), Path(folder, "user.key")
+        authority.issue(Subject("ordinary"), *files)
+        context.load_cert_chain(*files)
+    return context
+
+
 @contextlib.asynccontextmanager
 async def ways(cluster: TestCluster) -> AsyncIterator[tuple[Rest, dict[str, Way]]]:
     """Yield a writer whose connections no watch takes, and the clients by the names in PAIRS."""
     layout, replica = cluster.launcher.layout, cluster.launcher.load().replicas[0]
-    role = "--clusterrole=edit", "--serviceaccount=default:default"
+    role = "--clusterrole=edit", "--serviceaccount=default:default", "--user=ordinary"
     cluster.kubectl("create", "rolebinding", "benchmark", *role)
     token = cluster.kubectl("create", "token", "default").strip()
     files = layout.certificate("ca"), layout.key(ADMIN), layout.certificate(ADMIN)
@@ -113,6 +131,7 @@ async def ways(cluster: TestCluster) -> AsyncIterator[tuple[Rest, dict[str, Way]
     async with (
         session(client_context(layout, ADMIN)) as writing,
         session(client_context(layout, ADMIN)) as certified,
+        session(ordinary_context(cluster)) as ordinary,
         session(anonymous, Authorization=f"Bearer {token}") as with_token,
         channel(replica.grpc_port, grpc.ssl_channel_credentials(authority, *identity)) as direct,
         channel(replica.api_port, bearer) as relayed,
@@ -120,6 +139,7 @@ async def ways(cluster: TestCluster) -> AsyncIterator[tuple[Rest, dict[str, Way]
         clients: dict[str, Way] = {
             "REST, certificate": Rest(certified, replica.api_url),
             "gRPC's port, certificate": Grpc(direct),
+            "REST, ordinary certificate": Rest(ordinary, replica.api_url),
             "REST, token": Rest(with_token, replica.api_url),
             "gRPC on the REST port, token": Grpc(relayed),
         }
