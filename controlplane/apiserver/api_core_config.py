@@ -93,9 +93,9 @@ class ApiCoreConfig:
     watch_buffer_bytes: int = 16 << 20
     """Bytes that may be buffered for one watch client before it is disconnected."""
     stalled_watches_bytes: int = field(default=128 << 20, kw_only=True)
-    """Bytes that may be buffered for all watch clients that have stopped reading."""
+    """Bytes that may be buffered for all watches and lists whose clients lag."""
     stalled_watches_period: float = field(default=1.0, kw_only=True)
-    """Seconds between two looks at the progress of the watch clients that are behind."""
+    """Seconds between two looks at the progress of the clients that are behind."""
     catch_up_seconds: float = 3.0
     """Seconds that a read waits for the watch cache to reach the requested resourceVersion."""
     values_max: int = 125_000

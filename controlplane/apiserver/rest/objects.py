@@ -126,6 +126,7 @@ class RestObjects:
         self._watches = watches
         self._clock = clock
         self._heavy = heavy
+        self._list_responses = list_responses.ListResponses(heavy, watches.budget)
 
     def request(self, http: ApiRequest, route: Route, resource: Resource) -> ObjectRequest:
         """Negotiate the response format, and build an `ObjectRequest`. Raises
@@ -174,12 +175,7 @@ class RestObjects:
         if options.resource_version == "0" and not options.continue_token:
             options = dataclasses.replace(options, limit=0)  # Upstream has no pages of any age.
         page = await self._lists.page(request.resource, request.namespace, options)
-        weight = list_responses.piece_weight(request.form, page)
-        if not request.form.is_stored:
-            await self._heavy.turn().step()
-        content_type = request.form.accepted.content_type
-        pieces = rendering.render_list(request.form, page)
-        return await list_responses.respond(pieces, content_type, self._heavy, weight)
+        return await self._list_responses.respond(request.form, page, request.http.user)
 
     async def watch(self, request: ObjectRequest) -> ApiResponse:
         query = dict(request.http.query)

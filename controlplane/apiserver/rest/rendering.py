@@ -11,7 +11,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator
 from dataclasses import replace
 from functools import lru_cache
 from itertools import chain, repeat
-from operator import attrgetter
+from operator import add, attrgetter
 
 import orjson
 from msgspec import Struct, structs
@@ -186,10 +186,7 @@ def _filled_json(empty: Object, pieces: Iterable[bytes]) -> Iterator[bytes]:
     """Yield the JSON list `empty` with `pieces`, which are comma-joined objects, as its items."""
     # The list of objects comes last, so that it can be left open: `…,"items":[` and `]}`.
     yield orjson.dumps(empty).removesuffix(b"]}")
-    comma = b""
-    for piece in pieces:
-        yield comma + piece
-        comma = b","
+    yield from map(add, chain((b"",), repeat(b",")), pieces)  # A loop would keep a second copy.
     yield b"]}\n"
 
 

@@ -224,7 +224,7 @@ class _WatchStream:
         if beginning.state is not None:
             async for entry in self._streams.filtered(beginning.state, self.selection):
                 watcher.write_object(watch_frames.ADDED, entry.value)
-                await _drain(sink)
+                await self._pace(watcher, sink)
                 if watcher.is_cut_off:
                     return
             if self.options.send_initial_events and self.options.allow_watch_bookmarks:
@@ -233,10 +233,16 @@ class _WatchStream:
             seen_as = self.selection.change(change.before, change.after)
             if seen_as is not None:
                 watcher.write(change, seen_as)
-                await _drain(sink)
+                await self._pace(watcher, sink)
                 if watcher.is_cut_off:
                     return
         while watcher.ended is None and not watcher.release():
+            await sink.drain()
+
+    async def _pace(self, watcher: Watcher, sink: Sink) -> None:
+        """Wait for a client that is behind with the initial events."""
+        if sink.buffered > DRAIN_AT:
+            self._streams.budget.add(watcher)
             await sink.drain()
 
     async def _live(self, beginning: _Beginning, ends_at: float) -> None:

@@ -3,7 +3,7 @@
 Nothing here waits: a change is written to a watcher's sink at once, encoded once for all watchers
 with the same format. Watchers with the same selection share the matching, and those that require a
 field value, as kubelets do with `spec.nodeName`, are indexed by it. A watcher is disconnected when
-too many unread bytes pile up for it, or for all watchers whose clients have stopped reading.
+too many unread bytes pile up for it, or for all watches and lists whose clients lag.
 """
 
 import asyncio
@@ -16,6 +16,7 @@ from typing import NamedTuple, Protocol
 from podling.controlplane.apiserver.request.messages import ApiRequest, Sink
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.resources.record import Resource
+from podling.controlplane.apiserver.users import User
 from podling.controlplane.apiserver.watch_cache.kind_cache import Change, FrameFormat
 from podling.controlplane.apiserver.watch_cache.selection import Selection
 from podling.kube.objects.errors import ApiError
@@ -25,7 +26,7 @@ log = logging.getLogger(__name__)
 CHECK_BYTES = 64 << 10
 """The bytes that are written to a watcher between two looks at how much is unsent."""
 STALLED_LOOKS = 5
-"""A client has stopped reading if the budget saw no progress this many times in a row. Looks are
+"""A client lags if it needs more than this many looks of the budget to read its backlog. Looks are
 counted instead of seconds, so that a pause of the server is not blamed on its clients.
 """
 
@@ -104,20 +105,23 @@ class Watcher:
         self._room = 0
         """Bytes known to fit into the sink, cached because asking costs more than a write."""
         self._written = 0
-        self._is_past_initial = False
         self._budget = budget
         self.is_cut_off = False
         self._over = asyncio.Event()
 
     @property
     def backlog(self) -> int:
-        """The bytes of changes that wait for the client. Initial events never pile up."""
-        return self._held_bytes + (self._sink.buffered if self._is_past_initial else 0)
+        """The bytes that wait for the client."""
+        return self._held_bytes + self._sink.buffered
 
     @property
     def taken(self) -> int:
         """A number that grows whenever the client takes data."""
         return self._written - self._sink.buffered
+
+    @property
+    def is_ours(self) -> bool:
+        return self.caller is None or is_component(self.caller.request.user)
 
     def offer(self, change: Change, seen_as: str) -> None:
         """Send or queue a change that the selection sees as the event type `seen_as`."""
@@ -180,7 +184,6 @@ class Watcher:
         held = self._held
         self._held = None
         self._held_bytes = 0
-        self._is_past_initial = True
         if not held:
             return True
         for change, seen_as in held:
@@ -207,27 +210,46 @@ class Watcher:
         await self._over.wait()
 
 
-class UnsentBudget:
-    """Limits the total backlog of the watchers whose clients have stopped reading.
+class Holder(Protocol):
+    """A response of which a part is kept until its client reads it."""
 
-    Clients that read do not count: one large event for a thousand of them exceeds any budget for
+    @property
+    def backlog(self) -> int:
+        """The bytes that wait for the client."""
+
+    @property
+    def taken(self) -> int:
+        """A number that grows by the bytes that the client reads."""
+
+    @property
+    def is_ours(self) -> bool:
+        """Whether the client is the scheduler, a controller or a node."""
+
+    def cut_off(self) -> None:
+        """Break the response off, and drop what is unsent."""
+
+
+class UnsentBudget:
+    """Limits the total backlog of the watches and lists whose clients lag.
+
+    Clients that keep up do not count: one large event for a thousand of them exceeds any budget for
     a moment, although they share its bytes.
     """
 
     def __init__(self, bytes_max: int, look_seconds: float) -> None:
-        self._bytes_max = bytes_max
+        self.bytes_max = bytes_max
         self._look_seconds = look_seconds
-        self._behind: dict[Watcher, tuple[int, int]] = {}
-        """For each watcher with a backlog, its `taken` and the looks since that has grown."""
+        self._behind: dict[Holder, tuple[int, int]] = {}
+        """For each holder, the `taken` at which it has read a past backlog, and the looks since."""
         self._timer: asyncio.TimerHandle | None = None
 
-    def add(self, watcher: Watcher) -> None:
-        """Follow a watcher until it has no backlog, or is discarded."""
+    def add(self, watcher: Holder) -> None:
+        """Follow a watch or list until it has no backlog, or is discarded."""
         if watcher not in self._behind:
-            self._behind[watcher] = watcher.taken, 0
+            self._behind[watcher] = watcher.taken + watcher.backlog, 0
             self._schedule()
 
-    def discard(self, watcher: Watcher) -> None:
+    def discard(self, watcher: Holder) -> None:
         self._behind.pop(watcher, None)
         self._schedule()
 
@@ -240,32 +262,29 @@ class UnsentBudget:
 
     def _look(self) -> None:
         self._timer = None
-        stalled: dict[Watcher, int] = {}
-        for watcher, (before, looks) in list(self._behind.items()):
-            taken, backlog = watcher.taken, watcher.backlog
+        lagging: dict[Holder, int] = {}
+        for holder, (goal, looks) in list(self._behind.items()):
+            taken, backlog = holder.taken, holder.backlog
             if not backlog:
-                del self._behind[watcher]
-            elif taken > before:
-                self._behind[watcher] = taken, 0
+                del self._behind[holder]
+            elif taken >= goal:
+                self._behind[holder] = taken + backlog, 0
             else:
-                self._behind[watcher] = taken, looks + 1
+                self._behind[holder] = goal, looks + 1
                 if looks + 1 >= STALLED_LOOKS:
-                    stalled[watcher] = backlog
+                    lagging[holder] = backlog
         self._schedule()
-        excess = sum(stalled.values()) - self._bytes_max
-        for watcher in sorted(stalled, key=lambda one: (_is_ours(one), -stalled[one])):
+        excess = sum(lagging.values()) - self.bytes_max
+        for holder in sorted(lagging, key=lambda one: (one.is_ours, -lagging[one])):
             if excess <= 0:
                 break
-            excess -= stalled[watcher]
-            self.discard(watcher)
-            watcher.cut_off()
+            excess -= lagging[holder]
+            self.discard(holder)
+            holder.cut_off()
 
 
-def _is_ours(watcher: Watcher) -> bool:
-    """Whether a watch belongs to the scheduler, the controllers or a node."""
-    if watcher.caller is None:
-        return True
-    user = watcher.caller.request.user
+def is_component(user: User) -> bool:
+    """Whether a user is the scheduler, the controllers or a node."""
     return user.name.startswith("system:kube-") or bool(user.node_name)
 
 

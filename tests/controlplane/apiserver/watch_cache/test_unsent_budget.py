@@ -1,8 +1,9 @@
-"""Watches whose clients have stopped reading share one budget of unsent bytes."""
+"""Watches and lists whose clients lag share one budget of unsent bytes."""
 
 import asyncio
 from collections.abc import AsyncIterator
 
+import orjson
 import pytest
 
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
@@ -13,8 +14,8 @@ from tests.waiting import until
 EVENT_BYTES = 100_000
 
 
-class ReadingSink(MemorySink):
-    """A peer that is behind, but has read a little more whenever the server looks."""
+class TricklingSink(MemorySink):
+    """A peer that has read one more byte whenever the server looks."""
 
     read = 0
 
@@ -72,17 +73,45 @@ async def test_a_component_of_the_cluster_is_cut_off_last(api: Api) -> None:
     assert not node.aborted
 
 
-async def test_clients_that_read_and_initial_lists_do_not_count(api: Api) -> None:
+async def test_a_client_that_trickles_is_cut_off_and_one_that_keeps_up_is_not(api: Api) -> None:
+    trickling, reading = TricklingSink(), MemorySink()
+    for sink in trickling, reading:
+        await api.watch(f"{CONFIG_MAPS}?resourceVersion={await api.reached()}", sink)
+    for name in "abcde":
+        await create(api, name)
+    await until(lambda: trickling.aborted, "the client that trickles is cut off")
+    assert len(await reading.lines(5)) == 5
+    assert not reading.aborted
+
+
+async def test_unread_initial_events_count(api: Api) -> None:
     for name in "abc":
-        await create(api, name, "small")
-    starting = [MemorySink() for _ in range(5)]
+        await create(api, name)
+    starting = [MemorySink() for _ in range(3)]
     for sink in starting:
         sink.full = True
-        await api.watch(f"{CONFIG_MAPS}?labelSelector=size=small", sink)
-    reading = ReadingSink()
-    await api.watch(f"{CONFIG_MAPS}?resourceVersion={await api.reached()}", reading)
-    stopped = await unread(api)
-    for name in "defgh":
-        await create(api, name)
-    await until(lambda: stopped.aborted, "the client that has stopped is cut off")
-    assert not any(sink.aborted for sink in (reading, *starting))
+        await api.watch(CONFIG_MAPS, sink)
+    await until(lambda: sum(sink.aborted for sink in starting) == 2, "only one has room")
+
+
+async def listing(api: Api, sink: MemorySink, **headers: str) -> None:
+    response = await api.core.handler.handle(api.request("GET", CONFIG_MAPS, **headers))
+    assert response.stream is not None
+    await response.stream(sink)
+
+
+async def test_unread_lists_are_cut_off_and_one_that_has_room_gets_everything(api: Api) -> None:
+    for number in range(12):
+        await create(api, f"c{number}", size="small")
+    api.core.watches.budget.bytes_max = 7 * EVENT_BYTES  # A list begins with six objects.
+    sinks = [MemorySink() for _ in range(3)]
+    async with asyncio.TaskGroup() as tasks:
+        for sink in sinks:
+            sink.full = True
+            tasks.create_task(listing(api, sink))
+        await until(lambda: sum(sink.aborted for sink in sinks) == 2, "only one has room")
+        (slow,) = (sink for sink in sinks if not sink.aborted)
+        slow.full = False
+        slow.write(b"")
+    assert len(orjson.loads(slow.data)["items"]) == 12
+    assert all(len(sink.data) < EVENT_BYTES for sink in sinks if sink.aborted)
