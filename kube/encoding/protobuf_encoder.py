@@ -60,13 +60,33 @@ def has_message(api_version: str, kind: str) -> bool:
 
 def encode(obj: Object) -> bytes:
     """Encode a valid object in a protobuf envelope. Raises NoMessage."""
+    start, end = encode_around(obj, 0)
+    return start + end
+
+
+def encode_around(obj: Object, items_bytes: int) -> tuple[bytes, bytes]:
+    """Return what precedes and follows the items of a list, given as `obj` without them.
+
+    `items_bytes` is the total size of what `encode_items` returns for them. Raises NoMessage.
+    """
+    fields = _message(obj, _message_name(obj))
+    api_version, kind = obj.get("apiVersion", ""), obj.get("kind", "")
+    names = bytes_field(1, api_version.encode()) + bytes_field(2, kind.encode())
+    start = MAGIC + bytes_field(1, names) + tag(2, LENGTH) + varint(len(fields) + items_bytes)
+    return start + fields, bytes_field(3, b"") + bytes_field(4, b"")
+
+
+def encode_items(obj: Object, items: list[Object]) -> bytes:
+    """Encode some items of the list `obj`. Raises NoMessage."""
+    return _message({"items": items}, _message_name(obj))
+
+
+def _message_name(obj: Object) -> str:
     api_version, kind = obj.get("apiVersion", ""), obj.get("kind", "")
     message = protobuf_table.message_of(api_version, kind)
     if message is None:
         raise NoMessage(f'kind "{kind}" of version "{api_version}" has no protobuf form')
-    names = bytes_field(1, api_version.encode()) + bytes_field(2, kind.encode())
-    empty = bytes_field(3, b"") + bytes_field(4, b"")
-    return MAGIC + bytes_field(1, names) + bytes_field(2, _message(obj, message)) + empty
+    return message
 
 
 def encode_event(type_: str, obj: Object) -> bytes:

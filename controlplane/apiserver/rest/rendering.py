@@ -143,6 +143,11 @@ def render_scale(form: Form, scale: Object) -> bytes:
 
 def render_list(form: Form, page: Page) -> Iterator[bytes]:
     """Yield a rendered list, piece by piece."""
+    return _FILLED[form.accepted.media_type](*list_parts(form, page))
+
+
+def list_parts(form: Form, page: Page) -> tuple[Object, Iterator[bytes]]:
+    """Return a list without its items, and those in pieces of comma-joined JSON objects."""
     values = map(attrgetter("value"), page.entries)
     if form.resource.kind == kinds.SERVICE:
         values = map(read_service, values)
@@ -163,7 +168,7 @@ def render_list(form: Form, page: Page) -> Iterator[bytes]:
         case _:
             empty = _list_head("PartialObjectMetadataList", form.api_version, metadata)
             pieces = _partial_items(form, values)
-    return _FILLED[form.accepted.media_type](empty, pieces)
+    return empty, pieces
 
 
 def render_values(form: Form, revision: int, values: Iterable[bytes]) -> Iterator[bytes]:

@@ -153,7 +153,7 @@ async def test_selectors_have_their_limits(api: Api) -> None:
     assert api.core.heavy.done == before + 1
 
 
-async def test_a_list_in_protobuf_is_one_piece_and_as_heavy_as_all_its_objects(api: Api) -> None:
+async def test_a_list_in_protobuf_is_as_heavy_as_all_its_objects(api: Api) -> None:
     data = {f"k{n}": "v" * 32 for n in range(LIGHT // 4)}
     for name in "abcdef":
         await api.create(CONFIG_MAPS, config_map(name, data))
@@ -162,7 +162,7 @@ async def test_a_list_in_protobuf_is_one_piece_and_as_heavy_as_all_its_objects(a
     assert api.core.heavy.done == before
     reply = await api.get(CONFIG_MAPS, accept="application/vnd.kubernetes.protobuf")
     assert reply.body.startswith(b"k8s\0")
-    assert api.core.heavy.done == before + 1
+    assert api.core.heavy.done > before
 
 
 async def test_long_work_in_the_loop_takes_turns() -> None:

@@ -1,5 +1,6 @@
 """What answers look like: media types, layout, compression and the headers that all have."""
 
+import asyncio
 import gzip
 import struct
 from typing import Any
@@ -9,9 +10,9 @@ import pytest
 
 from podling.controlplane.apiserver.request.negotiation import JSON, PROTOBUF, YAML
 from podling.kube import protobuf
-from podling.kube.encoding import strict_yaml
+from podling.kube.encoding import protobuf_encoder, strict_yaml
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map
+from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, MemorySink, config_map
 from tests.controlplane.apiserver.custom_resources.definitions import CRONTABS, crontab, define
 
 TABLE = "as=Table;v=v1;g=meta.k8s.io"
@@ -52,6 +53,45 @@ async def test_everything_comes_in_the_media_type_that_was_asked_for(
         assert read(reply.body) == (await api.get(path)).json
     created = await api.post(CONFIG_MAPS, config_map("c", {"k": "3"}), accept=media_type)
     assert read(created.body)["metadata"]["name"] == "c"
+
+
+@pytest.mark.parametrize("budget", [0, 1 << 20, 1 << 30])
+@pytest.mark.parametrize("shape", ["", f";{PARTIAL.replace('Metadata', 'MetadataList')}"])
+async def test_a_long_protobuf_list_is_streamed_however_much_of_it_can_be_kept(
+    api: Api, budget: int, shape: str
+) -> None:
+    api.core.watches.budget.bytes_max = budget
+    for number in range(12):
+        made = config_map(f"c{number}")
+        made["metadata"]["annotations"] = {"k": str(number) * 70_000}
+        await api.create(CONFIG_MAPS, made)
+    url = f"{CONFIG_MAPS}?limit=11"
+    response = await api.core.handler.handle(api.request("GET", url, accept=PROTOBUF + shape))
+    assert response.stream is not None
+    sink = MemorySink()
+    await response.stream(sink)
+    found = protobuf.decode(bytes(sink.data))
+    assert bytes(sink.data) == protobuf_encoder.encode(found)
+    expected = (await api.get(url)).json["items"]
+    assert [each["metadata"] for each in found["items"]] == [each["metadata"] for each in expected]
+    assert found["metadata"]["remainingItemCount"] == 1
+
+
+async def test_long_protobuf_lists_begin_one_by_one_and_a_canceled_one_makes_way(api: Api) -> None:
+    for number in range(8):
+        await api.create(CONFIG_MAPS, config_map(f"c{number}", {"k": "v" * 140_000}))
+    request = api.request(
+        "GET", f"{CONFIG_MAPS}?resourceVersion={await api.reached()}", accept=PROTOBUF
+    )
+    async with asyncio.TaskGroup() as tasks:
+        canceled, first, *others = (
+            tasks.create_task(api.core.handler.handle(request)) for _ in range(20)
+        )
+        await asyncio.sleep(0)
+        canceled.cancel()
+        await first
+        assert not all(each.done() for each in others)
+    assert {each.result().status for each in others} == {200}
 
 
 async def test_an_empty_list_in_yaml(api: Api) -> None:
