@@ -17,7 +17,7 @@ from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import dataclass, replace
 from itertools import islice
 
-from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork
+from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork, Turn
 from podling.controlplane.apiserver.request import continue_tokens
 from podling.controlplane.apiserver.request.continue_tokens import (
     INCONSISTENT,
@@ -274,6 +274,9 @@ class ObjectLists:
                 return Page(found, revision, _token(revision, found[-1], selection))
             found.append(entry)
         return Page(found, revision)
+
+    def turn(self) -> Turn:
+        return self._heavy.turn()
 
     async def filtered(
         self, entries: Iterable[Encoded], selection: Selection

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Protocol
 
+from podling.controlplane.apiserver.heavy_work import Turn
 from podling.controlplane.apiserver.hook import Hook
 from podling.controlplane.apiserver.request.messages import Sink, Stream
 from podling.controlplane.apiserver.request.options import ListOptions, check_watch
@@ -156,6 +157,9 @@ class WatchStreams:
     def filtered(self, state: Iterable[Encoded], selection: Selection) -> AsyncIterator[Encoded]:
         return self._lists.filtered(state, selection)
 
+    def turn(self) -> Turn:
+        return self._lists.turn()
+
     def leave(self, resource: Resource, watcher: Watcher) -> None:
         self._cache.discard_watcher(resource, watcher)
 
@@ -220,11 +224,11 @@ class _WatchStream:
 
     async def _send_initial(self, beginning: _Beginning, sink: Sink) -> None:
         """Write the events that precede the live ones."""
-        watcher = beginning.watcher
+        watcher, turn = beginning.watcher, self._streams.turn()
         if beginning.state is not None:
             async for entry in self._streams.filtered(beginning.state, self.selection):
                 watcher.write_object(watch_frames.ADDED, entry.value)
-                await self._pace(watcher, sink)
+                await self._pace(watcher, sink, turn)
                 if watcher.is_cut_off:
                     return
             if self.options.send_initial_events and self.options.allow_watch_bookmarks:
@@ -233,14 +237,16 @@ class _WatchStream:
             seen_as = self.selection.change(change.before, change.after)
             if seen_as is not None:
                 watcher.write(change, seen_as)
-                await self._pace(watcher, sink)
+                await self._pace(watcher, sink, turn)
                 if watcher.is_cut_off:
                     return
         while watcher.ended is None and not watcher.release():
             await sink.drain()
+            await turn.step()
 
-    async def _pace(self, watcher: Watcher, sink: Sink) -> None:
-        """Wait for a client that is behind with the initial events."""
+    async def _pace(self, watcher: Watcher, sink: Sink, turn: Turn) -> None:
+        """Between two initial events, let others run, and wait for a client that is behind."""
+        await turn.step()
         if sink.buffered > DRAIN_AT:
             self._streams.budget.add(watcher)
             await sink.drain()

@@ -180,16 +180,16 @@ class Watcher:
         self._sink.write(self._form.error(error))
 
     def release(self) -> bool:
-        """Write the queued changes. Returns True if there were none; the watch is then live."""
-        held = self._held
-        self._held = None
-        self._held_bytes = 0
-        if not held:
+        """Write some queued changes. Returns True if there were none; the watch is then live."""
+        if not self._held:
+            self._held = None
             return True
-        for change, seen_as in held:
+        # The rest stays queued, so that the owner can wait for the client, and let others run.
+        rest = self._held_bytes - CHECK_BYTES
+        while self._held and self._held_bytes > rest:
+            change, seen_as = self._held.popleft()
+            self._held_bytes -= change.size
             self.write(change, seen_as)
-        # Queue again, so that the owner can wait for the client to read what was just written.
-        self._held = deque()
         self._report(self.backlog)
         return False
 
