@@ -56,7 +56,10 @@ async def converted(core: ApiCore, resource: Resource, values: list[bytes]) -> l
     if not resource.converts:
         return values
     found: list[bytes] = []
+    turn = core.heavy.turn()
     for start in range(0, len(values), CONVERTED_TOGETHER):
+        if start:
+            await turn.step()
         some = values[start : start + CONVERTED_TOGETHER]
         weight = weigh(b"".join(some), waits=resource.waits)
         found += await core.heavy.run(weight, _convert, resource, some)

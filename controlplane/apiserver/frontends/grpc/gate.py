@@ -60,10 +60,16 @@ class Gate(grpc.aio.ServerInterceptor):
             except (ApiError, StorageError) as error:
                 await status_codes.abort(context, error)
 
-        codecs = handler.request_deserializer, handler.response_serializer
+        def serialize(response: Any) -> Any:
+            """Pass on a response that is serialized already, as a large list is."""
+            if isinstance(response, bytes):
+                return response
+            return handler.response_serializer(response)
+
+        read, write = handler.request_deserializer, handler.response_serializer
         if handler.response_streaming:
-            return grpc.stream_stream_rpc_method_handler(answer, *codecs)
-        return grpc.stream_unary_rpc_method_handler(answer, *codecs)
+            return grpc.stream_stream_rpc_method_handler(answer, read, write)
+        return grpc.stream_unary_rpc_method_handler(answer, read, serialize)
 
     async def _as_caller(self, context: Any, method: str, serve: _Serve) -> Any:
         if self._relay is None:

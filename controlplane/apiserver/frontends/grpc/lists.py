@@ -1,6 +1,7 @@
 """The call `Objects.List`. Stored kinds come from the watch cache, and the others through REST."""
 
 import asyncio
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
@@ -23,8 +24,9 @@ from podling.controlplane.apiserver.request.options import ListOptions
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.rest import rendering
 from podling.controlplane.clusterpb import cluster_pb2
-from podling.kube.encoding import strict_json
+from podling.kube.encoding import protobuf_wire, strict_json
 from podling.kube.kinds import SERVICE, Kind
+from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 
 PAGE_BYTES = 2 << 20
@@ -35,6 +37,47 @@ TURNS, TURNS_OF_USER = 6, 3
 """The large responses that are built and sent at a time, in all and for one user."""
 TURN_SECONDS = 5.0
 """The longest turn, so that a client that does not read cannot stop the lists of others."""
+UNSENT_BYTES = 32 << 20
+"""The unsent bytes of large pages, and those of larger responses, beyond which a user gets only one
+at a time. The library keeps two copies of them.
+"""
+UNSENT_SECONDS = 60.0
+"""How long lists wait for a user who reads none of the earlier ones."""
+
+
+class _Unsent:
+    """Limits the bytes of unsent responses by making new ones wait, because the library cannot
+    take a response back. A user who has none never waits, so no user can stop another.
+    """
+
+    def __init__(self) -> None:
+        self._bytes: Counter[str] = Counter()
+        self._changed_at: dict[str, float] = {}
+        self._first_in_line = KeyedSlots(1)
+        self._freed = asyncio.Event()
+
+    async def hold(self, user: str, size: int, context: Any) -> None:
+        """Wait for room, and keep it until the call is done. Raises errors.TooManyRequests."""
+        async with self._first_in_line.slot(user):
+            while user in self._bytes and self._bytes.total() + size > UNSENT_BYTES:
+                self._freed.clear()
+                try:
+                    async with asyncio.timeout_at(self._changed_at[user] + UNSENT_SECONDS):
+                        await self._freed.wait()
+                except TimeoutError:
+                    raise errors.TooManyRequests(
+                        "a client of this user has not read an earlier large list; "
+                        "end that call, or set a smaller limit"
+                    ) from None
+            self._change(user, size)
+            context.add_done_callback(lambda _: self._change(user, -size))
+
+    def _change(self, user: str, size: int) -> None:
+        self._bytes[user] += size
+        self._changed_at[user] = asyncio.get_running_loop().time()
+        if not self._bytes[user]:
+            del self._bytes[user], self._changed_at[user]
+        self._freed.set()
 
 
 class Turns:
@@ -43,6 +86,7 @@ class Turns:
     def __init__(self) -> None:
         self._all = asyncio.Semaphore(TURNS)
         self._of_user = KeyedSlots(TURNS_OF_USER)
+        self._pages, self._larger = _Unsent(), _Unsent()
 
     async def wait(self, context: Any, size: int) -> None:
         """Wait until a response of `size` bytes may be built.
@@ -53,6 +97,7 @@ class Turns:
         if size <= LARGE_BYTES:
             return
         user = current_caller.get().user.name
+        await (self._pages if size <= 2 * PAGE_BYTES else self._larger).hold(user, size, context)
         await self._of_user.acquire(user)
         try:
             await self._all.acquire()
@@ -81,8 +126,8 @@ class _Page(NamedTuple):
 
 async def list_objects(
     core: ApiCore, request: cluster_pb2.ListRequest, context: Any, turns: Turns
-) -> cluster_pb2.ListResponse:
-    """Raises ApiError or StorageError."""
+) -> cluster_pb2.ListResponse | bytes:
+    """Return the response, which is serialized if it is large. Raises ApiError or StorageError."""
     target = await targets.find(core, request.kind.api_version, request.kind.kind)
     if target.resource is not None and target.resource.is_stored:
         page = await _from_cache(core, target.resource, request, partial(turns.wait, context))
@@ -91,11 +136,25 @@ async def list_objects(
     response = cluster_pb2.ListResponse(
         resource_version=page.resource_version, continue_token=page.continue_token
     )
+    if (size := sum(map(len, page.objects))) > 2 * PAGE_BYTES:
+        return await core.heavy.run(size, _serialize, response, page.objects, request.as_text)
     if request.as_text:
         response.texts.extend(each.decode(errors="replace") for each in page.objects)
     else:
         response.objects.extend(page.objects)
     return response
+
+
+def _serialize(empty: cluster_pb2.ListResponse, objects: list[bytes], as_text: bool) -> bytes:
+    """Serialize a response with one copy, during which other threads run. The library makes three,
+    and holds the GIL.
+    """
+    number = empty.TEXTS_FIELD_NUMBER if as_text else empty.OBJECTS_FIELD_NUMBER
+    tag, parts = protobuf_wire.tag(number, protobuf_wire.LENGTH), [empty.SerializeToString()]
+    for each in objects:
+        value = each.decode(errors="replace").encode() if as_text and not each.isascii() else each
+        parts += tag + protobuf_wire.varint(len(value)), value
+    return b"".join(parts)
 
 
 async def _from_cache(

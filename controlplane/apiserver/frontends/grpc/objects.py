@@ -85,7 +85,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             options["preconditions"] = {"uid": request.uid}
         return await self._send(rest_calls.request("DELETE", path, body=orjson.dumps(options)))
 
-    async def List(self, request: Any, context: Any) -> cluster_pb2.ListResponse:
+    async def List(self, request: Any, context: Any) -> Any:
         return await lists.list_objects(self._core, request, context, self._turns)
 
     async def Watch(self, request: Any, context: Any) -> AsyncIterator[cluster_pb2.WatchEvent]:

@@ -9,8 +9,11 @@ import pytest
 from grpc import StatusCode
 
 from podling.controlplane.apiserver.frontends.grpc import gate, lists, message_budget
+from podling.controlplane.apiserver.frontends.grpc.callers import Caller, current_caller
 from podling.controlplane.apiserver.frontends.grpc.keyed_slots import KeyedSlots
+from podling.controlplane.apiserver.users import User
 from podling.controlplane.clusterpb import cluster_pb2 as pb
+from podling.kube.objects import errors
 from tests.controlplane.apiserver.api import config_map
 from tests.controlplane.apiserver.frontends.grpc.both_ports import both_ports
 from tests.controlplane.apiserver.frontends.grpc.clients import CONFIG_MAP, refused
@@ -126,3 +129,49 @@ async def test_a_large_list_waits_for_a_turn_and_a_small_one_does_not(monkeypatc
         await client.create(config_map("b", {"k": "v" * 600_000}))
         waiting = client.objects.List(request, timeout=0.5)
         assert await waiting.code() == StatusCode.DEADLINE_EXCEEDED
+
+
+@pytest.mark.parametrize("as_text", [False, True])
+async def test_a_list_larger_than_a_page_has_the_same_objects(monkeypatch, as_text):
+    async with both_ports() as ports, client_of(ports, "token") as client:
+        for name, text in {"a": "v" * 200, "b": "ü" * 20_000}.items():
+            await client.create(config_map(name, {"k": text}))
+        request = pb.ListRequest(kind=CONFIG_MAP, namespace="default", as_text=as_text)
+        usual = await client.objects.List(request)
+        monkeypatch.setattr(lists, "PAGE_BYTES", 1)
+        large = await client.objects.List(request)
+        assert (large.objects, large.texts) == (usual.objects, usual.texts)
+        assert int(large.resource_version) >= int(usual.resource_version)
+
+
+class UnreadCall:
+    """Stands in for the library's context of a call whose response is not sent yet."""
+
+    def __init__(self):
+        self.callbacks = []
+
+    def add_done_callback(self, callback):
+        self.callbacks.append(callback)
+
+
+async def test_a_user_with_an_unread_list_gets_no_further_one_until_it_ends(monkeypatch):
+    monkeypatch.setattr(lists, "UNSENT_SECONDS", 0.01)
+    turns = lists.Turns()
+
+    async def begin(user, size=lists.UNSENT_BYTES):
+        current_caller.set(Caller(User(user)))
+        await turns.wait(call := UnreadCall(), size)
+        return call
+
+    unread = await begin("alice")
+    with pytest.raises(errors.TooManyRequests):
+        await begin("alice")
+    await begin("alice", lists.PAGE_BYTES)
+    await begin("bob")
+    monkeypatch.setattr(lists, "UNSENT_SECONDS", 3600)
+    async with asyncio.TaskGroup() as tasks:
+        waiting = tasks.create_task(begin("alice"))
+        await asyncio.sleep(0)
+        assert not waiting.done()
+        for callback in unread.callbacks:
+            callback(unread)
