@@ -75,13 +75,13 @@ class ApiMetrics(Collector):
         )
         self._durations = Histograms(
             "apiserver_request_duration_seconds",
-            "Seconds from a request's arrival to the start of its response.",
+            "Seconds from a request's arrival to the start of its response, or the end of a list.",
             (*_LABELS, "dry_run"),
             _SECONDS,
         )
         self._own_durations = Histograms(
             "apiserver_request_sli_duration_seconds",
-            "Seconds to the start of a response, without the time in webhooks and queues.",
+            "Seconds to a response or the end of a list, without the time in webhooks and queues.",
             _LABELS,
             _SECONDS[2:],
         )

@@ -28,6 +28,8 @@ from podling.controlplane.apiserver.request.messages import (
     ApiRequest,
     ApiResponse,
     Body,
+    Sink,
+    Stream,
     json_response,
     user_agent,
 )
@@ -159,9 +161,11 @@ class RequestHandler:
             response = error_response(_as_api_error(request, error))
             response = await self._responses.finish(request, route, response, audit_id)
         known = route.is_resource and serving.find(self._catalogue, route) is not None
-        self._responses.observe(
-            request, route, known, response.status, loop.time() - began, account
-        )
+        observe = partial(self._responses.observe, request, route, known, response.status)
+        if route.verb == "list" and response.stream is not None:  # Most of its work is yet to come.
+            stream = _followed_by(response.stream, lambda: observe(loop.time() - began, account))
+            return replace(response, stream=stream)
+        observe(loop.time() - began, account)
         return response
 
     def catalogue_for(self, user: User, source: str) -> Catalogue:
@@ -335,6 +339,16 @@ class RequestHandler:
             headers = {**response.headers, **warning_headers.encode(texts)}
             response = replace(response, headers=headers)
         return replace(response, negotiated=request.form.accepted.media_type)
+
+
+def _followed_by(stream: Stream, then: Callable[[], None]) -> Stream:
+    async def write(sink: Sink) -> None:
+        try:
+            await stream(sink)
+        finally:
+            then()
+
+    return write
 
 
 def _writes_secret(request: ApiRequest, route: Route) -> bool:

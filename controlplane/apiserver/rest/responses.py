@@ -42,7 +42,7 @@ _INDENTED_FOR = ("curl", "Wget", "Mozilla/5.0")
 
 Observer = Callable[[ApiRequest, Route, bool, int, float, Account], None]
 """Called for each request with its route, whether its resource is served, the status code, the
-seconds until the response began, and its account.
+seconds until the response began or a list ended, and its account.
 """
 ResponseObserver = Callable[[ApiRequest, Route, ApiResponse], None]
 

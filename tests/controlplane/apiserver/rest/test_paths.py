@@ -6,7 +6,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from podling.controlplane.apiserver.storage.interface import Unavailable
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube import versions
-from tests.controlplane.apiserver.api import CONFIG_MAPS, Api, config_map, running_api
+from tests.controlplane.apiserver.api import CONFIG_MAPS, Api, MemorySink, config_map, running_api
 from tests.controlplane.apiserver.storage.failing_storage import FailingStorage
 from tests.waiting import until
 
@@ -108,6 +108,26 @@ async def test_metrics_have_upstreams_labels_and_no_series_for_each_nonsense(api
     assert series("apiserver_longrunning_requests", "verb", "scope", **own) == {"WATCH namespace"}
     assert "batch jobs" in series("apiserver_watch_cache_resource_version", "group", "resource")
     assert "nonsense" not in text
+
+
+async def test_the_duration_of_a_streamed_list_ends_with_its_body(api: Api) -> None:
+    for name in "abc":
+        await api.create(CONFIG_MAPS, config_map(name, {"k": "v" * 200_000}))
+
+    def observed() -> list[float]:
+        return [
+            each.value
+            for family in text_string_to_metric_families(api.core.metrics.text().decode())
+            for each in family.samples
+            if each.name.endswith("_duration_seconds_count")
+            and (each.labels.get("verb"), each.labels.get("resource")) == ("LIST", "configmaps")
+        ]
+
+    response = await api.core.handler.handle(api.request("GET", CONFIG_MAPS))
+    assert response.stream is not None
+    assert observed() == []
+    await response.stream(MemorySink())
+    assert observed() == [1, 1]
 
 
 @pytest.mark.parametrize(
