@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 
 from podling.controlplane.apiserver.request.messages import Stream
 
-HIGH_WATER = 1 << 20
+HIGH_WATER = 256 << 10
 """The number of unread bytes at which the writer of a long response has to wait."""
 
 
@@ -54,12 +54,12 @@ class Pipe:
         self.end()
 
     async def pieces(self) -> AsyncIterator[bytes]:
-        """Yield the written data, one piece for each write."""
+        """Yield the written data, one piece for each write. It counts until the next is due."""
         while await self._wait():
-            piece = self._pieces.popleft()
-            self.buffered -= len(piece)
+            size = len(self._pieces[0])
+            yield self._pieces.popleft()
+            self.buffered -= size
             self._taken.set()
-            yield piece
 
     async def chunks(self) -> AsyncIterator[bytes]:
         """Yield the written data, each time joining all pieces that are buffered."""

@@ -61,15 +61,15 @@ class Gate(grpc.aio.ServerInterceptor):
                 await status_codes.abort(context, error)
 
         def serialize(response: Any) -> Any:
-            """Pass on a response that is serialized already, as a large list is."""
+            """Pass on a response that is serialized already, as large lists and events are."""
             if isinstance(response, bytes):
                 return response
             return handler.response_serializer(response)
 
-        read, write = handler.request_deserializer, handler.response_serializer
+        codecs = handler.request_deserializer, serialize
         if handler.response_streaming:
-            return grpc.stream_stream_rpc_method_handler(answer, read, write)
-        return grpc.stream_unary_rpc_method_handler(answer, read, serialize)
+            return grpc.stream_stream_rpc_method_handler(answer, *codecs)
+        return grpc.stream_unary_rpc_method_handler(answer, *codecs)
 
     async def _as_caller(self, context: Any, method: str, serve: _Serve) -> Any:
         if self._relay is None:

@@ -88,7 +88,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
     async def List(self, request: Any, context: Any) -> Any:
         return await lists.list_objects(self._core, request, context, self._turns)
 
-    async def Watch(self, request: Any, context: Any) -> AsyncIterator[cluster_pb2.WatchEvent]:
+    async def Watch(self, request: Any, context: Any) -> AsyncIterator[Any]:
         async with aclosing(watches.watch(self._core, request, context)) as events:
             async for event in events:
                 yield event

@@ -52,6 +52,7 @@ class OpenCalls(grpc.aio.ServerInterceptor):
             async with self._open(context), aclosing(responses):
                 if (first := await anext(responses, None)) is not None:
                     await send_first(context.write(first))
+                del first  # It may be a large object, and the call may last for an hour.
                 async for response in responses:
                     await context.write(response)
 

@@ -10,7 +10,7 @@ from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.frontends.grpc import cached_reads, object_metadata, targets
 from podling.controlplane.apiserver.frontends.grpc.callers import current_caller
 from podling.controlplane.apiserver.frontends.grpc.open_calls import send_first
-from podling.controlplane.apiserver.frontends.pipe import Pipe
+from podling.controlplane.apiserver.frontends.pipe import HIGH_WATER, Pipe
 from podling.controlplane.apiserver.heavy_work import weigh
 from podling.controlplane.apiserver.request.options import NOT_OLDER_THAN, ListOptions
 from podling.controlplane.apiserver.rest.converted_watch import Judge, judge_for
@@ -25,8 +25,11 @@ _BOOKMARKS = (cluster_pb2.WatchEvent.BOOKMARK, cluster_pb2.WatchEvent.STATE_COMP
 
 async def watch(
     core: ApiCore, request: cluster_pb2.WatchRequest, context: Any
-) -> AsyncGenerator[cluster_pb2.WatchEvent, None]:
-    """Raises ApiError or StorageError."""
+) -> AsyncGenerator[cluster_pb2.WatchEvent | bytes, None]:
+    """Yield the events. A large one is serialized, so that a slow client holds fewer copies of it.
+
+    Raises ApiError or StorageError.
+    """
     resource = (await targets.find(core, request.kind.api_version, request.kind.kind)).resource
     if resource is None:
         raise targets.unimplemented("aggregated kinds cannot be watched", "Objects.List or REST")
@@ -44,6 +47,8 @@ async def watch(
             if core.authentication.callers.is_revoked(user):
                 raise errors.Unauthorized()
             event = cluster_pb2.WatchEvent.FromString(frame)
+            size = len(frame)
+            del frame
             if event.type == cluster_pb2.WatchEvent.UNKNOWN:
                 raise ApiError.from_status(orjson.loads(event.object))
             if event.type == cluster_pb2.WatchEvent.STATE_COMPLETE:
@@ -58,7 +63,9 @@ async def watch(
             if resource.converts and event.type not in _BOOKMARKS:
                 (event.object,) = await cached_reads.converted(core, resource, [event.object])
             if request.bookmarks or event.type not in _BOOKMARKS:
-                yield event
+                message = event.SerializeToString() if size > HIGH_WATER else event
+                del event
+                yield message
     if sink.broken:
         text = "the watch was cut off: its client read too slowly, or the server failed"
         raise errors.TooManyRequests(text)

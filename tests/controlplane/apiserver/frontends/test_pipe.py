@@ -31,7 +31,11 @@ async def test_a_writer_waits_for_a_reader_who_is_behind() -> None:
         drained = tasks.spawn(pipe.drain(), name="drain")
         await asyncio.sleep(0)
         assert not drained.done()
-        assert len(await anext(pipe.pieces())) == HIGH_WATER + 1
+        pieces = pipe.pieces()
+        assert len(await anext(pieces)) == HIGH_WATER + 1
+        assert pipe.buffered == HIGH_WATER + 1  # The reader may still be sending it.
+        pipe.write(b"next")
+        assert await anext(pieces) == b"next"
         async with asyncio.timeout(15):
             await drained
 

@@ -5,6 +5,7 @@ import contextlib
 from collections import Counter
 
 import grpc
+import orjson
 import pytest
 from grpc import StatusCode
 
@@ -175,3 +176,14 @@ async def test_a_user_with_an_unread_list_gets_no_further_one_until_it_ends(monk
         assert not waiting.done()
         for callback in unread.callbacks:
             callback(unread)
+
+
+async def test_a_watch_delivers_large_and_small_events_in_order():
+    async with both_ports() as ports, client_of(ports, "token") as client:
+        watch = client.objects.Watch(pb.WatchRequest(kind=CONFIG_MAP, namespace="default"))
+        await watch.initial_metadata()
+        sizes = [600_000, 1, 600_000]
+        for number, size in enumerate(sizes):
+            await client.create(config_map(f"c{number}", {"k": "v" * size}))
+        events = [orjson.loads((await watch.read()).object) for _ in sizes]
+        assert [len(each["data"]["k"]) for each in events] == sizes
