@@ -4,6 +4,7 @@ Seats bound the requests of a priority level, as upstream. But in one event loop
 is CPU time: fifty requests that run at once delay every other one by fifty times their cost. So a
 flow whose requests come in crowds is also paced. They go through its queue, and start one in each
 iteration of the loop; while another user is active, they start one after the other, with a gap.
+Gets are so cheap that starting each alone would add half to their cost, so several start together.
 
 A request gives up its seat after a second. By then it is waiting for something else, such as a
 webhook, which may itself need a seat to call back into the API.
@@ -13,7 +14,10 @@ import asyncio
 import bisect
 import math
 from functools import partial
+from itertools import islice, takewhile
+from operator import attrgetter
 
+from podling.aiokit.deadlines import Deadlines
 from podling.controlplane.apiserver import accounting
 from podling.controlplane.apiserver.flow_control.levels import WAIT_BUCKETS, Flow, Level, Ticket
 from podling.controlplane.apiserver.request.messages import Sink, Stream
@@ -29,6 +33,10 @@ ACTIVE_SECONDS = 1.0
 GAP_MIN, GAP_MAX = 0.002, 0.025
 """The bounds of the seconds between the starts of two paced requests then. Within them, the gap is
 twice as long as the first request took, so it grows when the machine is busy.
+"""
+BATCH = 8
+"""The most gets that start together, and are then followed by the gaps of all. While another flow
+is queued, they start one by one.
 """
 LIST_REST = 4
 """How many times as long as a paced list took its flow then rests, for at most SEAT_SECONDS. A list
@@ -50,7 +58,10 @@ class Dispatcher:
         """The flow and time of the latest request of a user that was not in a crowd."""
         self._paced: Ticket | None = None
         """The paced request that started last."""
+        self._batch = 1
+        """The number of requests that started with it."""
         self._gap_ends = -math.inf
+        self._deadlines = Deadlines()
         self._timer: asyncio.Handle | None = None
         self._due = math.inf
 
@@ -75,8 +86,11 @@ class Dispatcher:
         flow.counts.dispatched += 1
         return ticket
 
-    async def wait(self, flow: Flow, seconds: float, verb: str) -> Ticket:
-        """Queue a request for at most `seconds`. Raises errors.TooManyRequests."""
+    async def wait(self, flow: Flow, seconds: float, verb: str, is_get: bool = False) -> Ticket:
+        """Queue a request for at most `seconds`. Raises errors.TooManyRequests.
+
+        `is_get` says that it only reads one object.
+        """
         loop = asyncio.get_running_loop()
         level, limits, began = flow.level, flow.level.limits, loop.time()
         _free_old_seats(level, began)
@@ -91,14 +105,14 @@ class Dispatcher:
         seated = loop.create_future()
         ticket.wake = partial(_resolve, seated)
         ticket.is_paced_list = verb == "list" and not flow.is_component
+        ticket.is_get = is_get
         flow.queue.append(ticket)
         level.queued += 1
         level.backlog[flow] = self._backlog[level] = None
         self._wake()
         try:
-            async with asyncio.timeout(seconds):
-                with accounting.waiting():
-                    await seated
+            with self._deadlines.timeout(seconds), accounting.waiting():
+                await seated
         except TimeoutError:
             self._withdraw(ticket, "time-out")
             raise accounting.terminated(errors.TooManyRequests()) from None
@@ -118,7 +132,8 @@ class Dispatcher:
             ticket.flow.seated -= 1
             if ticket is self._paced:
                 took = asyncio.get_running_loop().time() - ticket.since
-                self._gap_ends = ticket.since + min(max(2 * took, GAP_MIN), GAP_MAX)
+                gap = min(max(2 * took, self._batch * GAP_MIN), self._batch * GAP_MAX)
+                self._gap_ends = ticket.since + gap
             if ticket.is_paced_list:
                 now = asyncio.get_running_loop().time()
                 ticket.flow.rests_until = now + min(LIST_REST * (now - ticket.since), SEAT_SECONDS)
@@ -181,22 +196,31 @@ class Dispatcher:
                 elif (start := self._earliest_start(flow, now)) > now:
                     due = min(due, start)
                 else:
-                    self._start(flow.queue[0], now)
+                    self._start_batch(flow, now)
                     return
         if due < math.inf:
             self._timer, self._due = loop.call_at(due, self._serve), due
+
+    def _start_batch(self, flow: Flow, now: float) -> None:
+        is_alone = len(self._backlog) == len(flow.level.backlog) == 1
+        gets = takewhile(attrgetter("is_get"), islice(flow.queue, BATCH if is_alone else 1))
+        started = []
+        for ticket in list(gets) or [flow.queue[0]]:
+            if flow.level.has_seat(flow):
+                self._start(ticket, now)
+                started.append(ticket)
+        if not flow.is_component:
+            self._paced, self._batch, self._gap_ends = started[-1], len(started), now + GAP_MAX
+        self._wake()
 
     def _start(self, ticket: Ticket, now: float) -> None:
         wake, ticket.wake = ticket.wake, None
         assert wake is not None
         self._dequeue(ticket)
         _seat(ticket, now)
-        if not ticket.flow.is_component:
-            self._paced, self._gap_ends = ticket, now + GAP_MAX
         if ticket.is_paced_list:
             ticket.flow.rests_until = now + SEAT_SECONDS
         wake()
-        self._wake()
 
     def _leaves_gaps(self, flow: Flow, now: float) -> bool:
         other, when = self._unpaced

@@ -111,3 +111,4 @@ class Ticket:
     wake: Callable[[], None] | None = None
     """Tells a queued request that it has its seat."""
     is_paced_list: bool = False
+    is_get: bool = False

@@ -214,7 +214,7 @@ class RequestHandler:
         ticket = None  # The seat that this request holds. Releasing it twice is harmless.
         try:
             ticket = self._seats.enter(flow, now) or await self._seats.wait(
-                flow, seconds / 4, route.verb
+                flow, seconds / 4, route.verb, _reads_one_object(route)
             )
             if route.is_resource:
                 with (
@@ -349,6 +349,10 @@ def _followed_by(stream: Stream, then: Callable[[], None]) -> Stream:
             then()
 
     return write
+
+
+def _reads_one_object(route: Route) -> bool:
+    return route.verb == "get" and route.is_resource and not route.subresource
 
 
 def _writes_secret(request: ApiRequest, route: Route) -> bool:

@@ -232,6 +232,23 @@ async def test_a_flood_is_paced_while_another_user_is_active_and_delays_nobody(
 
 
 @in_virtual_time
+async def test_paced_gets_start_in_batches_at_the_same_rate(api: Api, tasks: TaskSet) -> None:
+    loop, ended = asyncio.get_running_loop(), []
+
+    async def read() -> None:
+        assert (await get(api, ANN)).status == 200
+        ended.append(round(loop.time(), 3))
+
+    flood = [tasks.spawn(read(), name="flood") for _ in range(100)]
+    await asyncio.sleep(0)
+    assert (await get(api, BOB)).status == 200
+    for each in flood:
+        await each
+    assert len(set(ended)) < 20
+    assert ended[-1] - ended[0] > 70 * dispatcher.GAP_MIN
+
+
+@in_virtual_time
 async def test_a_flood_of_lists_rests_in_proportion_to_their_duration(
     api: Api, tasks: TaskSet
 ) -> None:
