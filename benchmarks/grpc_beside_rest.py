@@ -16,6 +16,7 @@ import argparse
 import asyncio
 import contextlib
 import itertools
+import operator
 import ssl
 import statistics
 import tempfile
@@ -233,6 +234,8 @@ def show(what: str, costs: dict[str, list[float]]) -> None:
             line += f"  {statistics.median(ratios):.2f} of REST's"
             line += f" (from {min(ratios):.2f} to {max(ratios):.2f})"
         print(line, flush=True)
+    ratios = list(map(operator.truediv, costs["REST, token"], costs["REST, certificate"]))
+    print(f"    Over REST, a token takes {statistics.median(ratios):.2f} of the administrator's.")
 
 
 def main() -> None:
