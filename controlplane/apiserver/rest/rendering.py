@@ -11,7 +11,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator
 from dataclasses import replace
 from functools import lru_cache
 from itertools import chain, repeat
-from operator import attrgetter
+from operator import add, attrgetter
 
 import orjson
 from msgspec import Struct, structs
@@ -143,6 +143,11 @@ def render_scale(form: Form, scale: Object) -> bytes:
 
 def render_list(form: Form, page: Page) -> Iterator[bytes]:
     """Yield a rendered list, piece by piece."""
+    return _FILLED[form.accepted.media_type](*list_parts(form, page))
+
+
+def list_parts(form: Form, page: Page) -> tuple[Object, Iterator[bytes]]:
+    """Return a list without its items, and those in pieces of comma-joined JSON objects."""
     values = map(attrgetter("value"), page.entries)
     if form.resource.kind == kinds.SERVICE:
         values = map(read_service, values)
@@ -163,7 +168,7 @@ def render_list(form: Form, page: Page) -> Iterator[bytes]:
         case _:
             empty = _list_head("PartialObjectMetadataList", form.api_version, metadata)
             pieces = _partial_items(form, values)
-    return _FILLED[form.accepted.media_type](empty, pieces)
+    return empty, pieces
 
 
 def render_values(form: Form, revision: int, values: Iterable[bytes]) -> Iterator[bytes]:
@@ -186,10 +191,7 @@ def _filled_json(empty: Object, pieces: Iterable[bytes]) -> Iterator[bytes]:
     """Yield the JSON list `empty` with `pieces`, which are comma-joined objects, as its items."""
     # The list of objects comes last, so that it can be left open: `…,"items":[` and `]}`.
     yield orjson.dumps(empty).removesuffix(b"]}")
-    comma = b""
-    for piece in pieces:
-        yield comma + piece
-        comma = b","
+    yield from map(add, chain((b"",), repeat(b",")), pieces)  # A loop would keep a second copy.
     yield b"]}\n"
 
 
