@@ -365,6 +365,7 @@ class ApiCore:
             self.heavy,
             self._dependencies.ids,
             self._dependencies.rng,
+            limits_calls=self._config.kubernetes.minor >= 32,
         )
 
     async def _refresh(self) -> None:

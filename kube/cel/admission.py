@@ -5,17 +5,21 @@
     expression = environment.compile("variables.count < 5")
     expression.evaluate(Inputs({"object": deployment}), Budget(BINDING_COST))
 
-The CEL library does not count cost, so loop iterations stand in for it: see `long_loops`.
+The CEL library does not count cost, so `metering` does, and `long_loops` limits iterations.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final
 
 from podling.kube.cel.declarations import Declared, Field
 from podling.kube.cel.errors import (
+    EXPRESSION_COST,
+    MARGIN,
+    OUT_OF_BUDGET,
     CelCompileError,
     CelEvaluationError,
     CelIterationLimit,
@@ -25,14 +29,11 @@ from podling.kube.cel.functions.authorizers import AccessCheck, Authorize
 
 if TYPE_CHECKING:
     from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Type
+    from podling.kube.cel.metering import Meter
     from podling.kube.cel.program import Variable
 
-EXPRESSION_COST: Final = 1_000_000
 BINDING_COST: Final = 10_000_000
 CONDITIONS_COST: Final = 2_500_000
-OUT_OF_BUDGET: Final = (
-    "validation failed due to running out of cost budget, no further validation rules will be run"
-)
 
 ANYTHING: Final = Declared("dyn", 1)
 _TEXT = Declared("string", 2)
@@ -68,21 +69,47 @@ class NeedsPatience(Exception):
 
 @dataclass(slots=True)
 class Budget:
-    """The cost that the expressions of one evaluation may still spend on long loops."""
+    """The cost that the expressions of one evaluation may still spend."""
 
     left: int
+    """What is left for long loops."""
     is_patient: bool = True
+    _credit: float = field(init=False)
+    _paid: set[str] = field(init=False, default_factory=set)
+
+    def __post_init__(self) -> None:
+        self._credit = MARGIN * self.left
+
+    def pay(self, spent: Mapping[str, int]) -> None:
+        """Pay for what a meter has counted. Raises OutOfBudget.
+
+        Kubernetes evaluates a variable once for all expressions, and stops each at its limit.
+        """
+        for variable, cost in spent.items():
+            if variable not in self._paid:
+                self._credit -= min(cost, MARGIN * EXPRESSION_COST)
+        self._paid.update(filter(None, spent))
+        if self._credit < 0:
+            raise OutOfBudget(OUT_OF_BUDGET)
 
 
 class Inputs:
     """The values that expressions read. Each is converted when a thread first needs it."""
 
     def __init__(
-        self, values: Mapping[str, Any], access: tuple[Authorize, AccessCheck] | None = None
+        self,
+        values: Mapping[str, Any],
+        access: tuple[Authorize, AccessCheck] | None = None,
+        *,
+        limits_calls: bool = True,
     ) -> None:
-        """`access` decides the checks of `authorizer`, and describes `requestResource`."""
+        """`access` decides the checks of `authorizer`, and describes `requestResource`.
+
+        Without `limits_calls`, calls may cost any amount.
+        """
         from podling.kube.cel import engine
 
+        self.limits_calls = limits_calls
         self.values = dict(values)
         for name in engine.composition.NULLABLE:
             value = self.values.setdefault(name, None)
@@ -113,14 +140,26 @@ class Expression:
         """Return the value. Raises CelEvaluationError, OutOfBudget or NeedsPatience."""
         from podling.kube.cel import engine
 
+        meter = engine.metering.Meter() if inputs.limits_calls else engine.metering.Meter(math.inf)
         try:
-            return engine.library.load().evaluate(self._prepared, inputs.activation)
+            return self._value(inputs, budget, meter)
+        finally:
+            if meter.spent and inputs.limits_calls:
+                budget.pay(meter.spent)
+
+    def _value(self, inputs: Inputs, budget: Budget, meter: Meter) -> Any:
+        from podling.kube.cel import engine
+
+        try:
+            return engine.library.load().evaluate(self._prepared, inputs.activation, meter)
         except CelIterationLimit:
             if not budget.is_patient:
                 raise NeedsPatience from None
         except CelEvaluationError as error:
-            raise self._blamed(error, inputs, budget) from None
-        loops = engine.program.run_in_parts(self._running, inputs.authorize)
+            if meter.cost > meter.limit:
+                raise
+            raise self._blamed(error, inputs, budget, meter) from None
+        loops = engine.program.run_in_parts(self._running, inputs.authorize, meter)
         try:
             return loops.run(inputs.values)
         finally:
@@ -128,11 +167,15 @@ class Expression:
             if budget.left < 0:
                 raise OutOfBudget(OUT_OF_BUDGET)
 
-    def _blamed(self, error: CelEvaluationError, inputs: Inputs, budget: Budget) -> Exception:
+    def _blamed(
+        self, error: CelEvaluationError, inputs: Inputs, budget: Budget, meter: Meter
+    ) -> Exception:
         """Return the error with the name of the variable that it comes from, if any."""
         for name, variable in self._variables.items():
             try:
-                variable.evaluate(inputs, budget)
+                variable._value(inputs, replace(budget), type(meter)(meter.limit))
+            except OutOfBudget:
+                continue  # The expression may not have needed this variable.
             except CelEvaluationError as own:
                 if str(own).endswith(str(error)):
                     text = f'composited variable "{name}" fails to evaluate: {own}'

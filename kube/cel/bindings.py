@@ -113,9 +113,19 @@ def implementations(cel: Any, functions: Iterable[Function]) -> Any:
     return _extension(cel, overloads)
 
 
-def _extension(cel: Any, overloads: Mapping[str, Sequence[Any]]) -> Any:
+def predicates(cel: Any, functions: Iterable[Function]) -> Any:
+    """Return the CEL extension for functions whose arguments and results need no conversion."""
+    overloads = {}
+    for each in functions:
+        kinds = [getattr(cel.Type, _kind(parameter)) for parameter in each.parameters]
+        overload = cel.Overload(each.name, cel.Type.BOOL, kinds, impl=each.implementation)
+        overloads[each.name] = [overload]
+    return _extension(cel, overloads, "predicates")
+
+
+def _extension(cel: Any, overloads: Mapping[str, Sequence[Any]], title: str = "kubernetes") -> Any:
     named = [cel.FunctionDecl(name, each) for name, each in overloads.items()]
-    return cel.CelExtension("kubernetes", named)
+    return cel.CelExtension(title, named)
 
 
 def _kind(type_: str) -> str:
@@ -124,6 +134,11 @@ def _kind(type_: str) -> str:
 
 
 def _calling(group: Sequence[Function]) -> Callable[..., Any]:
+    first = group[0]
+    is_plain = first.result in ("bool", "string") and OPAQUE.keys().isdisjoint(first.parameters)
+    if is_plain and len(group) == 1 and first.implementation:
+        return first.implementation
+
     def call(*arguments: Any) -> Any:
         function = next((each for each in group if _fits(each, arguments)), None)
         if function is None or function.implementation is None:

@@ -18,6 +18,7 @@ PATTERN: Final = 0.25
 """Cost per character of a regular expression, multiplied by the cost of reading the input
 string.
 """
+ACCESS_CHECK: Final = 350_000
 NEW_LIST: Final = 10
 NEW_MAP: Final = 30
 NEW_OBJECT: Final = 40
@@ -249,7 +250,7 @@ def _sets(factor: float) -> Callable[[Call], CallCost]:
 
 
 _FUNCTIONS: dict[str, Callable[[Call], CallCost | None]] = {
-    "check": _fixed(350_000),
+    "check": _fixed(ACCESS_CHECK),
     "fieldSelector": _selector, "labelSelector": _selector,
     **dict.fromkeys(
         ("isSorted", "sum", "max", "min", "indexOf", "lastIndexOf", "includes"), _visits_items

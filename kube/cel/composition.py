@@ -11,6 +11,8 @@ from podling.kube.cel import syntax
 from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr
 
 VARIABLES: Final = "variables"
+BOUND: Final = "@variable_"
+"""Prefixes the name of a variable, which the library's own `@result` must not hide."""
 NULLABLE: Final = ("object", "oldObject", "params", "namespaceObject")
 """The inputs that may be null. cel-go finds no fields in null, where the CEL library fails."""
 FOR_FIELDS: Final = "@fields_of_"
@@ -32,7 +34,7 @@ def resolve_inputs(running: CheckedExpr) -> set[str]:
         elif name == VARIABLES:
             field = call.args[1].const_expr.string_value if is_optional else select.field
             selected.add(field)
-            _name(running, operand if is_optional else expression, f"@{field}")
+            _name(running, operand if is_optional else expression, BOUND + field)
             if is_optional:
                 call.function = "optional.of"
                 del call.args[1]
@@ -50,7 +52,7 @@ def compose(
         last = max(*whole.reference_map, *(each.id for each in syntax.walk(whole.expr)), 0)
         binding = Expr(id=last + 1)
         loop = binding.comprehension_expr
-        loop.iter_var, loop.accu_var = "#unused", f"@{name}"
+        loop.iter_var, loop.accu_var = "#unused", BOUND + name
         loop.iter_range.CopyFrom(Expr(id=last + 2, list_expr=Expr.CreateList()))
         loop.loop_condition.id, loop.loop_condition.const_expr.bool_value = last + 3, False
         loop.loop_step.id, loop.loop_step.ident_expr.name = last + 4, loop.accu_var

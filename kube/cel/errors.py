@@ -18,10 +18,18 @@ class CelEvaluationError(ValueError):
 
 COST_EXCEEDED: Final = "operation cancelled: actual cost limit exceeded"
 """Text of the CelEvaluationError of an expression that would take too long."""
+OUT_OF_BUDGET: Final = (
+    "validation failed due to running out of cost budget, no further validation rules will be run"
+)
+"""The error for expressions that would take too long together."""
+EXPRESSION_COST: Final = 1_000_000
+"""The most that Kubernetes lets one evaluation cost."""
+MARGIN: Final = 1.5
+"""How many times a limit of Kubernetes expressions may cost here, in case a price is too high."""
 
 
 class CelIterationLimit(CelEvaluationError):
-    """The evaluation reached the CEL library's iteration limit."""
+    """The evaluation reached the CEL library's iteration limit, or took too much memory."""
 
 
 class CelUnavailable(RuntimeError):

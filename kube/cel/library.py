@@ -7,10 +7,13 @@ other is shared by all expressions and evaluates them, with objects represented 
 
 import threading
 from collections.abc import Mapping
-from functools import cache
+from contextlib import suppress
+from functools import cache, partial
 from typing import Any
 
-from podling.kube.cel import bindings, wording
+from google.protobuf import message
+
+from podling.kube.cel import bindings, long_loops, metering, syntax, wording
 from podling.kube.cel.descriptors import TypeNames
 from podling.kube.cel.errors import (
     CelCompileError,
@@ -36,6 +39,7 @@ from podling.kube.cel.functions import (
 
 _SHIPPED = ("strings", "lists", "math", "sets", "optional")
 """The library's own extensions that Kubernetes enables too, and `math` for stored expressions."""
+_GARBAGE_MAX = 16 << 20
 
 
 @cache
@@ -63,7 +67,15 @@ class Activation(threading.local):
     """
 
     def __init__(self, environment: Any, values: dict[str, Any], functions: list[Any]) -> None:
-        self.native = environment.Activation(values, functions)
+        self._create = partial(environment.Activation, values, functions)
+        self._garbage = 0
+        self.native = self._create()
+
+    def add_garbage(self, size: int) -> None:
+        """Count the bytes that an evaluation has left. Only a new activation releases them."""
+        self._garbage += size
+        if self._garbage > _GARBAGE_MAX:
+            self._garbage, self.native = 0, self._create()
 
 
 class Library:
@@ -92,7 +104,10 @@ class Library:
         )  # fmt: skip
         self._running = cel.NewEnv(
             config=bindings.configuration(cel, _SHIPPED),
-            extensions=[bindings.implementations(cel, (*functions, *hidden))],
+            extensions=[
+                bindings.implementations(cel, (*functions, *hidden)),
+                bindings.predicates(cel, metering.FUNCTIONS),
+            ],
         )
 
     def check(
@@ -132,8 +147,17 @@ class Library:
             return str(error)
         return None
 
-    def prepare(self, checked: bytes) -> Any:
-        """Turn a serialized checked expression into the program that `evaluate` takes."""
+    def prepare(self, checked: bytes, accounts: Mapping[int, str] | None = None) -> Any:
+        """Turn a serialized checked expression into the program that `evaluate` takes.
+
+        For a part of an expression, pass the `metering.accounts` of the whole.
+        """
+        # The additions can make a tree too deep for protobuf. Such an expression runs without them.
+        with suppress(RuntimeError, message.Error):
+            running = syntax.parse(checked)
+            metering.add_charges(running, metering.accounts(running) | dict(accounts or {}))
+            long_loops.collect_in_blocks(running)
+            return self._running.deserialize(syntax.serialize(running))
         try:
             return self._running.deserialize(checked)
         except RuntimeError as error:
@@ -146,22 +170,34 @@ class Library:
         functions = [bindings.access_check(self._cel, authorize)] if authorize else []
         return Activation(self._running, dict(values), functions)
 
-    def evaluate(self, prepared: Any, activation: Activation) -> Any:
-        """Evaluate a prepared expression and return its value. Raises CelEvaluationError."""
+    def evaluate(
+        self, prepared: Any, activation: Activation, meter: metering.Meter | None = None
+    ) -> Any:
+        """Evaluate a prepared expression and return its value.
+
+        Raises CelEvaluationError, `patience.Overdue` or `metering.VariableNeeded`.
+        """
+        meter = meter or metering.Meter()
+        before = meter.begin()
         try:
             result = prepared.eval(activation.native)
         except RuntimeError as error:
             text = wording.evaluation_error(str(error))
-            if text == wording.TOO_MANY_ITERATIONS:
-                raise CelIterationLimit(text) from None
-            raise CelEvaluationError(text) from None
+            is_long = text == wording.TOO_MANY_ITERATIONS
+            meter.stop(CelIterationLimit(text) if is_long else CelEvaluationError(text))
+        if meter.stopped:
+            result = None  # It would keep the run's memory for as long as the traceback lives.
+        if meter.memory:
+            activation.add_garbage(meter.memory)
+        meter.end(before)  # `||` and `all` can hide the error of a refused call.
         return self._result(result)
 
     def _result(self, value: Any) -> Any:
         try:
-            if value.type() == self._cel.Type.ERROR:
-                raise CelEvaluationError(wording.evaluation_error(value.value()))
-            return value.plain_value()
+            plain = value.plain_value()
+            if isinstance(plain, str) and value.type() == self._cel.Type.ERROR:
+                raise CelEvaluationError(wording.evaluation_error(plain))
+            return plain
         except (
             RuntimeError,
             SystemError,

@@ -4,18 +4,25 @@ The library stops an evaluation after 10,000 iterations, including inner loops, 
 be changed. Upstream allows more, so that `self.all(x, self.exists_one(y, x == y))` works on several
 hundred items. Here a long loop runs on one slice of its list at a time, each continuing from the
 previous result. The number of parts is limited, so that every expression ends soon.
+
+The library also frees no memory during an evaluation, so one that takes much runs in parts too.
 """
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Any, Final
 
-from podling.kube.cel import syntax
+from podling.kube.cel import metering, syntax
 from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr
 from podling.kube.cel.errors import COST_EXCEEDED, CelEvaluationError, CelIterationLimit
+from podling.kube.cel.functions import stand_ins
 
-PARTS_MAX: Final = 64
+PARTS_MAX: Final = 256
 _RANGE: Final = "@range"
 _SO_FAR: Final = "@so_far"
+_KNOWN: Final = "@known"
+_ERROR: Final = "@error"
+_BLOCK: Final = 32
 
 Scope = Mapping[str, Any]
 
@@ -30,7 +37,15 @@ class LongLoops:
         """`prepare` and `evaluate` are the library's methods, used to run one part of the
         expression.
         """
-        self._running = running
+        self._running = CheckedExpr()
+        self._running.CopyFrom(running)
+        self._variables = {
+            each.accu_var: each.accu_init for each in metering.variables(self._running)
+        }
+        self._found: dict[str, Any] = {}
+        """What is known of the variables of a policy."""
+        self._inputs: Scope = {}
+        self._defer_variables()
         self._prepare = prepare
         self._evaluate = evaluate
         self.parts = 0
@@ -38,7 +53,27 @@ class LongLoops:
 
     def run(self, scope: Scope) -> Any:
         """Evaluate the expression with these variables. Raises CelEvaluationError."""
-        return self._in_parts(self._running.expr, scope)
+        self._inputs = scope
+        if not self._variables:
+            return self._in_parts(self._running.expr, scope)
+        return self._value(list(metering.variables(self._running))[-1].result, scope)
+
+    def _defer_variables(self) -> None:
+        """Make each use of a variable ask for it, so that one without a use is never evaluated."""
+        new = syntax.Builder(self._running)
+        for use in list(syntax.walk(self._running.expr)):
+            if (name := use.ident_expr.name) in self._variables:
+                ask = new.call(metering.NEED, name, new.name(_ERROR + name))
+                use.CopyFrom(new.call("_?_:_", new.name(_KNOWN + name), new.name(name), ask))
+                self._found |= {_KNOWN + name: False, _ERROR + name: ""}
+
+    def _find(self, name: str) -> None:
+        """Evaluate a variable. If it fails, each of its uses does."""
+        try:
+            self._found[name] = self._value(self._variables[name], self._inputs)
+            self._found[_KNOWN + name] = True
+        except CelEvaluationError as error:
+            self._found[_ERROR + name] = str(error) or "no value"
 
     def _value(self, expression: Expr, scope: Scope) -> Any:
         """Evaluate a subexpression in one call if the library allows it, and otherwise in parts."""
@@ -57,7 +92,12 @@ class LongLoops:
         self.parts += 1
         if self.parts > PARTS_MAX:
             raise CelEvaluationError(COST_EXCEEDED)
-        return self._evaluate(prepared, scope)
+        while True:
+            try:
+                return self._evaluate(prepared, {**self._found, **scope})
+            except metering.VariableNeeded as needed:
+                name = needed.args[0]
+            self._find(name)
 
     def _in_parts(self, expression: Expr, scope: Scope) -> Any:
         if expression.HasField("comprehension_expr"):
@@ -65,14 +105,24 @@ class LongLoops:
         call = expression.call_expr
         match call.function:
             case "_&&_" | "_||_":
-                decisive = call.function == "_||_"
-                if self._value(call.args[0], scope) is decisive:
-                    return decisive
-                return self._value(call.args[1], scope)
+                return self._either(call, scope)
             case "_?_:_":
                 chosen = call.args[1 if self._value(call.args[0], scope) else 2]
                 return self._value(chosen, scope)
         return self._loops_first(expression, scope)
+
+    def _either(self, call: Expr.Call, scope: Scope) -> Any:
+        """Evaluate `&&` or `||`, where an operand that decides hides the error of the other."""
+        decisive = call.function == "_||_"
+        try:
+            if self._value(call.args[0], scope) is decisive:
+                return decisive
+        except CelEvaluationError:
+            with suppress(CelEvaluationError):
+                if self._value(call.args[1], scope) is decisive:
+                    return decisive
+            raise
+        return self._value(call.args[1], scope)
 
     def _loops_first(self, expression: Expr, scope: Scope) -> Any:
         """Evaluate each operand that contains a loop into a variable, then evaluate the loop-free
@@ -102,10 +152,18 @@ class LongLoops:
             try:
                 result = self._at_once(part, {**scope, _RANGE: some, _SO_FAR: result})
             except CelIterationLimit:
-                size = max(1, size // 2)
-            else:
-                start += size
+                if size > 1:
+                    size //= 2
+                    continue
+                result = self._step(loop, some, {**scope, loop.accu_var: result})
+            start += size
         return self._value(loop.result, {**scope, loop.accu_var: result})
+
+    def _step(self, loop: Expr.Comprehension, one: Any, scope: Scope) -> Any:
+        """Run a loop's step for a list or map of one item, which is too long by itself."""
+        (item,) = one
+        second = {loop.iter_var2: one[item]} if loop.iter_var2 else {}
+        return self._in_parts(loop.loop_step, {**scope, loop.iter_var: item, **second})
 
 
 def _continued(loop: Expr.Comprehension) -> Expr:
@@ -123,3 +181,42 @@ def _continued(loop: Expr.Comprehension) -> Expr:
 
 def _loops(expression: Expr) -> bool:
     return any(each.HasField("comprehension_expr") for each in syntax.walk(expression))
+
+
+def collect_in_blocks(running: CheckedExpr) -> None:
+    """Rewrite the loops that build a list or a map, such as `map` and `filter`, to copy less.
+
+    Each step would copy the result so far. Instead, it extends the second of `[blocks, last]`.
+    """
+    new = syntax.Builder(running)
+    for expression in reversed(
+        list(syntax.walk(running.expr))
+    ):  # copies are taken of what is below
+        loop = expression.comprehension_expr
+        if (step := metering.collecting_step(loop)) is not None:
+            _collect_in_blocks(new, loop, step)
+
+
+def _collect_in_blocks(new: syntax.Builder, loop: Expr.Comprehension, step: Expr) -> None:
+    def part(index: int) -> Expr:
+        return new.call("_[_]", new.name(loop.accu_var), index)
+
+    def all_blocks() -> Expr:
+        return new.call("_+_", part(0), new.list_of(part(1)))
+
+    def if_full(then: Expr, otherwise: Expr) -> Expr:
+        is_full = new.call("_>=_", new.call("size", part(1)), _BLOCK)
+        return new.call("_?_:_", is_full, then, otherwise)
+
+    start, added = loop.accu_init, step.call_expr.args[-1]
+    result = new.call("flatten", target=all_blocks())
+    if step.call_expr.function == stand_ins.INSERT:
+        if len(step.call_expr.args) == 3:
+            entry = Expr.CreateStruct.Entry(map_key=step.call_expr.args[1], value=added)
+            added = new.node(struct_expr=Expr.CreateStruct(entries=[entry]))
+        start, added = new.list_of(start), new.list_of(added)
+        result = new.call(stand_ins.MERGED, result)
+    last = new.call("_+_", if_full(new.list_of(), part(1)), added)
+    step.CopyFrom(new.list_of(if_full(all_blocks(), part(0)), last))
+    loop.accu_init.CopyFrom(new.list_of(new.list_of(), start))
+    loop.result.CopyFrom(result)

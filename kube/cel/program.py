@@ -2,9 +2,10 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
-from podling.kube.cel import bindings, library, literals, syntax
+from podling.kube.cel import bindings, library, literals, metering, syntax
 from podling.kube.cel.astpb.checked_pb2 import CheckedExpr
 from podling.kube.cel.costs import estimate_cost
 from podling.kube.cel.declarations import Declared, Schema, declare
@@ -13,6 +14,7 @@ from podling.kube.cel.errors import CelCompileError, CelIterationLimit
 from podling.kube.cel.functions.authorizers import AccessCheck, Authorize
 from podling.kube.cel.functions.stand_ins import RENAMED
 from podling.kube.cel.long_loops import LongLoops
+from podling.kube.cel.metering import Meter
 from podling.kube.cel.places import find_places
 from podling.kube.cel.rewriting import rewrite
 from podling.kube.cel.values import Values
@@ -56,12 +58,13 @@ class Program:
         """
         return self.run(bind(self._variables, data, Values(), authorize))
 
-    def run(self, bound: "Bound") -> Any:
+    def run(self, bound: "Bound", meter: Meter | None = None) -> Any:
         """Like `evaluate`, but on variables that are already bound, which expressions can share."""
+        meter = meter or Meter()
         try:
-            value = library.load().evaluate(self._prepared, bound.activation)
+            value = library.load().evaluate(self._prepared, bound.activation, meter)
         except CelIterationLimit:
-            value = run_in_parts(self._running, bound.authorize).run(bound.values)
+            value = run_in_parts(self._running, bound.authorize, meter).run(bound.values)
         if self.result.startswith("optional_type("):
             return value[0] if value else None
         return value
@@ -126,14 +129,18 @@ def runnable(
     return rewrite(checked, places, functions, optional, RENAMED, lists_result=lists_result)
 
 
-def run_in_parts(running: CheckedExpr, authorize: Authorize | None) -> LongLoops:
+def run_in_parts(
+    running: CheckedExpr, authorize: Authorize | None, meter: Meter | None = None
+) -> LongLoops:
     """Return the evaluation of an expression that has reached the library's iteration limit."""
-    loaded = library.load()
+    loaded, meter = library.load(), meter or Meter()
 
     def evaluate_part(prepared: Any, scope: Mapping[str, Any]) -> Any:
-        return bindings.dump(loaded.evaluate(prepared, loaded.activate(scope, authorize)), "dyn")
+        activation = loaded.activate(scope, authorize)
+        return bindings.dump(loaded.evaluate(prepared, activation, meter), "dyn")
 
-    return LongLoops(running, loaded.prepare, evaluate_part)
+    prepare = partial(loaded.prepare, accounts=metering.accounts(running))
+    return LongLoops(running, prepare, evaluate_part)
 
 
 def data_types(variables: Mapping[str, Variable]) -> dict[str, Declared]:

@@ -13,7 +13,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 from podling.kube.cel.correlation import item_key, items_by_key, ordered_like
 from podling.kube.cel.declarations import Declared, Schema, declare
-from podling.kube.cel.errors import COST_EXCEEDED, CelCompileError, CelEvaluationError
+from podling.kube.cel.errors import (
+    COST_EXCEEDED,
+    MARGIN,
+    OUT_OF_BUDGET,
+    CelCompileError,
+    CelEvaluationError,
+)
 from podling.kube.cel.rule import Rule
 from podling.kube.objects.field_errors import (
     DUPLICATE,
@@ -28,10 +34,13 @@ from podling.kube.objects.field_errors import (
 )  # fmt: skip
 
 if TYPE_CHECKING:
+    from podling.kube.cel.metering import Meter
     from podling.kube.cel.program import Bound
     from podling.kube.cel.values import Values
 
 RULES: Final = "x-kubernetes-validations"
+OBJECT_COST: Final = 10_000_000
+"""The most that Kubernetes lets all rules cost for one object."""
 NO_PATH: Final = "<nil>"
 """The path that upstream prints for the root of the object."""
 _BLOCKING = (NOT_SUPPORTED, REQUIRED, TOO_LONG, TOO_MANY, TYPE_INVALID)
@@ -153,12 +162,13 @@ class Rules:
         compared = None if old is None else (obj, old, self._root.declared)
         errors: list[FieldError] = []
         root = Place(path, obj, old, compared, is_root=True)
-        for error, is_old in _check(self._root, root, engine.values.Values()):
+        shared = _Shared(engine.values.Values(), engine.metering.Meter)
+        for error, is_old in _check(self._root, root, shared):
             if not is_old:
                 errors.append(error)
             elif warn is not None:
                 warn(str(error))
-            if COST_EXCEEDED in error.message:
+            if not is_old and (COST_EXCEEDED in error.message or OUT_OF_BUDGET in error.message):
                 break
         return errors
 
@@ -175,16 +185,32 @@ Found = Iterator[tuple[FieldError, bool]]
 """Yields errors, each with whether it concerns a value that the update left unchanged."""
 
 
-def _check(node: Node, place: Place, values: Values) -> Found:
+@dataclass(slots=True)
+class _Shared:
+    """What the rules share while they check one object."""
+
+    values: Values
+    new_meter: Callable[[], Meter]
+    budget: float = MARGIN * OBJECT_COST
+
+    def run(self, rule: Rule, bound: Bound) -> Any:
+        """Evaluate a rule and pay for it. Raises CelCompileError or CelEvaluationError."""
+        meter = self.new_meter()
+        result = rule.program.run(bound, meter)
+        self.budget -= meter.cost
+        return result
+
+
+def _check(node: Node, place: Place, shared: _Shared) -> Found:
     if place.value is None:
         return
-    variables = _Variables(node, place, values)
+    variables = _Variables(node, place, shared.values)
     for rule in node.rules:
-        yield from _check_rule(rule, node, place, variables)
+        yield from _check_rule(rule, node, place, variables, shared)
     for member in node.all_of:
-        yield from _check(member, place, values)
+        yield from _check(member, place, shared)
     for below, inner in _below(node, place):
-        yield from _check(below, inner, values)
+        yield from _check(below, inner, shared)
 
 
 class _Variables:
@@ -229,22 +255,28 @@ def _below(node: Node, place: Place) -> Iterator[tuple[Node, Place]]:
                 yield below, inner
 
 
-def _check_rule(rule: Rule, node: Node, place: Place, variables: _Variables) -> Found:
+def _check_rule(
+    rule: Rule, node: Node, place: Place, variables: _Variables, shared: _Shared
+) -> Found:
     path = place.path or NO_PATH
     try:
         if rule.uses_old and place.old is None and not rule.optional_old:
             return
         bound = variables.of(rule)
-        if rule.program.run(bound) is True:
-            return
+        result = shared.run(rule, bound)
     except CelCompileError as error:
         yield FieldError.invalid(path, node.type, f"rule compile error: {error}"), False
         return
     except CelEvaluationError as error:
-        yield FieldError.invalid(path, node.type, rule.evaluation_error(str(error))), False
+        # An earlier release may have stored what is too costly now, and it must stay deletable.
+        is_old = str(error) == COST_EXCEEDED and place.unchanged()
+        yield FieldError.invalid(path, node.type, rule.evaluation_error(str(error))), is_old
         return
-    is_old = not rule.uses_old and place.unchanged()
-    yield _failure(rule, place, rule.message(bound)), is_old
+    if shared.budget < 0 and not place.unchanged():
+        yield FieldError.invalid(path, node.type, OUT_OF_BUDGET), False
+    elif result is not True:
+        is_old = not rule.uses_old and place.unchanged()
+        yield _failure(rule, place, rule.message(bound)), is_old
 
 
 def _failure(rule: Rule, place: Place, message: str) -> FieldError:

@@ -1,10 +1,12 @@
-"""Parses and walks type-checked CEL syntax trees, and names their types."""
+"""Parses, walks and extends type-checked CEL syntax trees, and names their types."""
 
 from collections.abc import Iterator
+from itertools import count
+from typing import Any
 
 from google.protobuf.any_pb2 import Any as Packed
 
-from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr, Type
+from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Constant, Expr, Type
 
 _PRIMITIVES = ("dyn", "bool", "int", "uint", "double", "string", "bytes")
 _WELL_KNOWN = ("dyn", "any", "google.protobuf.Timestamp", "google.protobuf.Duration")
@@ -75,3 +77,39 @@ def type_name(type_: Type | None) -> str:
             parameters = ", ".join(map(type_name, type_.abstract_type.parameter_types))
             return f"{type_.abstract_type.name}({parameters})"
     return "dyn"
+
+
+class Builder:
+    """Makes new nodes for a tree, with IDs that it does not use yet."""
+
+    def __init__(self, whole: CheckedExpr) -> None:
+        self._whole = whole
+        used = (*whole.reference_map, *whole.type_map, *(each.id for each in walk(whole.expr)))
+        self._ids = count(max(0, *used) + 1)
+
+    def node(self, **kind: Any) -> Expr:
+        return Expr(id=next(self._ids), **kind)
+
+    def name(self, name: str) -> Expr:
+        return self.node(ident_expr=Expr.Ident(name=name))
+
+    def unused_name(self) -> str:
+        return f"@#{next(self._ids)}"
+
+    def value(self, value: Expr | int | str) -> Expr:
+        """Return the node for a constant. A node is returned as it is."""
+        if isinstance(value, Expr):
+            return value
+        field = {bool: "bool_value", int: "int64_value", str: "string_value"}[type(value)]
+        constant = Constant()
+        setattr(constant, field, value)
+        return self.node(const_expr=constant)
+
+    def list_of(self, *items: Expr) -> Expr:
+        return self.node(list_expr=Expr.CreateList(elements=items))
+
+    def call(self, function: str, *arguments: Expr | int | str, target: Expr | None = None) -> Expr:
+        operands = map(self.value, arguments)
+        call = self.node(call_expr=Expr.Call(function=function, target=target, args=operands))
+        self._whole.reference_map[call.id].overload_id.append(function)
+        return call

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import re2
 
+from podling.kube.cel import patience
 from podling.kube.cel.functions.function import Function, method
 
 MATCHES: Final = "@matches"
@@ -39,15 +40,17 @@ def problem(pattern: str) -> str | None:
 
 
 def _matches(text: str, pattern: str) -> bool:
-    if error := problem(pattern):
-        raise ValueError(error)
-    return _compiled(pattern).search(text.encode()) is not None
+    if isinstance(compiled := _compiled(pattern), str):
+        raise ValueError(compiled)
+    return compiled.search(text.encode()) is not None
 
 
 def _found(compiled: Any, text: bytes) -> Iterator[str]:
     """Yield the matches. As in Go, an empty match does not count right after another match."""
     previous = -1
     for match in compiled.finditer(text):
+        if patience.CURRENT.get().is_over():  # Each search can read all the remaining text.
+            raise patience.Overdue
         start, end = match.span()
         if start == end and (end == previous or _splits_character(text, end)):
             continue

@@ -12,7 +12,8 @@ from podling.kube.cel.functions import regexes
 from podling.kube.cel.functions.function import Function
 
 _MAP = "map<dyn,dyn>"
-_INSERT = "cel.@mapInsert"
+INSERT: Final = "cel.@mapInsert"
+MERGED: Final = "maps.@merged"
 _MILLISECONDS = "duration.@milliseconds"
 _SUM = "duration.@sum"
 
@@ -35,6 +36,10 @@ def _with_entry(entries: dict[Any, Any], key: Any, value: Any) -> dict[Any, Any]
     return {**entries, key: value}
 
 
+def _merged(maps: list[dict[Any, Any]]) -> dict[Any, Any]:
+    return {key: value for entries in maps for key, value in entries.items()}
+
+
 def _milliseconds(duration: timedelta) -> int:
     """Return the whole duration in milliseconds, not just the part below one second."""
     return duration // timedelta(milliseconds=1)
@@ -46,8 +51,9 @@ def _sum(durations: list[timedelta]) -> timedelta:
 
 
 FUNCTIONS = (
-    Function(_INSERT, (_MAP, "dyn", "dyn"), _MAP, _with_entry),
-    Function(_INSERT, (_MAP, _MAP), _MAP, lambda one, other: {**one, **other}),
+    Function(INSERT, (_MAP, "dyn", "dyn"), _MAP, _with_entry),
+    Function(INSERT, (_MAP, _MAP), _MAP, lambda one, other: {**one, **other}),
+    Function(MERGED, ("list<dyn>",), _MAP, _merged),
     Function(_MILLISECONDS, ("duration",), "int", _milliseconds, member=True),
     Function(_SUM, ("list<duration>",), "duration", _sum, member=True),
 )

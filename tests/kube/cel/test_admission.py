@@ -100,5 +100,5 @@ def test_inputs_serve_every_thread_in_turn() -> None:
     inputs = Inputs({"object": {"size": "1Ki"}}, (lambda _: Decision(True, ""), AccessCheck()))
     for _ in range(2):  # A new thread often gets the ID of the one that has just ended.
         with ThreadPoolExecutor(1) as thread:
-            assert thread.submit(expression.evaluate, inputs, Budget(1)).result() is True
-        assert expression.evaluate(inputs, Budget(1)) is True
+            assert thread.submit(expression.evaluate, inputs, Budget(BINDING_COST)).result() is True
+        assert expression.evaluate(inputs, Budget(BINDING_COST)) is True

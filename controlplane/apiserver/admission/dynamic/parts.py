@@ -24,3 +24,5 @@ class Parts:
     heavy: HeavyWork
     ids: IdSource
     rng: Random
+    limits_calls: bool = True
+    """Whether calls in CEL have a limited cost. Before 1.32, Kubernetes charged little for them."""

@@ -112,7 +112,8 @@ class Review:
             given["params"] = param and param[1]
             given["namespaceObject"] = await self.namespace() if has_namespace else None
             access = (self._authorize, self._own_check()) if has_access else None
-            shown.inputs[key] = Inputs(views.for_cel(given), access)
+            limits_calls = self._parts.limits_calls
+            shown.inputs[key] = Inputs(views.for_cel(given), access, limits_calls=limits_calls)
         return shown.inputs[key]
 
     async def evaluate(self, work: Callable[[bool], T]) -> T:
