@@ -5,22 +5,32 @@ and validated. So work is weighed by its number of values before it begins. Ligh
 Heavy work goes to one thread, which never holds the GIL for longer than SWITCH_INTERVAL while the
 loop waits for it. The lightest queued work runs next, so a client with many heavy requests waits
 behind the others.
+
+The cost of CEL does not follow from its input. So it is tried for a moment where its weight puts
+it, and repeated further from the loop if it takes longer.
 """
 
 import asyncio
 import sys
+import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from queue import PriorityQueue
 from typing import Any, TypeVar
 
+from podling.kube.cel.patience import Overdue, Patience
 from podling.kube.encoding import strict_json
 
 T = TypeVar("T")
 
 LIGHT = 500
 """The most JSON values that are processed inline in the event loop; a Pod has about 200."""
+LONG = 1_000_000
+"""The weight of a costly evaluation of CEL, which waits behind other heavy work."""
+COSTLY_MAX = 2
+"""The most threads for the costliest evaluations, each of which can take some hundred megabytes."""
 WAITS = 1 << 62
 """The weight that marks work which blocks on another server; it runs in separate threads."""
 WAITING_MAX = 32
@@ -35,6 +45,10 @@ SWITCH_INTERVAL = 0.001
 """The GIL switch interval in seconds. Python's 5 ms would delay every response while the worker
 thread is busy.
 """
+
+
+_ON_THE_LOOP = partial(Patience, 0.005, 10_000, time.perf_counter, time.thread_time)
+IN_THE_WORKER = partial(Patience, 0.05, 100_000, time.perf_counter, time.thread_time)
 
 
 def weigh(value: bytes, *, waits: bool) -> int:
@@ -55,6 +69,7 @@ class HeavyWork:
         self._line: PriorityQueue[tuple[int, int, Future[Any], Callable[[], Any]]] = PriorityQueue()
         """Queued work, ordered by weight and then by arrival."""
         self._waiting: ThreadPoolExecutor | None = None
+        self._costly: ThreadPoolExecutor | None = None
         self._queue = asyncio.Lock()
 
     async def run(self, weight: int, function: Callable[..., T], *arguments: object) -> T:
@@ -74,6 +89,19 @@ class HeavyWork:
         self._line.put((weight, self.done, result, partial(function, *arguments)))
         self._thread.submit(self._do_next)
         return await asyncio.wrap_future(result)
+
+    async def evaluate(self, weight: int, function: Callable[..., T], *arguments: object) -> T:
+        """Like `run`, for a function that may evaluate CEL. It must be safe to repeat."""
+        if weight <= self._light:
+            try:
+                return _ON_THE_LOOP().run(function, *arguments)
+            except Overdue:
+                weight = LONG
+        with suppress(Overdue):
+            return await self.run(weight, IN_THE_WORKER().run, function, *arguments)
+        if self._costly is None:
+            self._costly = ThreadPoolExecutor(COSTLY_MAX, thread_name_prefix="costly-work")
+        return await asyncio.get_running_loop().run_in_executor(self._costly, function, *arguments)
 
     def _do_next(self) -> None:
         """Run the lightest queued function. The worker thread calls this once for each."""
@@ -97,9 +125,9 @@ class HeavyWork:
 
     def close(self) -> None:
         """Shut down the threads without waiting for their current work."""
-        for threads in filter(None, (self._thread, self._waiting)):
+        for threads in filter(None, (self._thread, self._waiting, self._costly)):
             threads.shutdown(wait=False, cancel_futures=True)
-        self._thread = self._waiting = None
+        self._thread = self._waiting = self._costly = None
 
 
 class Turn:

@@ -155,7 +155,8 @@ class Registry:
             call.weight = max(call.weight, admission.weight)
         if not name:
             object_meta.require_name(resource.kind, obj)
-        await self._heavy.run(call.weight, write_steps.finish_create, resource, obj, call)
+        run = self._heavy.run if resource.versions is None else self._heavy.evaluate
+        await run(call.weight, write_steps.finish_create, resource, obj, call)
         await self._admission.validate(admission)
         await call.announce_change()
         result = await self._writes.store(resource, obj, admission, call)
@@ -275,7 +276,8 @@ class Registry:
             call.weight = max(call.weight, admission.weight)
             if settle is not None:
                 settle(new, old)
-        await self._heavy.run(
+        run = self._heavy.run if resource.versions is None else self._heavy.evaluate
+        await run(
             call.weight,
             write_steps.finish_update,
             resource.kind,

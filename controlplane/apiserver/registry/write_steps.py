@@ -10,7 +10,8 @@
 
 Ownership is recorded first, so that the client does not own what admission adds. Validation follows
 mutation, so that a webhook cannot make an invalid object. The steps modify the new object in place
-and store nothing, so a write that loses a race can run them again on a fresh one.
+and store nothing, so a write that loses a race can run them again on a fresh one. If the
+rules of a custom resource take long, the second step is repeated on the same object.
 """
 
 from podling.controlplane.apiserver.heavy_work import CODING

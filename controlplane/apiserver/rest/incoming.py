@@ -4,6 +4,7 @@ import copy
 from dataclasses import replace
 from functools import partial
 
+from podling.controlplane.apiserver.heavy_work import IN_THE_WORKER
 from podling.controlplane.apiserver.registry import object_meta, write_steps
 from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.request.field_validation import Source
@@ -16,6 +17,7 @@ from podling.controlplane.apiserver.request.structure import (
 )
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.kube import schema
+from podling.kube.cel.patience import Overdue
 from podling.kube.objects import errors, meta
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -67,11 +69,12 @@ def _other_errors(resource: Resource, route: Route, obj: Object, call: Call) -> 
     if not resource.is_stored:
         return []
     try:
-        _rehearse(resource, route, copy.deepcopy(obj), replace(call, warnings=[]))
+        rehearsal = replace(call, warnings=[])
+        IN_THE_WORKER().run(_rehearse, resource, route, copy.deepcopy(obj), rehearsal)
     except errors.Invalid as error:
         causes = error.details["causes"]
         return [FieldError(one.get("field", ""), one["reason"], one["message"]) for one in causes]
-    except (errors.ApiError, AttributeError, LookupError, TypeError, ValueError):
+    except (errors.ApiError, Overdue, AttributeError, LookupError, TypeError, ValueError):
         pass  # Strategies may rely on what is missing. The object is refused in any case.
     return []
 

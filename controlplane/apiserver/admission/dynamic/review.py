@@ -15,7 +15,7 @@ from podling.controlplane.apiserver.admission.dynamic.views import View
 from podling.controlplane.apiserver.admission.listers import Existing
 from podling.controlplane.apiserver.admission.refusal import Refusal
 from podling.controlplane.apiserver.authorization.authz import Attributes
-from podling.controlplane.apiserver.heavy_work import LIGHT, WAITS
+from podling.controlplane.apiserver.heavy_work import LIGHT, LONG, WAITS
 from podling.controlplane.apiserver.storage.encoded import Encoded
 from podling.controlplane.apiserver.users import User
 from podling.kube.cel.admission import Inputs, NeedsPatience
@@ -28,8 +28,6 @@ from podling.kube.patches import managed_fields, manager_entries
 
 T = TypeVar("T")
 
-LONG = 1_000_000
-"""The weight of an evaluation with long loops, which waits behind other heavy work."""
 INVALID_MANAGERS = (
     ".metadata.managedFields was in an invalid state after admission; this could be caused by an "
     "outdated mutating admission controller; please fix your requests"
@@ -117,11 +115,11 @@ class Review:
         return shown.inputs[key]
 
     async def evaluate(self, work: Callable[[bool], T]) -> T:
-        """Call `work(is_patient)`: first inline, and in the worker thread if it loops for long."""
+        """Call `work(is_patient)`: first inline, and in a thread if it takes long."""
         try:
-            return await self._parts.heavy.run(self.weight, work, False)
+            return await self._parts.heavy.evaluate(self.weight, work, False)
         except NeedsPatience:
-            return await self._parts.heavy.run(LONG, work, True)
+            return await self._parts.heavy.evaluate(LONG, work, True)
 
     async def compiled(self, work: Callable[[], T]) -> T:
         """Call a function that compiles expressions, which takes milliseconds for each."""
