@@ -95,6 +95,7 @@ nav:
       - docs/reference/store.md
       - docs/reference/aggregation.md
       - docs/reference/fairness.md
+      - docs/reference/limits.md
   - Traffic:
       - docs/reference/ingress.md
       - docs/reference/gateway.md
