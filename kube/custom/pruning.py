@@ -5,6 +5,7 @@ replaced by a default. Then `default` fills in defaults. Both run on objects bei
 objects read from the store, because the schema may have changed since.
 """
 
+import math
 from typing import Any, NamedTuple
 
 import orjson
@@ -15,6 +16,12 @@ from podling.kube.custom.structural import Path, Structural, dotted
 from podling.kube.objects.meta import Object
 
 _META_FIELDS = frozenset({"apiVersion", "kind", "metadata"})
+_LEAST_BYTES = 16
+"""What the smallest default counts for, since many small values cost more than one large one."""
+
+
+class TooManyDefaults(ValueError):
+    """The defaults would make an object far too large to be stored."""
 
 
 class _Walk(NamedTuple):
@@ -117,43 +124,55 @@ def _prune_metadata(metadata: Any, path: Path, walk: _Walk) -> None:
         )
 
 
-def default(node: Structural, value: Any) -> None:
-    """Apply defaults in place, to missing fields and to nulls that the schema does not allow."""
+def default(node: Structural, value: Any, bytes_max: float = math.inf) -> None:
+    """Apply defaults in place, to missing fields and to nulls that the schema does not allow.
+
+    Raises TooManyDefaults if they add more than `bytes_max`, as those of a list's items can.
+    """
+    _default(node, value, bytes_max)
+
+
+def _default(node: Structural, value: Any, room: float) -> float:
+    """Like the functions below, this returns how many bytes of `room` are left."""
     if not node.has_defaults:
-        return
+        return room
     if type(value) is dict:
-        _default_fields(node, value)
-    elif type(value) is list and node.items is not None:
-        for index, item in enumerate(value):
-            value[index] = _defaulted_item(node.items, item)
+        return _default_fields(node, value, room)
+    if type(value) is list and node.items is not None:
+        for index in range(len(value)):
+            room = _default_item(node.items, value, index, room)
+    return room
 
 
-def _default_fields(node: Structural, obj: Object) -> None:
+def _default_fields(node: Structural, obj: Object, room: float) -> float:
     for name, child in node.properties.items():
         if child.has_defaults:
             found = obj.get(name)
             if found is None and child.default is not None and not (child.nullable and name in obj):
+                room -= max(len(name) + child.default_bytes, _LEAST_BYTES)
                 found = obj[name] = _copy(child.default)
                 if child.has_embedded:
                     prune_value(child, found)
             if type(found) in (dict, list):
-                default(child, found)
+                room = _default(child, found, room)
     if node.additional is not None and node.additional.has_defaults:
         for name in obj:
             if name not in node.properties:
-                obj[name] = _defaulted_item(node.additional, obj[name])
+                room = _default_item(node.additional, obj, name, room)
     if node.embedded and type(metadata := obj.get("metadata")) is dict:
         # Only the defaults of metadata may have unknown fields.
         for name in metadata.keys() - schema_table.find(OBJECT_META).fields.keys():
             del metadata[name]
+    return room
 
 
-def _defaulted_item(node: Structural, item: Any) -> Any:
-    if item is None and not node.nullable:
-        item = _copy(node.default)
-    if type(item) in (dict, list):
-        default(node, item)
-    return item
+def _default_item(node: Structural, holder: Any, key: int | str, room: float) -> float:
+    if room < 0:
+        raise TooManyDefaults
+    if holder[key] is None and not node.nullable:
+        room -= node.default_bytes
+        holder[key] = _copy(node.default)
+    return _default(node, holder[key], room) if type(holder[key]) in (dict, list) else room
 
 
 def _copy(value: Any) -> Any:

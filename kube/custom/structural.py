@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import Any
 
+import orjson
+
 from podling.kube.custom import formats, patterns
 
 OpenApi = Mapping[str, Any]
@@ -54,6 +56,8 @@ class Structural:
     nullable: bool = False
     default: Any = None
     """The default value, or None. A default of null counts as no default."""
+    default_bytes: int = field(default=0, kw_only=True)
+    """The size of the default as JSON."""
     properties: "dict[str, Structural]" = field(default_factory=dict)
     additional: "Structural | None" = None
     """The schema of the values of `additionalProperties`."""
@@ -68,6 +72,7 @@ class Structural:
     matches: Callable[[str], object] | None = None
     """The compiled `pattern`; truthy for strings that match."""
     enum: tuple[Any, ...] = ()
+    enum_strings: frozenset[str] = field(default=frozenset(), kw_only=True)
     has_size_rules: bool = False
     """Whether a list or object has a size limit or requires unique items."""
     rules: Mapping[str, Any] = field(default_factory=dict)
@@ -110,6 +115,7 @@ def _compile(raw: OpenApi) -> Structural:
         types=_types(raw),
         nullable=bool(raw.get("nullable")),
         default=raw.get("default"),
+        default_bytes=len(orjson.dumps(raw["default"])) if "default" in raw else 0,
         rules=raw,
         preserves_unknown=bool(raw.get("x-kubernetes-preserve-unknown-fields")),
         embedded=bool(raw.get("x-kubernetes-embedded-resource")),
@@ -148,6 +154,7 @@ def _compile_values(node: Structural, raw: OpenApi) -> None:
         node.matches = patterns.matcher(raw["pattern"])
     node.has_size_rules = not _SIZES.isdisjoint(raw)
     node.enum = tuple(raw.get("enum") or ())
+    node.enum_strings = frozenset(choice for choice in node.enum if type(choice) is str)
     if _RULES.isdisjoint(raw):
         node.only_type = frozenset() if node.format else node.accepts - {int, float}
     if int in node.accepts and _RULES.isdisjoint(raw.keys() - _LIMITS):

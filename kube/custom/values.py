@@ -6,7 +6,7 @@ become stricter without blocking updates of existing objects.
 Source: the Kubernetes page "Extend the Kubernetes API with CustomResourceDefinitions".
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
 import orjson
@@ -20,6 +20,8 @@ _ABSENT: Final = object()
 _WEIGHTS: Final = {str: 5, int: 6, float: 6, bool: 4, list: 6, dict: 5, type(None): -1}
 """Number of upstream's checks that apply to a value of each type, whether or not they pass."""
 _PLAIN_WEIGHT: Final = 7
+_LISTED_MAX: Final = 100_000
+"""The most enum choices that the errors of one object list together."""
 _TYPE_META = ("apiVersion", "kind")
 
 
@@ -29,7 +31,8 @@ class _Outcome:
     __slots__ = ("errors", "matches", "prefix")
 
     def __init__(self, prefix: str) -> None:
-        self.errors: list[FieldError] = []
+        self.errors: dict[FieldError, None] = {}
+        """Each error once, in the order in which they were found."""
         self.matches = 0
         """Number of checks that applied. Of several failed alternatives, the one with most is
         reported.
@@ -43,8 +46,7 @@ class _Outcome:
             self.add(error)
 
     def add(self, error: FieldError) -> None:
-        if error not in self.errors:
-            self.errors.append(error)
+        self.errors[error] = None
 
     def field(self, path: str) -> str:
         """Return the full field path of `path`. Upstream prints an empty one as `<nil>`."""
@@ -69,7 +71,7 @@ def validate(node: Structural, value: Any, old: Any = None, field: str = "") -> 
     outcome = _Outcome(field)
     _check(node, value, _ABSENT, None, outcome)
     if not outcome.errors or old is None:
-        return outcome.errors
+        return list(outcome.errors)
     if _same(value, old):
         return []
     if not field and type(old) is dict:
@@ -77,7 +79,7 @@ def validate(node: Structural, value: Any, old: Any = None, field: str = "") -> 
         old = {name: old[name] for name in old if name not in _TYPE_META}
     outcome = _Outcome(field)
     _check(node, value, old, None, outcome)
-    return outcome.errors
+    return list(outcome.errors)
 
 
 def _check(node: Structural, value: Any, old: Any, path: Path, outcome: _Outcome) -> None:
@@ -101,7 +103,7 @@ def _check(node: Structural, value: Any, old: Any, path: Path, outcome: _Outcome
             _check_number(node, value, path, outcome)
         elif kind is list:
             _check_list(node, value, old, path, outcome)
-    if node.enum:
+    if node.enum and not (kind is str and value in node.enum_strings):
         _check_enum(node.enum, value, path, outcome)
     if kind is dict:
         _check_object(node, value, old, path, outcome)
@@ -158,11 +160,13 @@ def _check_number(node: Structural, value: float, path: Path, outcome: _Outcome)
 
 
 def _check_enum(choices: tuple[Any, ...], value: Any, path: Path, outcome: _Outcome) -> None:
-    if value is not None and any(_equals(choice, value) for choice in choices):
+    """Check a value that is none of the strings among the choices."""
+    if not isinstance(value, str | None) and any(_equals(choice, value) for choice in choices):
         return
-    texts = (one if isinstance(one, str) else go_format.value(one) for one in choices)
-    listed = ", ".join(map(_quoted, texts))
-    message = f"Unsupported value: {go_format.value(value)}: supported values: {listed}"
+    message = f"Unsupported value: {go_format.value(value)}"
+    if len(outcome.errors) * len(choices) < _LISTED_MAX:
+        texts = (one if isinstance(one, str) else go_format.value(one) for one in choices)
+        message += f": supported values: {', '.join(map(_quoted, texts))}"
     outcome.add(FieldError(outcome.field(dotted(path)), NOT_SUPPORTED, message))
 
 
@@ -181,11 +185,12 @@ def _check_list(
     items, rules = node.items, node.rules
     if items is not None:
         only_type = items.only_type
+        counterpart = None if old is _ABSENT else _counterparts(node, old)
         for index, value in enumerate(values):
             if type(value) in only_type or (type(value) is int and value in items.safe):
                 outcome.matches += _PLAIN_WEIGHT
             else:
-                was = _ABSENT if old is _ABSENT else _counterpart(node, value, old)
+                was = counterpart(value) if counterpart else _ABSENT
                 _check_part(items, value, was, (path, index), outcome)
     if not node.has_size_rules:
         return
@@ -234,7 +239,8 @@ def _check_part(node: Structural, value: Any, old: Any, path: Path, outcome: _Ou
     before = len(outcome.errors)
     _check(node, value, old, path, outcome)
     if len(outcome.errors) > before and _is_unchanged(node, value, old):
-        del outcome.errors[before:]
+        while len(outcome.errors) > before:
+            outcome.errors.popitem()
 
 
 def _is_unchanged(node: Structural | None, value: Any, old: Any) -> bool:
@@ -246,21 +252,27 @@ def _is_unchanged(node: Structural | None, value: Any, old: Any) -> bool:
     if type(value) is dict and value.keys() == old.keys():
         return all(_is_unchanged(node.child(name), value[name], old[name]) for name in value)
     if type(value) is list and len(value) == len(old):
-        return all(_is_unchanged(node.items, item, _counterpart(node, item, old)) for item in value)
+        counterpart = _counterparts(node, old)
+        return all(_is_unchanged(node.items, item, counterpart(item)) for item in value)
     return False
 
 
-def _counterpart(node: Structural, item: Any, old: Any) -> Any:
-    """Return the old list item with the same keys. Only items of `map` lists can be correlated."""
-    if node.list_type != "map" or type(old) is not list or type(item) is not dict:
-        return _ABSENT
-    keys = [item.get(key) for key in node.list_map_keys]
-    if None in keys:
-        return _ABSENT
-    for one in old:
-        if type(one) is dict and [one.get(key) for key in node.list_map_keys] == keys:
-            return one
-    return _ABSENT
+def _counterparts(node: Structural, old: Any) -> Callable[[Any], Any]:
+    """Return a function that finds the old list item with the same keys as a new one. Only items
+    of `map` lists can be correlated.
+    """
+
+    def keys_of(item: Any) -> tuple[Any, ...] | None:
+        if type(item) is not dict:
+            return None
+        keys = map(item.get, node.list_map_keys)
+        found = tuple(_json(key) if type(key) in (dict, list) else key for key in keys)
+        return None if None in found else found
+
+    is_keyed = node.list_type == "map" and type(old) is list
+    by_keys = {keys_of(one): one for one in reversed(old)} if is_keyed else {}
+    by_keys.pop(None, None)
+    return lambda item: by_keys.get(keys_of(item), _ABSENT)
 
 
 def _check_junctors(node: Structural, value: Any, path: Path, outcome: _Outcome) -> None:

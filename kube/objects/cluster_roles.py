@@ -6,6 +6,8 @@ and what upstream does where it is silent.
 
 from collections.abc import Iterable
 
+import orjson
+
 from podling.kube.objects import label_selectors, meta
 from podling.kube.objects.meta import Object
 
@@ -26,4 +28,4 @@ def aggregated_rules(role: Object, cluster_roles: Iterable[Object]) -> list[Obje
         for other in others:
             if selector.matches(meta.labels(other)):
                 rules += other.get("rules") or ()
-    return [rule for index, rule in enumerate(rules) if rule not in rules[:index]]
+    return list({orjson.dumps(rule, option=orjson.OPT_SORT_KEYS): rule for rule in rules}.values())

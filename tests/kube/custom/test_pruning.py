@@ -1,6 +1,7 @@
 """Upstream's tables of `pruning` and `defaulting`, merged."""
 
 import copy
+import json
 from typing import Any
 
 import pytest
@@ -129,3 +130,16 @@ def test_what_is_filled_in_belongs_to_the_object() -> None:
     second: dict[str, Any] = {}
     pruning.default(node, second)
     assert second == {"list": [{}]}
+
+
+@pytest.mark.parametrize(
+    "items",
+    [{"type": "string", "default": "x" * 100}, {"properties": {"a": {"default": "x" * 100}}}],
+)
+def test_defaults_stop_at_a_limit(items: dict[str, Any]) -> None:
+    node = compile_schema({"type": "array", "items": items})
+    empty = "null" if "default" in items else "{}"
+
+    pruning.default(node, json.loads(f"[{','.join([empty] * 9)}]"), 1000)
+    with pytest.raises(pruning.TooManyDefaults):
+        pruning.default(node, json.loads(f"[{','.join([empty] * 12)}]"), 1000)

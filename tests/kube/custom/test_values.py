@@ -229,3 +229,24 @@ def test_a_part_of_an_object_is_named_by_its_field() -> None:
     (error,) = values.validate(node, {"replicas": "x"}, field="status")
     assert error.field == "status.replicas"
     assert error.message.endswith('replicas in body must be of type integer: "string"')
+
+
+def test_many_wrong_values_do_not_each_list_a_long_enum() -> None:
+    choices = [f"v{number}" for number in range(20_000)]
+    wrong = [f"w{number}" for number in range(20_000)]
+
+    errors = _errors({"type": "array", "items": {"enum": choices}}, choices + wrong)
+
+    assert len(errors) == len(wrong)
+    assert sum("supported values" in error for error in errors) == 5
+
+
+def test_the_items_of_a_long_map_list_find_their_old_values() -> None:
+    item = {"type": "object", "properties": {"size": {"type": "integer", "maximum": 1}}}
+    schema = {"type": "array", "items": item}
+    schema |= {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]}
+    old = [{"name": str(number), "size": 2} for number in range(30_000)]
+
+    (error,) = _errors(schema, [{"name": "new", "size": 2}, *reversed(old)], old)
+
+    assert error.startswith("field[0].size")

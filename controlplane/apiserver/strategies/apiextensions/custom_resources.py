@@ -16,9 +16,12 @@ from podling.kube.custom import pruning, subresources, validation
 from podling.kube.custom.version_schema import VersionSchema
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
-from podling.kube.objects.errors import FieldError
+from podling.kube.objects.errors import FieldError, Invalid
 from podling.kube.objects.field_errors import TOLERATED
 from podling.kube.objects.meta import Object
+
+DEFAULTS_BYTES_MAX = 4 << 20
+"""More than an object can have that is within the limits on its size and its values."""
 
 
 class CustomResourceStrategy(BaseStrategy):
@@ -37,7 +40,12 @@ class CustomResourceStrategy(BaseStrategy):
         self._scale = parts.get("scale")
 
     def default(self, obj: Object) -> None:
-        pruning.default(self._schema.node, obj)
+        """Raises errors.Invalid before the defaults of a long list take gigabytes."""
+        try:
+            pruning.default(self._schema.node, obj, DEFAULTS_BYTES_MAX)
+        except pruning.TooManyDefaults:
+            wrong = FieldError.forbidden("", "its defaults make the object too large to be stored")
+            raise Invalid(kind=self.kind, name=meta.name(obj), errors=[wrong]) from None
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         super().prepare_create(obj, context)

@@ -164,11 +164,12 @@ def _validate_exit_codes(codes: Object, path: str, containers: Any) -> list[Fiel
     if not values:
         errors.append(FieldError.invalid(where, values, "at least one value is required"))
     errors += _validate_max_items(values, _MAX_EXIT_CODES, where)
+    first: dict[int, int] = {}
     for index, value in enumerate(values):
         if value == 0 and codes.get("operator") == "In":
             text = "must not be 0 for the In operator"
             errors.append(FieldError.invalid(f"{where}[{index}]", value, text))
-        if value in values[:index]:
+        if first.setdefault(value, index) < index:
             errors.append(FieldError.duplicate(f"{where}[{index}]", value))
     if values != sorted(values):
         errors.append(FieldError.invalid(where, values, "must be ordered"))

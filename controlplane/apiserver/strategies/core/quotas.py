@@ -131,10 +131,11 @@ class LimitRangeStrategy(DeclaredStrategy):
         errors = super().validate(obj)
         limits = (obj.get("spec") or {}).get("limits") or ()
         types = [limit.get("type") or "" for limit in limits]
+        first: dict[str, int] = {}
         for index, limit in enumerate(limits):
             path = f"spec.limits[{index}]"
             errors += _validate_limit(limit, types[index], path)
-            if types[index] in types[:index]:
+            if first.setdefault(types[index], index) < index:
                 errors.append(FieldError.duplicate(f"{path}.type", types[index]))
         return errors
 

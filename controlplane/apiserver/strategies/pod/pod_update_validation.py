@@ -134,11 +134,11 @@ def _validate_deadline(new: Object, old: Object) -> list[FieldError]:
 
 
 def _validate_tolerations(new: Object, old: Object) -> list[FieldError]:
-    now = [_without_seconds(toleration) for toleration in new.get("tolerations") or ()]
+    now = {_without_seconds(toleration) for toleration in new.get("tolerations") or ()}
     if all(_without_seconds(toleration) in now for toleration in old.get("tolerations") or ()):
         return []
     return [FieldError.forbidden("spec.tolerations", _TOLERATION)]
 
 
-def _without_seconds(toleration: Object) -> Object:
-    return {field: value for field, value in toleration.items() if field != "tolerationSeconds"}
+def _without_seconds(toleration: Object) -> frozenset[tuple[str, str]]:
+    return frozenset(item for item in toleration.items() if item[0] != "tolerationSeconds")

@@ -149,10 +149,11 @@ def validate_spreading(constraints: Iterable[Object], path: str) -> list[FieldEr
     """Validate the `topologySpreadConstraints` of a pod."""
     errors: list[FieldError] = []
     kinds = [(one.get("topologyKey") or "", one.get("whenUnsatisfiable")) for one in constraints]
+    last = {kind: index for index, kind in enumerate(kinds)}
     for index, constraint in enumerate(constraints):
         where = f"{path}[{index}]"
         errors += _validate_constraint(constraint, where)
-        if kinds[index] in kinds[index + 1 :]:
+        if last[kinds[index]] > index:
             key, action = kinds[index]
             pair = f"{where}.{{topologyKey, whenUnsatisfiable}}"
             errors.append(FieldError.duplicate(pair, f"{{{key}, {action}}}"))
