@@ -8,6 +8,8 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar
 
+import orjson
+
 from podling.aiokit.tasks import TaskSet
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
@@ -19,10 +21,12 @@ IN_FLIGHT = 64
 """Most concurrent requests. An API server in the same process handles them all before other
 work.
 """
+IN_FLIGHT_BYTES = 512 << 10
+"""Large objects get fewer concurrent requests, so that together they have about this size."""
 
 
 async def slow_start(
-    items: Sequence[T], act: Callable[[T], Awaitable[None]], name: str
+    items: Sequence[T], act: Callable[[T], Awaitable[None]], name: str, like: object = None
 ) -> Failure | None:
     """Call `act` for each item in doubling batches, and return the first failure, if any.
 
@@ -31,7 +35,7 @@ async def slow_start(
     start, size = 0, 1
     while start < len(items):
         batch = items[start : start + size]
-        failure = await all_of(batch, act, name)
+        failure = await all_of(batch, act, name, like)
         if failure is not None:
             return failure
         start, size = start + size, size * 2
@@ -49,10 +53,13 @@ async def in_turn(items: Sequence[T], act: Callable[[T], Awaitable[None]]) -> Fa
 
 
 async def all_of(
-    items: Sequence[T], act: Callable[[T], Awaitable[None]], name: str
+    items: Sequence[T], act: Callable[[T], Awaitable[None]], name: str, like: object = None
 ) -> Failure | None:
-    """Run `act` for all items concurrently; returns the first failure, after all have ended."""
-    slots = asyncio.Semaphore(IN_FLIGHT)
+    """Run `act` for all items concurrently; returns the first failure, after all have ended.
+
+    `like` is an object as large as those that are written, if the items are not such objects.
+    """
+    slots = asyncio.Semaphore(_in_flight(like or items[0]) if len(items) > 1 else 1)
 
     async def attempt(item: T) -> Failure | None:
         try:
@@ -66,3 +73,9 @@ async def all_of(
         running = [tasks.spawn(attempt(item), name=str(index)) for index, item in enumerate(items)]
         outcomes = [await task for task in running]
     return next((outcome for outcome in outcomes if outcome is not None), None)
+
+
+def _in_flight(sample: object) -> int:
+    if not isinstance(sample, dict):
+        return IN_FLIGHT
+    return max(1, min(IN_FLIGHT, IN_FLIGHT_BYTES // len(orjson.dumps(sample))))

@@ -112,7 +112,7 @@ class StatefulSetController(Controller):
             await self._claims.hand_over(stateful_set, pod, live=meta.uid(pod) in going)
 
         if parallel:
-            failure = await batches.slow_start(numbers, take, self.name)
+            failure = await batches.slow_start(numbers, take, self.name, stateful_set)
         else:
             failure = await batches.in_turn(numbers, take)
         return (

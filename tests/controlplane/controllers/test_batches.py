@@ -40,3 +40,19 @@ async def test_a_failure_stops_writes_in_turn_but_not_concurrent_ones():
     assert str(await batches.in_turn([0, 1, 2], write)) == "1"
     assert str(await batches.all_of([0, 3, 4], write, "test")) == "3"
     assert tried == [0, 0, 0, 1, 0, 3, 4]
+
+
+@in_virtual_time
+async def test_fewer_large_objects_are_written_at_once():
+    async def write(item):
+        started.append(asyncio.get_running_loop().time())
+        await asyncio.sleep(1)
+
+    large = {"data": "x" * 100_000}
+    for items, like in (([large] * 12, None), (range(12), large)):
+        started = []
+        await batches.slow_start(items, write, "test", like)
+        assert list(Counter(started).values()) == [1, 2, 4, 5]
+        started = []
+        await batches.all_of(items, write, "test", like)
+        assert list(Counter(started).values()) == [5, 5, 2]
