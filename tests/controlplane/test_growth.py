@@ -18,7 +18,7 @@ from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError, NotFound
 from tests.controlplane.controllers.simulated import simulated
-from tests.controlplane.grown_objects import collections, grown, unshared
+from tests.grown_specimens import collections, grown, unshared
 from tests.twin.api.boundaries import specimens
 
 pytestmark = pytest.mark.ci(only=["*Service/plain", "*StatefulSet/rich"])

@@ -6,7 +6,7 @@ import pytest
 
 from podling.controlplane.apiserver.strategies import STRATEGIES
 from tests.controlplane.apiserver.strategies.trying import NOW
-from tests.controlplane.grown_objects import collections, grown, unshared
+from tests.grown_specimens import collections, grown, unshared
 from tests.growth import calls
 from tests.twin.api.boundaries import specimens
 
