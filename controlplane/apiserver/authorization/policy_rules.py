@@ -5,10 +5,12 @@ upstream, `*` matches all resources and their subresources, `*/scale` matches on
 resources, and a path that ends in `*` matches by prefix.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cache
-from itertools import islice, product
+from functools import cache, reduce
+from itertools import chain, islice, product
+from operator import or_
 from typing import Any
 
 from podling.controlplane.apiserver.authorization.authz import Attributes
@@ -106,10 +108,6 @@ class PolicyRule:
         return f"{{{', '.join(shown)}}}"
 
 
-_Field = list[tuple[Any, frozenset[PolicyRule]]]
-"""Each value of one field of a rule, with the owned rules that grant it."""
-
-
 class RuleSet:
     """The rules of one role, indexed by resource so that a decision checks only a few."""
 
@@ -150,48 +148,68 @@ def uncovered(
     """
     # Most often both sides have the same rules, and a role of all controllers has a thousand parts.
     whole = frozenset(owned)
-    parts = (part for rule in wanted if rule not in whole for part in _gaps(whole, rule))
-    return list(islice(parts, most))
+    others = [rule for rule in wanted if rule not in whole]
+    return list(islice(chain(*map(_Grants(owned).gaps, others)), most)) if others else []
 
 
-def _gaps(owned: frozenset[PolicyRule], rule: PolicyRule) -> Iterator[PolicyRule]:
-    """Yield the parts of a rule that are not granted, without visiting those that are."""
+class _Grants:
+    """For each value of each field, the rules that name it, as the bits of a number."""
 
-    def field(values: Iterable[Any], grants: Callable[[PolicyRule, Any], bool]) -> _Field:
-        return [(each, frozenset(own for own in owned if grants(own, each))) for each in values]
+    def __init__(self, owned: Sequence[PolicyRule]) -> None:
+        self._verbs = _bits(rule.verbs for rule in owned)
+        self._groups = _bits(rule.api_groups for rule in owned)
+        self._resources = _bits(rule.resources for rule in owned)
+        self._names = _bits([(name,) for name in rule.resource_names] or [()] for rule in owned)
+        self._urls = _bits(rule.non_resource_urls for rule in owned)
 
-    verbs = field(rule.verbs, lambda own, verb: _has_all(own.verbs, (verb,)))
-    groups = field(rule.api_groups, lambda own, group: _has_all(own.api_groups, (group,)))
-    resources = field(rule.resources, lambda own, each: _resource_covers(own.resources, each))
-    names = field(
-        [(name,) for name in rule.resource_names] or [()],
-        lambda own, name: not own.resource_names or any(n in own.resource_names for n in name),
-    )
-    for group, resource, verb, name in _ungranted(owned, [groups, resources, verbs, names]):
-        yield PolicyRule((verb,), (group,), (resource,), name)
-    urls = field(
-        rule.non_resource_urls,
-        lambda own, url: own.covers(PolicyRule((), non_resource_urls=(url,))),
-    )
-    for url, verb in _ungranted(owned, [urls, verbs]):
-        yield PolicyRule((verb,), non_resource_urls=(url,))
+    def gaps(self, rule: PolicyRule) -> Iterator[PolicyRule]:
+        """Yield the parts of a rule that are not granted, without visiting those that are."""
+        verbs = [(each, self._verbs[each] | self._verbs[ALL]) for each in rule.verbs]
+        groups = [(each, self._groups[each] | self._groups[ALL]) for each in rule.api_groups]
+        resources = [(each, self._of_resource(each)) for each in rule.resources]
+        names = [
+            (each, self._names[each] | self._names[()])
+            for each in [(name,) for name in rule.resource_names] or [()]
+        ]
+        for group, resource, verb, name in _ungranted([groups, resources, verbs, names]):
+            yield PolicyRule((verb,), (group,), (resource,), name)
+        urls = [(each, self._of_url(each) & self._names[()]) for each in rule.non_resource_urls]
+        for url, verb in _ungranted([urls, verbs]):
+            yield PolicyRule((verb,), non_resource_urls=(url,))
+
+    def _of_resource(self, resource: str) -> int:
+        _, slash, subresource = resource.partition("/")
+        of_any = self._resources[f"{ALL}/{subresource}"] if slash else 0
+        return self._resources[resource] | self._resources[ALL] | of_any
+
+    def _of_url(self, url: str) -> int:
+        return reduce(or_, (bits for own, bits in self._urls.items() if _path_covers(own, url)), 0)
 
 
-def _ungranted(owned: frozenset[PolicyRule], fields: list[_Field]) -> Iterator[tuple[Any, ...]]:
+def _bits(values_of_rules: Iterable[Iterable[Any]]) -> Counter[Any]:
+    found = Counter[Any]()
+    for number, values in enumerate(values_of_rules):
+        for value in values:
+            found[value] |= 1 << number
+    return found
+
+
+def _ungranted(fields: list[list[tuple[Any, int]]]) -> Iterator[tuple[Any, ...]]:
     """Yield each combination of the fields' values that no single rule grants.
 
-    A few lists of a hundred values have millions of combinations. But values that the same rules
-    grant are alike, and so only a few have to be tried to know whether there is a gap.
+    Each value comes with the rules that grant it. A few lists of a hundred values have millions of
+    combinations. But values that the same rules grant are alike, and so only a few have to be tried
+    to know whether there is a gap.
     """
     alike = [{granting for _, granting in each} for each in fields]
 
     @cache
-    def has_gap(rules: frozenset[PolicyRule], depth: int) -> bool:
+    def has_gap(rules: int, depth: int) -> bool:
         if depth == len(fields):
             return not rules
         return any(has_gap(rules & granting, depth + 1) for granting in alike[depth])
 
-    def gaps(rules: frozenset[PolicyRule], chosen: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
+    def gaps(rules: int, chosen: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
         if not has_gap(rules, len(chosen)):
             return
         if len(chosen) == len(fields):
@@ -200,7 +218,8 @@ def _ungranted(owned: frozenset[PolicyRule], fields: list[_Field]) -> Iterator[t
         for value, granting in fields[len(chosen)]:
             yield from gaps(rules & granting, (*chosen, value))
 
-    return gaps(owned, ())
+    every_rule = -1
+    return gaps(every_rule, ())
 
 
 def compact(parts: Iterable[PolicyRule]) -> list[PolicyRule]:

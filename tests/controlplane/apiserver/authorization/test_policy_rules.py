@@ -10,6 +10,7 @@ from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import 
 from podling.controlplane.apiserver.authorization.policy_rules import PolicyRule, RuleSet
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.authorization.attributes import attributes_of, user
+from tests.growth import growth
 
 
 def rules(*objects: Object) -> list[PolicyRule]:
@@ -177,3 +178,12 @@ def test_a_rule_of_a_billion_parts_is_not_taken_apart():
 @given(ANY_RULE)
 def test_a_rule_survives_its_object(rule: PolicyRule) -> None:
     assert PolicyRule.from_object(rule.to_object()) == rule
+
+
+def test_checking_a_wide_rule_against_many_costs_their_sum():
+    def prepare(size):
+        resources = tuple(f"r{number}" for number in range(size))
+        owned = [PolicyRule(VERBS, ("",), (each,)) for each in resources]
+        return lambda: policy_rules.uncovered(owned, [PolicyRule(VERBS, ("",), resources)])
+
+    assert growth(prepare) < 12
