@@ -15,6 +15,7 @@ POLICIES = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies"
 BINDINGS = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 STATEFUL_SETS = "/apis/apps/v1/namespaces/default/statefulsets"
+DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 MEGABYTE = 1_000_000
 
 
@@ -30,6 +31,32 @@ async def huge_stateful_set(server: Server) -> list[str]:
     spec["template"]["spec"]["schedulerName"] = "nobody"
     limit = await _create(server, f"{DEFAULT}/resourcequotas", quota)
     return [await _create(server, STATEFUL_SETS, _named("zeros", spec=spec)), limit]
+
+
+async def large_pods(server: Server) -> list[str]:
+    deployment = objects.deployment("large", 1_000)
+    spec = deployment["spec"]["template"]["spec"]
+    spec["schedulerName"] = "nobody"
+    spec["containers"][0]["env"] = [{"name": f"V{number}", "value": "v"} for number in range(1_000)]
+    return [await _create(server, DEPLOYMENTS, deployment)]
+
+
+async def many_affinity_terms(server: Server) -> list[str]:
+    required = "requiredDuringSchedulingIgnoredDuringExecution"
+    rivals = [
+        {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": app}}}
+        for app in map(str, range(300))
+    ]
+    places = [
+        {"matchExpressions": [{"key": "rack", "operator": "In", "values": [rack]}]}
+        for rack in map(str, range(1_000))
+    ]
+    deployment = objects.deployment("choosy", 30)
+    deployment["spec"]["template"]["spec"]["affinity"] = {
+        "podAntiAffinity": {required: rivals},
+        "nodeAffinity": {required: {"nodeSelectorTerms": places}},
+    }
+    return [await _create(server, DEPLOYMENTS, deployment)]
 
 
 async def unicode_pattern(server: Server) -> list[str]:
@@ -126,6 +153,8 @@ def _large(name: str, number: int) -> Object:
 INPUTS: dict[str, Callable[[Server], Awaitable[list[str]]]] = {
     "A Service with 5,000 ports": many_ports,
     "A StatefulSet of 200,000 under a quota of five pods": huge_stateful_set,
+    "1,000 pods with 1,000 variables each": large_pods,
+    "30 pods with 1,300 affinity terms each": many_affinity_terms,
     "500 strings under a Unicode pattern in CEL": unicode_pattern,
     "CEL's `find` in 200 kB": find_in_long_text,
     "A quadratic policy over 9,000 lines": quadratic_policy,
