@@ -13,7 +13,7 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Network, ip_address
 from podling.aiokit import kept_listeners
 
 BACKLOG = 1024
-SPARE_FILES = 64
+SPARE_FILES = 32
 """The open files that shared listeners leave to their process, since users decide their number."""
 SOCKET_TYPES = {"TCP": socket.SOCK_STREAM, "UDP": socket.SOCK_DGRAM}
 IP_FREEBIND = 15

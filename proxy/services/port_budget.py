@@ -7,9 +7,14 @@ one more. All nodes decide alike, because a port's sockets stay open while any n
 from collections import Counter
 from typing import NamedTuple
 
+from podling.aiokit.addresses import SPARE_FILES
 from podling.proxy.services.routing_table import API_SERVICE, DNS_SERVICE, Frontend, Table
 
 _NODES_MAX = 256
+_ORDINARY = 32
+"""A Service with at most this many frontends may use what larger ones must leave of the shared
+sockets.
+"""
 
 
 class PortBudget(NamedTuple):
@@ -43,13 +48,16 @@ class PortBudget(NamedTuple):
             return {}
         sizes = Counter(route.service for route in wanted.values())
         sizes[API_SERVICE] = sizes[DNS_SERVICE] = 0
+        reserve = max(0, self.open_files - SPARE_FILES - shared)
         left_out: dict[str, list[Frontend]] = {}
         for frontend in sorted(wanted, key=lambda each: sizes[wanted[each].service]):
             own -= 1
             # Each node has its own address for a node port, with two sockets.
             shared -= 2 * self.nodes if frontend.address == self.node_address else self.nodes + 1
-            if own < 0 or (self.nodes and shared < 0):
-                left_out.setdefault(wanted[frontend].service, []).append(frontend)
+            service = wanted[frontend].service
+            room = shared + (reserve if sizes[service] <= _ORDINARY else 0)
+            if own < 0 or (self.nodes and room < 0):
+                left_out.setdefault(service, []).append(frontend)
         return left_out
 
     def explain(self, left_out: list[Frontend]) -> str:
