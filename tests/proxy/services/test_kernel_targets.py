@@ -38,3 +38,22 @@ ELSEWHERE = ((PODS, replace(ROUTE, ready=())),)
 def test_the_kernel_gets_only_the_routes_that_it_can_enforce(address, changes, target):
     frontend = Frontend(address, 80)
     assert targets({frontend: replace(ROUTE, **changes)}, NODE, PODS).get(frontend) == target
+
+
+def ports_of(service, count, **changes):
+    route = replace(ROUTE, service=service, ready=READY * 100, **{"affinity_seconds": 0} | changes)
+    return {Frontend(service, port): route for port in range(count)}
+
+
+def in_the_kernel(table):
+    return {each.service for each in targets(table, NODE, PODS).values()}
+
+
+def test_a_service_with_too_many_rules_is_left_to_the_relay():
+    table = ports_of("a", 51) | ports_of("b", 50) | ports_of("c", 6, affinity_seconds=60)
+    assert in_the_kernel(table) == {"b"}
+
+
+def test_smaller_services_go_first_when_all_have_too_many_rules():
+    table = {at: route for name in "jihgfedcba" for at, route in ports_of(name, 50).items()}
+    assert in_the_kernel(table | ports_of("small", 1)) == {*"abcdefghi", "small"}
