@@ -4,7 +4,7 @@ Indexes are built when a host is first asked for, so a new table costs little ho
 """
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TypeVar
 from urllib.parse import unquote_to_bytes
 
@@ -15,6 +15,13 @@ from podling.proxy.http_core.table import Listener, Match, PathType, Rule, Site,
 T = TypeVar("T")
 
 HOSTS_CACHED = 4096
+MATCH_SECONDS = 0.2
+"""The CPU time that the conditions of all rules may take for one request."""
+_UNTIMED_SECONDS = 0.005
+_CALL_SECONDS, _STEP_SECONDS, _SPLIT_SECONDS = 5e-6, 4.5e-9, 3e-7
+"""The most that a match takes in itself, that an instruction of RE2 takes for one byte, and that
+splitting a query takes for one byte.
+"""
 _AUTHORITY = re.compile(rb"([A-Za-z0-9._~-]{0,255}|\[[0-9A-Fa-f:.]{2,45}\])(?::([0-9]{0,5}))?")
 _QUERY = re.compile(rb"[\x00-\x20\x7f#]")
 
@@ -43,11 +50,42 @@ def by_host(values: Mapping[str, T], host: str, one_label: bool) -> Iterator[T]:
     return (values[pattern] for pattern in dict.fromkeys(patterns) if pattern in values)
 
 
+class _Budget:
+    """Limits the time for which one request is matched.
+
+    A match cannot be interrupted, so its worst case must fit. Most take far less than that, so
+    those that are over count with their real time. Ordinary requests never read the clock.
+    """
+
+    def __init__(self, cpu_clock: Callable[[], float]) -> None:
+        self._cpu_clock = cpu_clock
+        self._began = 0.0
+        self.estimate = 0.0
+        """The sum of the worst cases so far, which is set to 0 for each request."""
+
+    def allow(self, seconds: float) -> None:
+        """Raise Refused unless there is time for work that may take this long."""
+        before = self.estimate
+        self.estimate += seconds
+        if self.estimate > _UNTIMED_SECONDS:
+            now = self._cpu_clock()
+            if before <= _UNTIMED_SECONDS:
+                self._began = now
+            if now - self._began + seconds > MATCH_SECONDS:
+                raise Refused(400, "the request is too long for the expressions of this host")
+
+    def matches(self, match: Match | ValueMatch, value: bytes) -> bool:
+        self.allow(_CALL_SECONDS + _STEP_SECONDS * match.steps * len(value))
+        return match.compiled.fullmatch(value) is not None
+
+
 class Router:
     """Routes the requests of one site."""
 
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: Site, cpu_clock: Callable[[], float] = lambda: 0.0) -> None:
+        """Without a `cpu_clock`, each match is limited, but not their sum."""
         self.site = site
+        self._budget = _Budget(cpu_clock)
         self._listeners = {listener.hostname: listener for listener in reversed(site.listeners)}
         self._hosts: dict[tuple[bytes, str], tuple[_Paths, ...]] = {}
         self._indexes: dict[int, _Paths] = {}
@@ -57,6 +95,7 @@ class Router:
         indexes = self._hosts.get((request.authority, peer.server_name))
         if indexes is None:
             indexes = self._look_up(request.authority, peer.server_name)
+        self._budget.estimate = 0.0
         path, mark, query = request.target.partition(b"?")
         if self.site.transparent:
             rule = _find(indexes, path if path[:1] == b"/" else b"/", request)
@@ -98,7 +137,7 @@ class Router:
 
     def _index(self, rules: Sequence[Rule]) -> "_Paths":
         if id(rules) not in self._indexes:
-            self._indexes[id(rules)] = _Paths(rules)
+            self._indexes[id(rules)] = _Paths(rules, self._budget)
         return self._indexes[id(rules)]
 
 
@@ -112,7 +151,8 @@ def _find(indexes: Sequence["_Paths"], path: bytes, request: Request) -> Rule | 
 class _Paths:
     """The rules of one host, with their positions indexed by path."""
 
-    def __init__(self, rules: Sequence[Rule]) -> None:
+    def __init__(self, rules: Sequence[Rule], budget: _Budget) -> None:
+        self._budget = budget
         self._rules = rules
         self._exact: dict[bytes, list[int]] = {}
         self._prefixes: dict[bytes, list[int]] = {}
@@ -140,37 +180,40 @@ class _Paths:
         positions.sort()
         for position in positions:
             rule = self._rules[position]
-            if _meets(rule.match, path, request):
+            if _meets(rule.match, path, request, self._budget):
                 return rule
         return None
 
 
-def _meets(match: Match, path: bytes, request: Request) -> bool:
+def _meets(match: Match, path: bytes, request: Request, budget: _Budget) -> bool:
     """Check everything but an exact path or a prefix, which the index has compared."""
-    if match.compiled is not None and not match.compiled.fullmatch(path):
+    if match.compiled is not None and not budget.matches(match, path):
         return False
     if match.method and match.method.encode() != request.method:
         return False
     if not (match.headers or match.query or match.cookies):
         return True
     return (
-        all(_is(one, _header(request, one.name.lower().encode())) for one in match.headers)
-        and all(_is(one, _parameter(request, one.name.encode())) for one in match.query)
-        and all(_is(one, request.cookie(one.name.encode())) for one in match.cookies)
+        all(_is(one, _header(request, one.name.lower().encode()), budget) for one in match.headers)
+        and all(
+            _is(one, _parameter(request, one.name.encode(), budget), budget) for one in match.query
+        )
+        and all(_is(one, request.cookie(one.name.encode()), budget) for one in match.cookies)
     )
 
 
-def _is(match: ValueMatch, value: bytes | None) -> bool:
+def _is(match: ValueMatch, value: bytes | None, budget: _Budget) -> bool:
     if value is None or not match.regex:
         return value == match.value.encode()
-    return match.compiled.fullmatch(value) is not None
+    return budget.matches(match, value)
 
 
 def _header(request: Request, name: bytes) -> bytes | None:
     return request.authority if name == b"host" else request.header(name)
 
 
-def _parameter(request: Request, name: bytes) -> bytes | None:
+def _parameter(request: Request, name: bytes, budget: _Budget) -> bytes | None:
+    budget.allow(_SPLIT_SECONDS * len(request.target))
     query = request.target.partition(b"?")[2].replace(b"+", b" ")
     pairs = (pair.partition(b"=") for pair in query.split(b"&"))
     values = (value for each, _, value in pairs if unquote_to_bytes(each) == name)

@@ -5,6 +5,7 @@ import itertools
 import logging
 import socket
 import ssl
+import time
 import weakref
 from collections.abc import Callable
 
@@ -154,7 +155,7 @@ class Port:
         old = self.site
         if site is old:
             return
-        self._router = Router(site)
+        self._router = Router(site, time.thread_time)
         if (site.tls, site.client_verification) != (old.tls, old.client_verification):
             self._drain()
             self.tls = tls_contexts.accepting(site.client_verification) if site.tls else None

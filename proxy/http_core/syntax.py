@@ -45,3 +45,8 @@ def pattern(text: bytes) -> Any:
     except re2.error as error:
         reason = error.args[0].decode(errors="replace")
         raise ValueError(f"{text.decode()!r} is not a valid RE2 expression: {reason}") from None
+
+
+def steps(compiled: Any) -> float:
+    """Return the most instructions that one byte can cost. Each may copy the groups' positions."""
+    return float(compiled.programsize * (1 + compiled.groups / 20))

@@ -47,10 +47,12 @@ class ValueMatch:
     value: str
     regex: bool = False
     compiled: Any = field(default=None, init=False, compare=False, repr=False)
+    steps: float = field(default=0, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         if self.regex:
             object.__setattr__(self, "compiled", syntax.pattern(self.value.encode()))
+            object.__setattr__(self, "steps", syntax.steps(self.compiled))
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,11 +66,13 @@ class Match:
     query: tuple[ValueMatch, ...] = ()
     cookies: tuple[ValueMatch, ...] = ()
     compiled: Any = field(default=None, init=False, compare=False, repr=False)
+    steps: float = field(default=0, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         if self.path_type is PathType.REGEX:
             text = quote(self.path, safe=string.punctuation)
             object.__setattr__(self, "compiled", syntax.pattern(text.encode()))
+            object.__setattr__(self, "steps", syntax.steps(self.compiled))
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+import time
 from dataclasses import replace
 from typing import cast
 
@@ -96,7 +97,7 @@ class HttpCalls:
         elif (known := self._routers.get((caller.service, visit.port))) is not None:
             router = known
         else:
-            router = self._routers[caller.service, visit.port] = Router(site)
+            router = self._routers[caller.service, visit.port] = Router(site, time.thread_time)
         if refusal := self._knowledge.refusal(caller.identity, caller.service):
             router = _Refusing(router.site, refusal)
         if meshed is not None and meshed.settings.tracing is not None:

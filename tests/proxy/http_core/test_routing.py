@@ -1,5 +1,6 @@
 """Choosing a rule, normalizing paths, and the rewrites that follow."""
 
+import itertools
 import posixpath
 from urllib.parse import unquote
 
@@ -224,3 +225,23 @@ def test_a_claim_is_dropped_however_it_mixes_dashes_and_underscores():
         b"10.0.0.1"
         not in dict(rewriting.forwarded(asked, PEER, Rule(name=""), GUARDED).headers).values()
     )
+
+
+def test_a_costly_expression_is_tried_only_on_values_that_it_can_match_in_time():
+    costly = "/(.*a){900}"
+    site = one_host(path=Match(costly, REGEX))
+    assert route(site, request("/" + "a" * 900)) == "path"
+    assert route(site, request("/" + "a" * 20_000)) == 400
+    site = one_host(header=Match(headers=(ValueMatch("x", costly, True),)))
+    assert route(site, request(x="/" + "a" * 900)) == "header"
+    assert route(site, request(x="/" + "a" * 20_000)) == 400
+
+
+def test_many_expressions_count_with_their_real_time_for_each_request():
+    site = one_host(**{f"r{n}": Match(f"/app{n}/[a-z]{{1,100}}.*", REGEX) for n in range(200)})
+    long = "/app199/" + "a" * 8000
+    assert Router(site, lambda: 0.0).route(request(long), PEER).name == "r199"
+    slow = Router(site, itertools.count(0, 0.01).__next__)
+    with pytest.raises(Refused, match="too long"):
+        slow.route(request(long), PEER)
+    assert slow.route(request("/app199/a"), PEER).name == "r199"
