@@ -1,4 +1,4 @@
-"""The annotations of a container in which Podling's runtime and kubelet keep and share notes."""
+"""What Podling's runtime and kubelet agree on beyond CRI, mostly annotations of containers."""
 
 from typing import Final
 
@@ -14,3 +14,13 @@ OPEN_DATABASE: Final = "podling.io/open-database"
 """The message about a database that lets the machine's programs in without a password."""
 NOT_ALONE: Final = "podling.io/not-alone"
 """Set by the kubelet if other containers run beside this one, and so share its localhost."""
+MERGED_EVENTS: Final = "podling-merged-events"
+"""The metadata of `GetContainerEvents` by which a kubelet lets large pods' events be merged."""
+
+
+def rest_seconds(containers: int) -> float:
+    """Return how long a pod's changes are collected before all its containers are looked at.
+
+    Looking after each change would cost the square of their number. Ordinary pods do not wait.
+    """
+    return containers * 0.001 if containers > 16 else 0.0

@@ -68,8 +68,8 @@ class _StreamMethod:
     channel: _Channel
     path: str
 
-    def __call__(self, request: object, **_options: Any) -> "_Stream":
-        return _Stream(self, request)
+    def __call__(self, request: object, **options: Any) -> "_Stream":
+        return _Stream(self, request, options.get("metadata", ()))
 
 
 class _Context:
@@ -90,7 +90,8 @@ class _Context:
 class _Stream(_Context):
     """A server-streaming call: the servicer's context and the client's iterator in one."""
 
-    def __init__(self, method: _StreamMethod, request: object) -> None:
+    def __init__(self, method: _StreamMethod, request: object, metadata: object) -> None:
+        self._metadata = metadata
         self._opened = asyncio.Event()
         self._responses: asyncio.Queue[object] = asyncio.Queue()
         """The queued responses; the last item is the exception that ends the iteration."""
@@ -102,6 +103,9 @@ class _Stream(_Context):
             await self.write(StopAsyncIteration())
         except grpc.aio.AioRpcError as error:
             await self.write(error)
+
+    def invocation_metadata(self) -> object:
+        return self._metadata
 
     async def send_initial_metadata(self, _metadata: object) -> None:
         self._opened.set()

@@ -71,6 +71,11 @@ class RuntimeCache:
         """Return the containers of all pods."""
         return [each for snapshot in self._snapshots.values() for each in snapshot.containers]
 
+    def size(self, sandbox_id: str) -> int:
+        """Return the number of a sandbox's containers."""
+        snapshot = self._snapshots.get(sandbox_id)
+        return 0 if snapshot is None else len(snapshot.containers)
+
     def pod(self, uid: str) -> PodRuntime | None:
         """Return the sandboxes and containers of one pod, or None if the runtime has none."""
         ids = self._by_pod.get(uid)

@@ -17,6 +17,7 @@ import orjson
 from prometheus_client import CollectorRegistry
 
 from podling.aiokit.clock import WallClock
+from podling.node.container_notes import MERGED_EVENTS
 from podling.node.cripb import api_pb2 as cri
 from podling.node.cripb import api_pb2_grpc
 from podling.node.images.logins import Credentials
@@ -404,7 +405,9 @@ class RuntimeClient:
 
         Raises RuntimeCallError when the runtime goes away.
         """
-        stream = self._runtime.GetContainerEvents(cri.GetEventsRequest(), wait_for_ready=True)
+        stream = self._runtime.GetContainerEvents(
+            cri.GetEventsRequest(), wait_for_ready=True, metadata=((MERGED_EVENTS, "true"),)
+        )
         try:
             await stream.initial_metadata()
             connected()

@@ -12,7 +12,9 @@ from collections.abc import Callable
 from contextlib import aclosing
 
 from podling.aiokit.backoff import Backoff
+from podling.aiokit.shared_reads import SharedReads
 from podling.aiokit.tasks import TaskSet
+from podling.node.container_notes import rest_seconds
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 
@@ -41,6 +43,7 @@ class RuntimeEvents:
         self._interval = relist_interval
         self._relist_now = asyncio.Event()
         self._listed = asyncio.Event()
+        self._shared_reads = SharedReads(self._rest_and_read)
         self._tasks = TaskSet("runtime-events")
 
     async def start(self) -> None:
@@ -53,7 +56,20 @@ class RuntimeEvents:
         await self._tasks.close()
 
     async def refresh(self, sandbox_id: str) -> None:
-        """Reread one sandbox into the cache now, after a call that changed it."""
+        """Reread one sandbox into the cache, after a call that changed it.
+
+        For a large pod, the callers that come within a moment share one read.
+        """
+        if rest_seconds(self._cache.size(sandbox_id)):
+            await self._shared_reads.get(sandbox_id)
+        else:
+            await self._read(sandbox_id)
+
+    async def _rest_and_read(self, sandbox_id: str) -> None:
+        await asyncio.sleep(rest_seconds(self._cache.size(sandbox_id)))
+        await self._read(sandbox_id)
+
+    async def _read(self, sandbox_id: str) -> None:
         began = self._cache.version
         snapshot = await self._client.snapshot(sandbox_id)
         if snapshot is None:

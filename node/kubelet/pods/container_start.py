@@ -57,8 +57,8 @@ class ContainerStart:
         self._event = partial(tools.event, self._pod, container=start.name)
         self._tolerates = partial(tools.tolerates, self._pod, start.name)
 
-    async def run(self) -> None:
-        """Start the container, and wait until the cache has it.
+    async def run(self, *, refresh: bool = True) -> None:
+        """Start the container, and with `refresh` wait until the cache has it.
 
         A failure is recorded as an Event, and raises ActionFailedError.
         """
@@ -83,7 +83,8 @@ class ContainerStart:
         except (MissingReferenceError, ApiError, TransportError, OSError) as error:
             raise self._failed(CONFIG_ERROR, os_errors.describe(error)) from None
         finally:
-            await tools.refresh(self._sandbox.id)
+            if refresh:
+                await tools.refresh(self._sandbox.id)
 
     async def _pull(self, spec: Object) -> cri.Image:
         wanted = self._image_spec(spec)

@@ -19,6 +19,7 @@ from podling.node.kubelet.planning.pod_view import PodView
 from podling.node.kubelet.planning.start_failures import RETRY
 from podling.node.kubelet.pods.node_tools import NodeTools
 from podling.node.kubelet.pods.pod_actions import PodActions
+from podling.node.kubelet.pods.sync_turns import SyncTurns
 
 log = logging.getLogger(__name__)
 
@@ -35,6 +36,7 @@ class PodKills:
     def __init__(self, tools: NodeTools, spawn: Spawn) -> None:
         self._tools = tools
         self._spawn = spawn
+        self._turns = SyncTurns()
         self._killing: dict[str, tuple[asyncio.Task[None], int]] = {}
         """The task and the grace period, by container id."""
         self._to_restart: dict[str, str] = {}
@@ -92,6 +94,7 @@ class PodKills:
         timer = self._grace_timer(kill)
         try:
             earlier = [self._killing[each][0] for each in kill.after if each in self._killing]
+            await self._turns.take()
             await PodActions(self._tools).kill(pod, kill, sandbox_id, address, earlier)
         except RuntimeCallError as error:
             log.warning("pod %s: cannot stop container %s: %s", meta.key(pod), kill.name, error)

@@ -21,6 +21,7 @@ from typing import Any
 from podling.aiokit.tasks import TaskSet, contain
 from podling.kube.objects import meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
+from podling.node.container_notes import rest_seconds
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.logs import missing_ids
@@ -192,7 +193,7 @@ class PodWorker:
             await self._wake.wait()
             try:
                 with self._clock.activity.doing(f"pod/{self.key}"):
-                    await self._settings.turns.take()
+                    await self._settings.turns.take(len([*pod_spec.all_containers(self._pod)]))
                     self._wake.clear()
                     self._sync_once()
             except Exception as error:
@@ -393,13 +394,16 @@ class PodWorker:
         withheld = self._settings.cache.withheld
         if any(pod_spec.has_post_start_hook(view.pod, start.name) for start in starts):
             withheld[self.uid] = {(start.name, start.attempt) for start in starts}
+        are_many = rest_seconds(len(starts)) > 0
         try:
             for start in starts:
-                await self._start(view, start)
+                await self._start(view, start, refresh=not are_many)
         finally:
             withheld.pop(self.uid, None)
+            if are_many:
+                await self._tools.refresh(view.runtime.sandboxes[0].id)
 
-    async def _start(self, view: PodView, start: Start) -> None:
+    async def _start(self, view: PodView, start: Start, *, refresh: bool) -> None:
         if self._volumes.update_failed and pod_spec.needs_new_volume(view.pod, start.name):
             self._failed(start.name, Waiting("ContainerCreating"))
             return
@@ -410,7 +414,7 @@ class PodWorker:
         if pod_spec.has_post_start_hook(view.pod, start.name):
             self._starting = start.name
         try:
-            await ContainerStart(self._tools, view, start, self._objects).run()
+            await ContainerStart(self._tools, view, start, self._objects).run(refresh=refresh)
             self._failures.succeeded(start.name)
         except ActionFailedError as error:
             self._failed(start.name, error.waiting)

@@ -6,6 +6,8 @@ that would be the sync of every pod, finished or not, and a Lease's renewal need
 
 import asyncio
 
+from podling.node.container_notes import rest_seconds
+
 AT_ONCE = 8
 """The most syncs in one round of the event loop."""
 
@@ -16,7 +18,9 @@ class SyncTurns:
     def __init__(self) -> None:
         self._free = asyncio.Semaphore(AT_ONCE)
 
-    async def take(self) -> None:
+    async def take(self, containers: int = 0) -> None:
         """Return in a round that has room for one more sync, which is usually this one."""
+        if rest := rest_seconds(containers):
+            await asyncio.sleep(rest)
         await self._free.acquire()
         asyncio.get_running_loop().call_soon(self._free.release)

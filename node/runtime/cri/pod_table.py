@@ -9,6 +9,7 @@ import os
 from collections.abc import Callable, Collection
 
 from podling.aiokit.clock import WallClock
+from podling.node.container_notes import rest_seconds
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri import container_process, statuses
 from podling.node.runtime.cri.cri_errors import CriError
@@ -128,7 +129,7 @@ class PodTable:
     def drop_sandbox(self, record: SandboxRecord) -> None:
         if self._sandboxes.pop(record.id, None) is not None:
             self._containers.pop(record.id, None)
-            self._publish(record.id, statuses.sandbox_status(record), cri.CONTAINER_DELETED_EVENT)
+            self._events.publish(self._event(record.id, record, cri.CONTAINER_DELETED_EVENT))
 
     def add_container(self, record: ContainerRecord) -> None:
         self._insert(record)
@@ -185,24 +186,24 @@ class PodTable:
             self.on_exited(record)
 
     def _emit(self, subject: str, sandbox_id: str, kind: cri.ContainerEventType.ValueType) -> None:
-        sandbox = self._sandboxes.get(sandbox_id)
-        if sandbox is not None:
-            self._publish(subject, statuses.sandbox_status(sandbox), kind)
+        def describe() -> cri.ContainerEventResponse | None:
+            sandbox = self._sandboxes.get(sandbox_id)
+            return None if sandbox is None else self._event(subject, sandbox, kind)
 
-    def _publish(
-        self,
-        subject: str,
-        sandbox: cri.PodSandboxStatus,
-        kind: cri.ContainerEventType.ValueType,
-    ) -> None:
-        self._events.publish(
-            cri.ContainerEventResponse(
-                container_id=subject,
-                container_event_type=kind,
-                created_at=self.now(),
-                pod_sandbox_status=sandbox,
-                containers_statuses=[self.status(record) for record in self.containers(sandbox.id)],
-            )
+        if rest := rest_seconds(len(self._containers.get(sandbox_id, ()))):
+            self._events.publish_within(rest, sandbox_id, describe)
+        elif (event := describe()) is not None:
+            self._events.publish(event)
+
+    def _event(
+        self, subject: str, sandbox: SandboxRecord, kind: cri.ContainerEventType.ValueType
+    ) -> cri.ContainerEventResponse:
+        return cri.ContainerEventResponse(
+            container_id=subject,
+            container_event_type=kind,
+            created_at=self.now(),
+            pod_sandbox_status=statuses.sandbox_status(sandbox),
+            containers_statuses=[self.status(record) for record in self.containers(sandbox.id)],
         )
 
 

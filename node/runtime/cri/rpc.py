@@ -16,6 +16,7 @@ from google.protobuf.message import Message
 
 from podling.aiokit import os_errors
 from podling.aiokit.tasks import TaskSet
+from podling.node.container_notes import MERGED_EVENTS
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.events import EventStream
@@ -52,7 +53,8 @@ class Servicer:
     async def GetContainerEvents(
         self, request: cri.GetEventsRequest, context: "grpc.aio.ServicerContext[Any, Any]"
     ) -> None:
-        subscription = self._events.subscribe()
+        asked = {key for key, _ in context.invocation_metadata() or ()}
+        subscription = self._events.subscribe(merges=MERGED_EVENTS in asked)
         try:
             # Lets the reader know that it is subscribed, before anything happens.
             await context.send_initial_metadata(())

@@ -301,3 +301,15 @@ async def test_a_pod_finds_itself_and_its_host_aliases(real: Node) -> None:
     ended = await real.until_pod(phase_is("Succeeded"), "its end")
     found = state_of(ended)["terminated"]["message"].split()
     assert found == [ended["status"]["podIP"], "web", "127.0.0.9", "db.local"]
+
+
+@pytest.mark.release
+async def test_a_pod_whose_events_are_merged_runs_each_container_once(real: Node) -> None:
+    specs = [shell(f"exit {n}", name=f"c{n}") for n in range(20)]
+    await real.create(pod(containers=specs, restartPolicy="Never"))
+    ended = await real.until_pod(phase_is("Failed"), "the end of all containers")
+    found = {
+        each["name"]: (each["state"]["terminated"]["exitCode"], each["restartCount"])
+        for each in ended["status"]["containerStatuses"]
+    }
+    assert found == {f"c{n}": (n, 0) for n in range(20)}

@@ -151,3 +151,18 @@ async def test_a_runtime_without_events_is_polled_each_second_and_asked_only_abo
         del wire.answers["GetContainerEvents"]
         await asyncio.sleep(5)
     assert (wire.times("GetContainerEvents"), wire.times("ListContainers")) == ([5], [3, 4, 5])
+
+
+@in_virtual_time
+async def test_those_who_refresh_a_large_pod_together_share_reads():
+    runtime = Runtime(a=RUNNING)
+    status = runtime._status("a")
+    status.containers_statuses.extend(cri.ContainerStatus(id=str(n)) for n in range(100))
+    runtime.wire.answers["PodSandboxStatus"] = status
+    async with runtime.followed() as events:
+        await asyncio.sleep(1)
+        runtime.wire.calls.clear()
+        status.containers_statuses[0].state = EXITED
+        await asyncio.gather(*(events.refresh("a") for _ in range(100)))
+        assert events.exit_code("A", "c") == 3
+        assert len(runtime.wire.times("PodSandboxStatus")) == 2
