@@ -60,7 +60,13 @@ class Gate(grpc.aio.ServerInterceptor):
             except (ApiError, StorageError) as error:
                 await status_codes.abort(context, error)
 
-        codecs = handler.request_deserializer, handler.response_serializer
+        def serialize(response: Any) -> Any:
+            """Pass on a response that is serialized already, as large lists and events are."""
+            if isinstance(response, bytes):
+                return response
+            return handler.response_serializer(response)
+
+        codecs = handler.request_deserializer, serialize
         if handler.response_streaming:
             return grpc.stream_stream_rpc_method_handler(answer, *codecs)
         return grpc.stream_unary_rpc_method_handler(answer, *codecs)
