@@ -53,8 +53,8 @@ def by_host(values: Mapping[str, T], host: str, one_label: bool) -> Iterator[T]:
 class _Budget:
     """Limits the time for which one request is matched.
 
-    A match cannot be interrupted, so its worst case must fit. Most take far less than that, so
-    those that are over count with their real time. Ordinary requests never read the clock.
+    Most matches take far less than their worst case, so only real time refuses a request. The
+    worst case decides whether to read the clock, which ordinary requests never do.
     """
 
     def __init__(self, cpu_clock: Callable[[], float]) -> None:
@@ -64,14 +64,14 @@ class _Budget:
         """The sum of the worst cases so far, which is set to 0 for each request."""
 
     def allow(self, seconds: float) -> None:
-        """Raise Refused unless there is time for work that may take this long."""
+        """Announce work that may take this long. Raises Refused if the time is used up."""
         before = self.estimate
         self.estimate += seconds
         if self.estimate > _UNTIMED_SECONDS:
             now = self._cpu_clock()
             if before <= _UNTIMED_SECONDS:
                 self._began = now
-            if now - self._began + seconds > MATCH_SECONDS:
+            if now - self._began > MATCH_SECONDS:
                 raise Refused(400, "the request is too long for the expressions of this host")
 
     def matches(self, match: Match | ValueMatch, value: bytes) -> bool:
@@ -83,7 +83,7 @@ class Router:
     """Routes the requests of one site."""
 
     def __init__(self, site: Site, cpu_clock: Callable[[], float] = lambda: 0.0) -> None:
-        """Without a `cpu_clock`, each match is limited, but not their sum."""
+        """Without a `cpu_clock`, the time for matching is not limited."""
         self.site = site
         self._budget = _Budget(cpu_clock)
         self._listeners = {listener.hostname: listener for listener in reversed(site.listeners)}

@@ -227,14 +227,10 @@ def test_a_claim_is_dropped_however_it_mixes_dashes_and_underscores():
     )
 
 
-def test_a_costly_expression_is_tried_only_on_values_that_it_can_match_in_time():
-    costly = "/(.*a){900}"
-    site = one_host(path=Match(costly, REGEX))
-    assert route(site, request("/" + "a" * 900)) == "path"
-    assert route(site, request("/" + "a" * 20_000)) == 400
-    site = one_host(header=Match(headers=(ValueMatch("x", costly, True),)))
-    assert route(site, request(x="/" + "a" * 900)) == "header"
-    assert route(site, request(x="/" + "a" * 20_000)) == 400
+def test_a_long_value_is_not_refused_for_what_a_large_expression_might_cost():
+    large = "|".join(f"{number}-{number}-.*" for number in range(1000))
+    site = one_host(header=Match(headers=(ValueMatch("x", large, True),)))
+    assert route(site, request(x="7-7-" + "a" * 30_000)) == "header"
 
 
 def test_many_expressions_count_with_their_real_time_for_each_request():
