@@ -1,18 +1,24 @@
 """Computes the answer to a DNS question from the cluster's zone. Pure."""
 
-from collections.abc import Sequence
+from bisect import bisect_left, bisect_right
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import NamedTuple
+from functools import partial
+from operator import attrgetter
+from typing import NamedTuple, TypeVar
 
 from podling.proxy.dns import names
-from podling.proxy.dns.records import Host, ServiceRecords, Zone
+from podling.proxy.dns.records import Host, Port, ServiceRecords, Zone
 
 VERSION = "1.1.0"
 """The version of the Kubernetes DNS specification that is implemented."""
 WEIGHT_TOTAL = 100
 ALIASES_MAX = 8
 """Most ExternalName aliases to follow in a chain, because they may form a loop."""
+RECORDS_MAX = 4096
+"""More records than any message can hold."""
 
+T = TypeVar("T")
 _OfService = names.ServiceName | names.EndpointName | names.PortName
 
 
@@ -40,12 +46,17 @@ NODATA = Answer(exists=True)
 
 
 def answer(
-    name: str, type_: str, zone: Zone, domain: str, aliases: int = ALIASES_MAX
+    name: str,
+    type_: str,
+    zone: Zone,
+    domain: str,
+    aliases: int = ALIASES_MAX,
+    most: int = RECORDS_MAX,
 ) -> Answer | None:
     """Return the answer to (`name`, `type_`), or None if the query must be forwarded upstream.
 
     `domain` is the cluster's domain, such as `cluster.local`, and `type_` is a record type such as
-    `A`.
+    `A`. Of a Service's records, only the first `most` are built.
     """
     match names.parse(name, domain):
         case names.Foreign():
@@ -63,33 +74,38 @@ def answer(
             found = zone.services.get((asked.namespace, asked.service), ServiceRecords())
             if found.external_name and isinstance(asked, names.ServiceName):
                 target = found.external_name.lower().rstrip(".") + "."
-                return _alias(name, type_, target, zone, domain, aliases)
-            return _service(name, type_, asked, _hosts(asked, found), domain)
+                return _alias(name, type_, target, zone, domain, aliases, most)
+            return _service(name, type_, asked, found, domain, most)
     return NXDOMAIN
 
 
 def search(
-    name: str, type_: str, zone: Zone, domain: str, search_path: Sequence[str]
+    name: str,
+    type_: str,
+    zone: Zone,
+    domain: str,
+    search_path: Sequence[str],
+    most: int = RECORDS_MAX,
 ) -> Answer | None:
     """Complete a short name as the pod's resolver would, and answer with an alias to the result.
 
     Returns None if none of the search domains in the cluster has the name.
     """
     for suffix in search_path:
-        found = answer(f"{name}{suffix}.", "ANY", zone, domain)
+        found = answer(f"{name}{suffix}.", "ANY", zone, domain, most=1)
         if found is not None and found.records:
-            return _alias(name, type_, f"{name}{suffix}.", zone, domain, ALIASES_MAX)
+            return _alias(name, type_, f"{name}{suffix}.", zone, domain, ALIASES_MAX, most)
     return None
 
 
-def _typed(name: str, asked: str, has: str, data: list[str]) -> Answer:
+def _typed(name: str, asked: str, has: str, data: Iterable[str]) -> Answer:
     if asked not in (has, "ANY"):
         return NODATA
     return Answer(True, tuple(Record(name, has, value) for value in data))
 
 
 def _alias(
-    name: str, type_: str, target: str, zone: Zone, domain: str, aliases: int
+    name: str, type_: str, target: str, zone: Zone, domain: str, aliases: int, most: int
 ) -> Answer | None:
     """Return a CNAME and its target's records, since C libraries do not ask again (RFC 1034,
     4.3.2).
@@ -97,52 +113,69 @@ def _alias(
     alias = Record(name, "CNAME", target)
     if type_ in ("CNAME", "ANY") or not aliases:
         return Answer(True, (alias,))
-    found = answer(target, type_, zone, domain, aliases - 1)
+    found = answer(target, type_, zone, domain, aliases - 1, most)
     if found is None:
         return Answer(True, (alias,), alias=target)
     return replace(found, records=(alias, *found.records))
 
 
-def _hosts(asked: _OfService, found: ServiceRecords) -> Sequence[Host]:
-    """Return the hosts that a Service, endpoint or port name refers to, each with the matching
+def _hosts(asked: _OfService, found: ServiceRecords) -> Iterator[Host]:
+    """Yield the hosts that a Service, endpoint or port name refers to, each with the matching
     ports.
     """
-    if isinstance(asked, names.EndpointName):
-        return [host for host in found.endpoints if host.hostname == asked.endpoint]
     hosts = found.cluster_ips or found.endpoints
-    if isinstance(asked, names.ServiceName):
-        return hosts
-    return [
-        host._replace(ports=(port,))
-        for host in hosts
-        for port in host.ports
-        if (port.name, port.protocol) == (asked.port, asked.protocol)
-    ]
+    if isinstance(asked, names.EndpointName):
+        first = bisect_left(found.endpoints, asked.endpoint, key=attrgetter("hostname"))
+        end = bisect_right(found.endpoints, asked.endpoint, key=attrgetter("hostname"))
+        yield from found.endpoints[first:end]
+    elif isinstance(asked, names.ServiceName):
+        yield from hosts
+    else:
+        wanted = asked.port, asked.protocol
+        matching: dict[int, tuple[Port, ...]] = {}  # The hosts of a slice share their ports.
+        for hostname, address, ports in hosts:
+            if id(ports) not in matching:
+                matching[id(ports)] = tuple(port for port in ports if port[:2] == wanted)
+            if own := matching[id(ports)]:
+                yield Host(hostname, address, own)
 
 
 def _service(
-    name: str, type_: str, asked: _OfService, hosts: Sequence[Host], domain: str
+    name: str, type_: str, asked: _OfService, found: ServiceRecords, domain: str, most: int
 ) -> Answer:
     """Answer for a Service's name. As in CoreDNS, every name has SRV records and addresses."""
-    if not hosts:
+    hosts = partial(_hosts, asked, found)
+    if not any(hosts()):
         return NXDOMAIN
     of_port = isinstance(asked, names.PortName)
     if type_ == "SRV" or (of_port and type_ == "ANY"):
-        return _srv(name, hosts, f"{asked.service}.{asked.namespace}.svc.{domain}.")
-    addresses = list(dict.fromkeys(host.address for host in hosts))
-    return _typed(name, type_, "A", addresses)
+        return _srv(name, hosts, f"{asked.service}.{asked.namespace}.svc.{domain}.", most)
+    return _typed(name, type_, "A", _distinct((host.address for host in hosts()), most))
 
 
-def _srv(name: str, hosts: Sequence[Host], service: str) -> Answer:
-    found = [
-        (port.number, f"{host.hostname}.{service}" if host.hostname else service, host.address)
-        for host in hosts
-        for port in host.ports
-    ]
-    targets = dict.fromkeys(f"{port} {target}" for port, target, _ in found)
+def _srv(name: str, hosts: Callable[[], Iterator[Host]], service: str, most: int) -> Answer:
+    def target(host: Host) -> str:
+        return f"{host.hostname}.{service}" if host.hostname else service
+
+    named = _distinct(hosts(), key=lambda host: (host.hostname, id(host.ports)))
+    ports = (f"{port.number} {target(host)}" for host in named for port in host.ports)
+    targets = list(_distinct(ports, max(most, WEIGHT_TOTAL)))
     weight = max(1, WEIGHT_TOTAL // max(1, len(targets)))
-    return Answer(
-        True,
-        tuple(Record(name, "SRV", f"0 {weight} {target}") for target in targets),
-        tuple(dict.fromkeys(Record(target, "A", address) for _, target, address in found)),
-    )
+    records = tuple(Record(name, "SRV", f"0 {weight} {each}") for each in targets[:most])
+    if len(records) == most:  # No room is left for addresses.
+        return Answer(True, records)
+    addresses = (Record(target(host), "A", host.address) for host in hosts() if host.ports)
+    return Answer(True, records, tuple(_distinct(addresses, most)))
+
+
+def _distinct(
+    values: Iterable[T], most: int | None = None, key: Callable[[T], Hashable] = lambda each: each
+) -> Iterator[T]:
+    """Yield the first `most` different values, and take no more than that needs."""
+    seen: set[Hashable] = set()
+    for value in values:
+        if (mark := key(value)) not in seen:
+            seen.add(mark)
+            yield value
+            if len(seen) == most:
+                return

@@ -9,7 +9,8 @@ import asyncio
 import contextlib
 import logging
 import socket
-from collections.abc import Callable, Iterator, Sequence
+import time
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 import dns.exception
@@ -31,6 +32,8 @@ log = logging.getLogger(__name__)
 CACHE_BYTES = 4 << 20
 BATCH = 64
 """Most datagrams answered in one iteration of the event loop."""
+TURN_SECONDS = 0.01
+"""The CPU time after which the event loop gets to do other work."""
 STREAMS_MAX = 256
 """Most open TCP connections. The oldest is closed to make room for a new one."""
 STREAM_IDLE_SECONDS = 10.0
@@ -81,6 +84,7 @@ class DnsServer:
         self._udp: socket.socket | None = None
         self._tcp: asyncio.Server | None = None
         self._streams: dict[asyncio.StreamWriter, None] = {}
+        self._turns = {stream: _Turns() for stream in (False, True)}
 
     async def start(self) -> None:
         """Bind the sockets, or raise OSError. Queries in the zone are refused until the Services
@@ -144,6 +148,7 @@ class DnsServer:
 
     def _serve_datagrams(self, udp: socket.socket) -> None:
         """Answer the waiting queries. A plain socket costs much less per query than a transport."""
+        end = time.thread_time() + TURN_SECONDS
         for _ in range(BATCH):
             try:
                 # One byte more than the limit is enough to tell that a query is too long.
@@ -159,6 +164,8 @@ class DnsServer:
                 return
             except (NotAQuery, OSError):
                 pass  # A client whose answer cannot be sent asks again.
+            if time.thread_time() > end:
+                return
 
     async def _forward(self, data: bytes, udp: socket.socket, client: tuple[str, int]) -> None:
         answered = await self._resolve(data, client[0], stream=False)
@@ -173,20 +180,20 @@ class DnsServer:
             self._failures.add(client, failed_lookups.attempt(query, code), now)
 
     def _encode(self, query: Query, *, stream: bool) -> bytes | None:
-        found = self._answer(query)
+        found = self._answer(query, stream=stream)
         if found is None or found.alias:
             return None
         if self._zone is None:
             return wire.failure(query)
         return self._whole(query, found, stream=stream)
 
-    def _answer(self, query: Query) -> Answer | None:
+    def _answer(self, query: Query, *, stream: bool) -> Answer | None:
         zone = self._current_zone() or records.Zone()
-        return answer(query.name, query.type, zone, self._config.domain)
+        most = wire.records_max(_size_max(query, stream=stream))
+        return answer(query.name, query.type, zone, self._config.domain, most=most)
 
     def _whole(self, query: Query, found: Answer, *, stream: bool) -> bytes:
-        size_max = wire.STREAM_MAX if stream else wire.udp_size(query)
-        return wire.encode(query, found, self._config.domain, size_max)
+        return wire.encode(query, found, self._config.domain, _size_max(query, stream=stream))
 
     def _current_zone(self) -> records.Zone | None:
         """Return the zone, rebuilding it after a change; None until the Services are known."""
@@ -207,11 +214,14 @@ class DnsServer:
         """
         return query.message.payload == GLIBC_PAYLOAD and "edns0" not in self._upstream.options()
 
-    def _answer_foreign(self, query: Query, search_path: Sequence[str]) -> Answer | None:
+    def _answer_foreign(
+        self, query: Query, search_path: Sequence[str], *, stream: bool
+    ) -> Answer | None:
         """Return the answer for a name outside the zone, or None to forward the query."""
         if search_path:
             zone = self._current_zone() or records.Zone()
-            if found := search(query.name, query.type, zone, self._config.domain, search_path):
+            domain, most = self._config.domain, wire.records_max(_size_max(query, stream=stream))
+            if found := search(query.name, query.type, zone, domain, search_path, most):
                 return found
         return NXDOMAIN if self._upstream.hides(query.name) else None
 
@@ -225,13 +235,15 @@ class DnsServer:
             if search_path and self._has_searched(query):
                 search_path = ()
                 data = wire.question(query, query.name)  # Some name servers fail with EDNS.
-            found = self._answer(query) or self._answer_foreign(query, search_path)
+            async with self._turns[stream].take():
+                found = self._answer(query, stream=stream)
+                found = found or self._answer_foreign(query, search_path, stream=stream)
+                if found is not None and not found.alias:
+                    return self._whole(query, found, stream=stream)
             if found is None:
                 return await self._upstream.ask(data, whole=stream)
-            if found.alias:
-                response = await self._upstream.ask(wire.question(query, found.alias), whole=True)
-                found = wire.continued(found, response)
-            return self._whole(query, found, stream=stream)
+            response = await self._upstream.ask(wire.question(query, found.alias), whole=True)
+            return self._whole(query, wire.continued(found, response), stream=stream)
         except (UpstreamError, dns.exception.DNSException) as error:
             log.debug("%s", error)
             return wire.failure(query)
@@ -252,7 +264,8 @@ class DnsServer:
                 async with asyncio.timeout(STREAM_IDLE_SECONDS):
                     length = int.from_bytes(await reader.readexactly(2))
                     data = await reader.readexactly(length)
-                    answered = self.respond(data, stream=True)
+                    async with self._turns[True].take():
+                        answered = self.respond(data, stream=True)
                     client = (writer.get_extra_info("peername") or [""])[0]
                     if answered is None:
                         answered = await self._resolve(data, client, stream=True)
@@ -266,3 +279,28 @@ class DnsServer:
             if writer.transport.get_write_buffer_size():  # It does not read.
                 writer.transport.abort()
             writer.close()
+
+
+class _Turns:
+    """Spreads the work of many tasks over time, since the loop would run them all at once."""
+
+    def __init__(self) -> None:
+        self._lock = asyncio.Lock()
+        self._spent = 0.0
+
+    @contextlib.asynccontextmanager
+    async def take(self) -> AsyncIterator[None]:
+        """Wait for a turn, during which nothing may be awaited."""
+        async with self._lock:
+            if self._spent > TURN_SECONDS:
+                await asyncio.sleep(self._spent / 4)
+                self._spent = 0.0
+            began = time.thread_time()
+            try:
+                yield
+            finally:
+                self._spent += time.thread_time() - began
+
+
+def _size_max(query: Query, *, stream: bool) -> int:
+    return wire.STREAM_MAX if stream else wire.udp_size(query)

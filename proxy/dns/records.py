@@ -40,7 +40,7 @@ class ServiceRecords:
     cluster_ips: tuple[Host, ...] = ()
     """The Service's cluster IPs; empty for a headless Service."""
     endpoints: tuple[Host, ...] = ()
-    """The ready endpoints, or all of them if the Service publishes not-ready addresses."""
+    """The ready endpoints, or all of them if the Service publishes not-ready addresses; sorted."""
     external_name: str = ""
     """The CNAME target of an ExternalName Service."""
 
@@ -119,9 +119,9 @@ def build(services: Iterable[ServiceFacts], slices: Iterable[SliceFacts]) -> Zon
 
 
 def _published(service: ServiceFacts, slices: Sequence[SliceFacts]) -> tuple[Host, ...]:
-    endpoints = {endpoint for one in slices for endpoint in one.ready}
+    endpoints = set[Host]().union(*(one.ready for one in slices))
     if service.everybody:
-        endpoints |= {endpoint for one in slices for endpoint in one.unready}
+        endpoints.update(*(one.unready for one in slices))
     return tuple(sorted(endpoints))
 
 

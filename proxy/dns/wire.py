@@ -1,13 +1,17 @@
 """Encodes and decodes DNS messages (RFC 1035), using dnspython. Pure."""
 
+import functools
+import io
 import itertools
 import re
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from typing import Any, cast
 
 import dns.exception
 import dns.flags
+import dns.ipv4
 import dns.message
 import dns.name
 import dns.opcode
@@ -29,8 +33,10 @@ QUERY_MAX = 1232
 EDNS_MAX = 4096
 """Largest UDP answer in bytes, whatever the client offers, because its address may be forged."""
 _ADDRESS_BYTES = 16
+_FIELDS = struct.Struct("!HHIH")
+"""The type, class, TTL and data length of a record."""
 _ADDRESSES = re.compile(
-    rb"(?:[\xc0-\xff].%s.{4}){2,}" % re.escape(struct.pack("!HHIH", 1, 1, TTL, 4)), re.DOTALL
+    rb"(?:[\xc0-\xff].%s.{4}){2,}" % re.escape(_FIELDS.pack(1, 1, TTL, 4)), re.DOTALL
 )
 """Matches consecutive A records as `encode` writes them: name pointer, four fields, address."""
 
@@ -91,15 +97,20 @@ def encode(query: Query, answer: Answer, domain: str, size_max: int) -> bytes:
     response.flags |= dns.flags.AA
     if not answer.exists:
         response.set_rcode(dns.rcode.NXDOMAIN)
-    for record in answer.records:
-        _add(response.answer, record)
-    for record in answer.additional:
-        _add(response.additional, record)
-    if not answer.records:
+    records, parse = answer.records, functools.cache(dns.name.from_text)
+    authority: tuple[Record, ...] = ()
+    if not records:
         # How long the absence may be remembered (RFC 2308, section 3).
         soa = f"ns.dns.{domain}. hostmaster.{domain}. 1 7200 1800 86400 {TTL}"
-        _add(response.authority, Record(f"{domain}.", "SOA", soa))
+        authority = (Record(f"{domain}.", "SOA", soa),)
+    for section, own in enumerate((records, authority, answer.additional), start=1):
+        response.sections[section] = [cast(dns.rrset.RRset, _Entry(each, parse)) for each in own]
     return response.to_wire(max_size=size_max, prefer_truncation=True)
+
+
+def records_max(size_max: int) -> int:
+    """Return a number of records that is enough to overflow an answer of this size."""
+    return size_max // _ADDRESS_BYTES + 1
 
 
 def rotations(encoded: bytes) -> Iterator[bytes]:
@@ -140,5 +151,24 @@ def udp_size(query: Query) -> int:
     return max(UDP_MAX, min(query.message.payload, EDNS_MAX))
 
 
-def _add(section: list[dns.rrset.RRset], record: Record) -> None:
-    section.append(dns.rrset.from_text(record.name, TTL, "IN", record.type, record.data))
+@dataclass(slots=True)
+class _Entry:
+    """Stands for an RRset in a message, so that a record is parsed only if there is room left."""
+
+    record: Record
+    parse: Callable[[str], dns.name.Name]
+
+    def to_wire(self, file: io.BytesIO, compress: Any, origin: None, **_: object) -> int:
+        """Write the record. A and SRV come by the thousand, so they avoid dnspython's parser."""
+        name, type_, data = self.record
+        if type_ not in ("A", "SRV"):
+            return dns.rrset.from_text(name, TTL, "IN", type_, data).to_wire(file, compress)
+        if type_ == "A":
+            code, packed = dns.rdatatype.A, dns.ipv4.inet_aton(data)
+        else:
+            *numbers, target = data.split()
+            code, packed = dns.rdatatype.SRV, struct.pack("!HHH", *map(int, numbers))
+            packed += self.parse(target).to_wire() or b""  # It is never compressed (RFC 2782).
+        self.parse(name).to_wire(file, compress)
+        file.write(_FIELDS.pack(code, 1, TTL, len(packed)) + packed)
+        return 1

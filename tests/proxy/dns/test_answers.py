@@ -219,3 +219,15 @@ def test_a_pod_of_two_headless_services_is_found_by_its_hostname(names):
     both = zone([service(name, "None") for name in names], slices)
     [record] = answer("2.65.23.127.in-addr.arpa.", "PTR", both, DOMAIN).records
     assert record.data == "db-0.db.default.svc.cluster.local."
+
+
+@pytest.mark.parametrize("type_", ["A", "SRV"])
+@pytest.mark.parametrize("name", ["db", "_http._tcp.db", "near"])
+def test_only_the_first_records_of_a_large_service_are_built(name: str, type_: str) -> None:
+    alias = service("near", "", type="ExternalName", externalName=f"db.default.svc.{DOMAIN}")
+    endpoints = [endpoint(f"10.1.0.{n}") for n in range(200)]
+    large = zone([service("db", "None"), alias], [endpoint_slice(endpoints, "db")])
+    asked = f"{name}.default.svc.{DOMAIN}.", type_, large, DOMAIN
+    whole, cut = answer(*asked), answer(*asked, most=33)
+    assert whole is not None
+    assert cut == Answer(True, whole.records[: 33 + (name == "near")])

@@ -406,3 +406,23 @@ async def test_a_query_that_has_waited_through_an_upgrade_waits_for_the_lists(or
         response = await _receive(client)
         await server.stop()
     assert dns.message.from_wire(response).answer
+
+
+async def test_others_run_between_costly_queries_of_one_connection(monkeypatch):
+    monkeypatch.setattr(dns_server, "TURN_SECONDS", -1.0)
+    cluster, loop = with_pods(1), asyncio.get_running_loop()
+    order = []
+
+    def search_path(client):
+        order.append("query")
+        loop.call_soon(order.append, "other")
+        return ["default.svc.cluster.local"]
+
+    async with serving(cluster, search_path=search_path) as port:
+        reader, writer = await asyncio.open_connection(ADDRESS, port)
+        with contextlib.closing(writer):
+            writer.write(dns.message.make_query("web", "A").to_wire(prepend_length=True) * 3)
+            async with asyncio.timeout(TIMEOUT):
+                for _ in range(3):
+                    await reader.readexactly(int.from_bytes(await reader.readexactly(2)))
+    assert order == ["query", "other"] * 3

@@ -86,3 +86,11 @@ def test_a_response_and_half_a_header_are_dropped():
     for data in (response, bytes(11)):
         with pytest.raises(wire.NotAQuery):
             wire.decode(data)
+
+
+@pytest.mark.parametrize("size", [512, 1232])
+def test_records_that_do_not_fit_are_not_even_read(size):
+    records = (ADDRESSES[0],) * wire.records_max(size) + (Record("web.zone.", "A", "?"),)
+    encoded = wire.encode(query(), Answer(True, records), "zone", size)
+    assert "TC" in parts(encoded)[0]
+    assert size - 16 < len(encoded) <= size
