@@ -10,7 +10,7 @@ file after a rotation.
 
 import asyncio
 import os
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Iterator
 from pathlib import Path
 from typing import BinaryIO
 
@@ -20,6 +20,8 @@ from podling.node.kubelet.logs.log_lines import LogFilter, LogOptions
 
 BLOCK = 64 * 1024
 """The number of bytes that are read and passed on at a time."""
+SEARCH_BLOCK = 1024 * 1024
+"""The number of bytes whose lines are counted at a time, to find where a long tail begins."""
 
 
 async def read(
@@ -33,6 +35,8 @@ async def read(
     watch = FileWatch(path.parent, wake.set) if options.follow else None
     cursor = _Cursor(path, options)
     try:
+        if options.tail_lines is not None:
+            await cursor.skip_to_tail(options.tail_lines)
         while True:
             # Before reading: what is written after this is seen in the next round.
             wake.clear()
@@ -58,13 +62,21 @@ class _Cursor:
         self.filter = LogFilter(options)
         self._rest = b""
         self._file = _open(path)
-        end = 0 if self._file is None else os.fstat(self._file.fileno()).st_size
-        start = 0
-        if self._file is not None and options.tail_lines is not None:
-            start = tail_offset(self._file, options.tail_lines, end)
-            self._file.seek(start)
-        self._left = None if options.follow else end - start
+        self._size = 0 if self._file is None else os.fstat(self._file.fileno()).st_size
+        self._left = None if options.follow else self._size
         """The bytes left to read; None when following the log."""
+
+    async def skip_to_tail(self, lines: int) -> None:
+        """Leave out all but the last lines of the file as it was opened."""
+        if self._file is None:
+            return
+        start = 0
+        for start in _search_tail(self._file, lines, self._size):
+            if self._size - start > SEARCH_BLOCK:
+                await asyncio.sleep(0)
+        self._file.seek(start)
+        if self._left is not None:
+            self._left -= start
 
     def read(self) -> bytes | None:
         """Return the output for the next block, which may be empty, or None if no data is left
@@ -107,19 +119,21 @@ def tail_offset(file: BinaryIO, lines: int, size: int) -> int:
 
     Reads only as much as is needed. As upstream, each piece of a long line counts.
     """
-    length = BLOCK
-    while True:
-        start = max(0, size - length)
+    return min(_search_tail(file, lines, size), default=0)
+
+
+def _search_tail(file: BinaryIO, lines: int, size: int) -> Iterator[int]:
+    """Read backward, and yield how far the search has come after each step, last the result."""
+    left, end, length = lines + 1, size, BLOCK
+    while end:
+        start = max(0, end - length)
         file.seek(start)
-        block = file.read(size - start)
-        if start:
-            first = block.find(b"\n") + 1
-            start, block = start + first, block[first:]
-        records, _ = log_lines.split(block)
-        index = max(0, len(records) - lines)
-        if len(records) >= lines or size <= length:
-            return start + sum(len(record) + 1 for record in records[:index])
-        length *= 4
+        block = file.read(end - start)
+        if (count := block.count(b"\n")) >= left:
+            yield start + len(block.rsplit(b"\n", left)[0]) + 1
+            return
+        left, end, length = left - count, start, SEARCH_BLOCK
+        yield start
 
 
 def _open(path: Path) -> BinaryIO | None:

@@ -133,3 +133,14 @@ async def test_the_last_byte_of_a_log_may_begin_a_block(tmp_path: Path) -> None:
     line = "x" * (log_reader.BLOCK - len(HEAD))
     write(tmp_path / "0.log", line)
     assert await whole(tmp_path / "0.log", LogOptions()) == f"{line}\n".encode()
+
+
+async def test_others_run_while_the_beginning_of_a_long_tail_is_sought(tmp_path: Path) -> None:
+    path, line = tmp_path / "0.log", "x" * 1000
+    write(path, "skipped", "first", *[line] * 3000)
+    order = []
+    asyncio.get_running_loop().call_soon(order.append, "other")
+    async for piece in log_reader.read(path, LogOptions(tail_lines=3001), bool, asyncio.Event()):
+        order.append(piece)
+    assert order[0] == "other"
+    assert b"".join(order[1:]).decode().splitlines() == ["first", *[line] * 3000]
