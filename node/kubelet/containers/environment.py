@@ -19,7 +19,7 @@ from functools import lru_cache, partial
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.containers import downward, expansion
+from podling.node.kubelet.containers import downward, expansion, references
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import (
     CONFIG_MAP,
@@ -65,6 +65,14 @@ def build(pod: Object, spec: Object, inputs: EnvironmentInputs) -> dict[str, str
     if inputs.facts.pod_ips:
         gaps["POD_IP"] = inputs.facts.pod_ips[0]
     return values | {name: value for name, value in gaps.items() if name not in values}
+
+
+def count(spec: Object, sources: Sources) -> int:
+    """Return the most variables that `env` and `envFrom` can yield, without building any."""
+    named = references.of_environment({"envFrom": spec.get("envFrom")})
+    found = (sources.objects.get((each.kind, each.name), {}) for each in named)
+    keys = sum(len(obj.get(part) or ()) for obj in found for part in ("data", "binaryData"))
+    return keys + len(spec.get("env") or ())
 
 
 def _all_of(

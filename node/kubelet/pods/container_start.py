@@ -1,5 +1,6 @@
 """Starts one container: images, configuration, CreateContainer, StartContainer, postStart."""
 
+import asyncio
 from functools import partial
 
 from podling.aiokit import os_errors
@@ -37,6 +38,10 @@ from podling.node.kubelet.volumes import volume_files
 CONFIG_ERROR = "CreateContainerConfigError"
 POST_START_LIMIT = 600.0
 """The timeout of a postStart hook, in seconds."""
+MANY_VARIABLES = 5000
+"""The number of variables above which a container is started in steps, with rests between them."""
+REST = 0.1
+"""The seconds for which the node does other work before each of those steps."""
 
 
 class ContainerStart:
@@ -56,6 +61,7 @@ class ContainerStart:
         self._sandbox_config = tools.sandbox_config(self._pod, self._sandbox.attempt)
         self._event = partial(tools.event, self._pod, container=start.name)
         self._tolerates = partial(tools.tolerates, self._pod, start.name)
+        self._is_large = False
 
     async def run(self, *, refresh: bool = True) -> None:
         """Start the container, and with `refresh` wait until the cache has it.
@@ -77,7 +83,11 @@ class ContainerStart:
             pin = tools.facts.mounts_files_at(handler)
             async with tools.volumes.mounted(pod, self._spec, variables, pin=pin) as mounts:
                 await self._complete(mounts)
-                container_id = await self._create(self._config(image, variables, mounts))
+                await self._rest()
+                config = self._config(image, variables, mounts)
+                await self._rest()
+                container_id = await self._create(config)
+                await self._rest()
                 await self._run(container_id)
             await self._post_start(container_id)
         except (MissingReferenceError, ApiError, TransportError, OSError) as error:
@@ -85,6 +95,12 @@ class ContainerStart:
         finally:
             if refresh:
                 await tools.refresh(self._sandbox.id)
+
+    async def _rest(self) -> None:
+        """Keep the long steps of a node's large containers apart, since none of them waits."""
+        if self._is_large:
+            async with self._tools.large_starts:
+                await asyncio.sleep(REST)
 
     async def _pull(self, spec: Object) -> cri.Image:
         wanted = self._image_spec(spec)
@@ -120,6 +136,8 @@ class ContainerStart:
     async def _environment(self) -> dict[str, str]:
         tools, pod = self._tools, self._pod
         sources = await self._read(references.of_environment(self._spec))
+        self._is_large = environment.count(self._spec, sources) > MANY_VARIABLES
+        await self._rest()
         inputs = EnvironmentInputs(
             sources,
             tools.service_variables(pod),

@@ -1,5 +1,6 @@
 """`NodeTools`: the services that the pod workers of a node share."""
 
+import asyncio
 import logging
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -100,6 +101,8 @@ class NodeTools:
     stop_witness: StopWitness | None = None
     lenient: bool = True
     volume_delay: float = 0.0
+    large_starts: asyncio.Lock = field(default_factory=asyncio.Lock)
+    """Held while a container with very many variables waits for the next step of its start."""
 
     def event(
         self, pod: Object, kind: str, reason: str, message: str, *, container: str = ""

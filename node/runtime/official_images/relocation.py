@@ -32,7 +32,7 @@ class Relocation:
 
     def apply(self, text: str) -> str:
         """Rewrite the relocated paths in an argument, a script or a configuration file."""
-        if not self.paths:
+        if not any(map(text.__contains__, self.paths)):
             return text
         paths = "|".join(map(re.escape, self.paths))
         pattern = rf"(?<![^\s\"'=:,<>(])(?=(?:{paths})(?![\w.-]))"

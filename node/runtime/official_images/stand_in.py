@@ -112,8 +112,9 @@ class StandIn:
         ):
             text = self._image.spell_out(os.fsdecode(path.read_bytes()))
             path.write_bytes(os.fsencode(relocation.apply(text)))
-        for entry, value in zip(config.envs, values, strict=True):
-            entry.value = os.fsencode(relocation.apply(value))
+        for index, value in enumerate(values):
+            if (moved := relocation.apply(value)) != value:
+                config.envs[index].value = os.fsencode(moved)
         config.working_dir = relocation.apply(config.working_dir)
         self._add_variables({**relocation.variables(), **self._image.unisolated_environment})
         self._finish(str(self._at("/bin")))

@@ -3,6 +3,7 @@
 import asyncio
 import json
 from dataclasses import replace
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -143,3 +144,18 @@ async def test_hooks_and_probes_go_to_the_pod_s_address_and_their_doubts_become_
         "Warning NotPortable spec.containers{app}: This would fail on Kubernetes: odd",
         "Warning ProbeWarning spec.containers{app}: Startup probe warning: moved",
     ]
+
+
+@on_virtual_node
+async def test_containers_with_very_many_variables_start_in_steps_that_others_overtake(node):
+    await node.start()
+    await node.create(kinds.CONFIG_MAP, "many", data={f"k{n}": "v" for n in range(3000)})
+    sources = [{"prefix": prefix, "configMapRef": {"name": "many"}} for prefix in "AB"]
+    for name, count in (("large", 2), ("larger", 2), ("small", 1)):
+        fields = {"container": {"envFrom": sources[:count]}}
+        await node.api.store(kinds.POD, pod(name=name, uid=name, **fields))
+    await asyncio.sleep(5)
+    created = node.wire.requests("CreateContainer")
+    assert [len(each.config.envs) // 1000 for each in created] == [3, 6, 6]
+    steps = [at for at, call, _ in node.wire.calls if call in ("CreateContainer", "StartContainer")]
+    assert [later - at > 0.05 for at, later in pairwise(steps)] == [False, True, True, True, True]
