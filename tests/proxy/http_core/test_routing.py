@@ -1,5 +1,6 @@
 """Choosing a rule, normalizing paths, and the rewrites that follow."""
 
+import itertools
 import posixpath
 from urllib.parse import unquote
 
@@ -224,3 +225,19 @@ def test_a_claim_is_dropped_however_it_mixes_dashes_and_underscores():
         b"10.0.0.1"
         not in dict(rewriting.forwarded(asked, PEER, Rule(name=""), GUARDED).headers).values()
     )
+
+
+def test_a_long_value_is_not_refused_for_what_a_large_expression_might_cost():
+    large = "|".join(f"{number}-{number}-.*" for number in range(1000))
+    site = one_host(header=Match(headers=(ValueMatch("x", large, True),)))
+    assert route(site, request(x="7-7-" + "a" * 30_000)) == "header"
+
+
+def test_many_expressions_count_with_their_real_time_for_each_request():
+    site = one_host(**{f"r{n}": Match(f"/app{n}/[a-z]{{1,100}}.*", REGEX) for n in range(200)})
+    long = "/app199/" + "a" * 8000
+    assert Router(site, lambda: 0.0).route(request(long), PEER).name == "r199"
+    slow = Router(site, itertools.count(0, 0.01).__next__)
+    with pytest.raises(Refused, match="too long"):
+        slow.route(request(long), PEER)
+    assert slow.route(request("/app199/a"), PEER).name == "r199"
