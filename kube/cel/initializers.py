@@ -12,15 +12,16 @@ from podling.kube.cel import identifiers
 _TOKEN = re.compile(
     r"""
     (?P<comment> //[^\n]* )
-    | (?P<text> (?:[rR][bB]?|[bB][rR]) (?: \"\"\".*?\"\"\" | '''.*?''' | "[^"\n]*" | '[^'\n]*' )
-        | [bB]? (?: \"\"\"(?:\\.|[^\\])*?\"\"\" | '''(?:\\.|[^\\])*?'''
-            | "(?:\\.|[^"\\\n])*" | '(?:\\.|[^'\\\n])*' ) )
-    | (?P<type> (?<![.\w]) (?: JSONPatch | Object (?:\s*\.\s*\w+)* ) \s* \{ )
+    | (?:[rR][bB]?|[bB][rR]) (?P<raw> "{3}|'{3}|"|' ) .*? (?: (?P=raw) | \Z )
+    | [bB]? (?P<quote> "{3}|'{3}|"|' ) (?:\\.?+|[^\\])*? (?: (?P=quote) | \Z )
+    | (?P<type> (?<![.\w]) (?: JSONPatch | Object (?:\s*\.\s*\w+)*+ ) \s* \{ )
+    | Object (?:\s*\.\s*\w+)++
     | (?P<name> \w+ | `[^`"\\]+` )
     | .
     """,
     re.VERBOSE | re.DOTALL,
 )
+"""Takes an unclosed string, or a type without a brace, as one token, so that it is read once."""
 
 
 def as_maps(expression: str) -> str:

@@ -16,9 +16,12 @@ from podling.kube.cel.literals import Problem
 _UNTYPED_INPUTS = ("object", "oldObject", "params", "self", "oldSelf")
 """The inputs in which whatever is `dyn` here is also `dyn` in Kubernetes."""
 _TOKENS = re.compile(
-    r"""//[^\n]*|[rR][bB]?('''|\"\"\"|'|").*?\1|('''|\"\"\"|'|")(?:\\.|.)*?\2|`""", re.DOTALL
+    r"""//[^\n]* | `
+    | [rR][bB]? ('{3}|"{3}|'|") .*? (?:\1|\Z)
+    | ('{3}|"{3}|'|") (?:\\.?+|[^\\])*? (?:\2|\Z)""",
+    re.VERBOSE | re.DOTALL,
 )
-"""Matches comments and strings, and the backticks outside them."""
+"""Matches comments and strings, closed or not, and the backticks outside them."""
 _NO_MACRO = "this version of Kubernetes has no comprehensions with two variables"
 _ANY_BYTE = re.compile(r"(?<!\\)(?:\\\\)*\\C")
 """Matches an escape that RE2 has and Go's regexp lacks."""

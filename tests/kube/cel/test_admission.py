@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from podling.kube.cel import initializers, new_expressions, program
 from podling.kube.cel.admission import (
     ANYTHING,
     BINDING_COST,
@@ -72,6 +73,16 @@ def test_an_expression_evaluates_as_upstream(text: str, expected: object) -> Non
 def test_an_expression_can_only_use_what_its_policy_has(text: str, error: str) -> None:
     with pytest.raises(CelCompileError, match=error):
         Environment().compile(text)
+
+
+@pytest.mark.parametrize(
+    "text",
+    ['`"' + "\\" * 100_001, '`"' + '\\"' * 200_000, "`r" + "\\'" * 200_001, "Object . " * 100_000],
+    ids=["backslashes", "quotes", "single quotes", "types"],
+)
+def test_an_unfinished_string_or_type_is_read_only_once(text: str) -> None:
+    assert initializers.as_maps(text) == text
+    new_expressions.check("// `\n" + text.lstrip("`"), program.check("true", {}))
 
 
 def test_long_loops_spend_the_budget() -> None:
