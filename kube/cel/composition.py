@@ -1,6 +1,6 @@
 """Builds the syntax tree that evaluates an admission expression together with its variables.
 
-Each of a policy's `variables` that the expression needs is bound around it as `cel.bind` would, so
+Each of a policy's `variables` that the expression needs is bound in a `cel.@block` around it, so
 it is evaluated at most once, on first use, and its value never leaves the CEL library.
 """
 
@@ -11,8 +11,10 @@ from podling.kube.cel import syntax
 from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr
 
 VARIABLES: Final = "variables"
-BOUND: Final = "@variable_"
-"""Prefixes the name of a variable, which the library's own `@result` must not hide."""
+_SELECTED: Final = "@variable_"
+"""Prefixes the name of a variable until it has its place in a block."""
+_BLOCK: Final = "cel.@block"
+_INDEX: Final = "@index"
 NULLABLE: Final = ("object", "oldObject", "params", "namespaceObject")
 """The inputs that may be null. cel-go finds no fields in null, where the CEL library fails."""
 FOR_FIELDS: Final = "@fields_of_"
@@ -34,7 +36,7 @@ def resolve_inputs(running: CheckedExpr) -> set[str]:
         elif name == VARIABLES:
             field = call.args[1].const_expr.string_value if is_optional else select.field
             selected.add(field)
-            _name(running, operand if is_optional else expression, BOUND + field)
+            _name(running, operand if is_optional else expression, _SELECTED + field)
             if is_optional:
                 call.function = "optional.of"
                 del call.args[1]
@@ -48,23 +50,47 @@ def compose(
     """Return `running` with the `needed` ones of `variables` bound around it, in their order."""
     whole = CheckedExpr()
     whole.CopyFrom(running)
-    for name in reversed([name for name in variables if name in needed]):
-        last = max(*whole.reference_map, *(each.id for each in syntax.walk(whole.expr)), 0)
-        binding = Expr(id=last + 1)
-        loop = binding.comprehension_expr
-        loop.iter_var, loop.accu_var = "#unused", BOUND + name
-        loop.iter_range.CopyFrom(Expr(id=last + 2, list_expr=Expr.CreateList()))
-        loop.loop_condition.id, loop.loop_condition.const_expr.bool_value = last + 3, False
-        loop.loop_step.id, loop.loop_step.ident_expr.name = last + 4, loop.accu_var
-        loop.result.CopyFrom(whole.expr)
-        variable = variables[name]
-        loop.accu_init.CopyFrom(variable.expr)
-        for expression in syntax.walk(loop.accu_init):
-            own, expression.id = expression.id, expression.id + last + 4
+    if not needed:
+        return whole
+    last = max(*whole.reference_map, *(each.id for each in syntax.walk(whole.expr)), 0)
+    block = whole.expr.call_expr
+    block.Clear()
+    whole.expr.id, block.function = last + 1, _BLOCK
+    values = block.args.add(id=last + 2).list_expr.elements
+    block.args.add().CopyFrom(running.expr)
+    last += 2
+    names: dict[str, str] = {}
+    for index, (name, variable) in enumerate(variables.items()):
+        value = values.add()
+        if name not in needed:  # It keeps its place, so that a name means the same in all blocks.
+            last += 1
+            value.id, value.const_expr.bool_value = last, False
+            continue
+        value.CopyFrom(variable.expr)
+        for expression in syntax.walk(value):
+            last += 1
+            own, expression.id = expression.id, last
             if own in variable.reference_map:
-                whole.reference_map[expression.id].CopyFrom(variable.reference_map[own])
-        whole.expr.CopyFrom(binding)
+                whole.reference_map[last].CopyFrom(variable.reference_map[own])
+        _rename(value, names)
+        names[_SELECTED + name] = f"{_INDEX}{index}"
+    _rename(block.args[1], names)
     return whole
+
+
+def decompose(running: CheckedExpr) -> tuple[dict[str, Expr], Expr]:
+    """Return the variables that `compose` has bound, by their names there, and the expression."""
+    block = running.expr.call_expr
+    if block.function != _BLOCK:
+        return {}, running.expr
+    values = enumerate(block.args[0].list_expr.elements)
+    return {f"{_INDEX}{index}": value for index, value in values}, block.args[1]
+
+
+def _rename(tree: Expr, names: Mapping[str, str]) -> None:
+    for expression in syntax.walk(tree):
+        if name := names.get(expression.ident_expr.name):
+            expression.ident_expr.name = name
 
 
 def _name(running: CheckedExpr, expression: Expr, name: str) -> None:

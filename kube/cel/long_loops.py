@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, Final
 
-from podling.kube.cel import metering, syntax
+from podling.kube.cel import composition, metering, syntax
 from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr
 from podling.kube.cel.errors import COST_EXCEEDED, CelEvaluationError, CelIterationLimit
 from podling.kube.cel.functions import stand_ins
@@ -39,9 +39,7 @@ class LongLoops:
         """
         self._running = CheckedExpr()
         self._running.CopyFrom(running)
-        self._variables = {
-            each.accu_var: each.accu_init for each in metering.variables(self._running)
-        }
+        self._variables, self._expression = composition.decompose(self._running)
         self._found: dict[str, Any] = {}
         """What is known of the variables of a policy."""
         self._inputs: Scope = {}
@@ -54,9 +52,7 @@ class LongLoops:
     def run(self, scope: Scope) -> Any:
         """Evaluate the expression with these variables. Raises CelEvaluationError."""
         self._inputs = scope
-        if not self._variables:
-            return self._in_parts(self._running.expr, scope)
-        return self._value(list(metering.variables(self._running))[-1].result, scope)
+        return (self._value if self._variables else self._in_parts)(self._expression, scope)
 
     def _defer_variables(self) -> None:
         """Make each use of a variable ask for it, so that one without a use is never evaluated."""

@@ -7,7 +7,7 @@ k8s.io/apiserver, `interpreter/runtimecost.go` and `ext` of cel-go.
 """
 
 import math
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from typing import Any, Final
@@ -41,7 +41,6 @@ _EAGER: Final = "#eager"
 """Makes a binding an ordinary loop without steps.
 
 A loop that ends early leaves its item behind, and a later `cel.bind` can take that for its value.
-Only a policy's variables are safe from this, because they enclose all loops.
 """
 
 
@@ -249,18 +248,10 @@ FUNCTIONS: Final = (
 )
 
 
-def variables(running: CheckedExpr) -> Iterator[Expr.Comprehension]:
-    """Yield the bindings that `composition` has put around an expression, outermost first."""
-    loop = running.expr.comprehension_expr
-    while loop.accu_var.startswith(composition.BOUND):
-        yield loop
-        loop = loop.result.comprehension_expr
-
-
 def accounts(running: CheckedExpr) -> dict[int, str]:
     """Map the IDs within a policy's variables to their accounts."""
-    bound = variables(running)
-    return {each.id: loop.accu_var for loop in bound for each in syntax.walk(loop.accu_init)}
+    variables = composition.decompose(running)[0]
+    return {each.id: name for name, value in variables.items() for each in syntax.walk(value)}
 
 
 def collecting_step(loop: Expr.Comprehension) -> Expr | None:
@@ -284,7 +275,7 @@ def add_charges(running: CheckedExpr, account_of: Mapping[int, str]) -> None:
     for loop in loops:
         if loop.iter_var != _UNUSED:
             _charge_steps(new, loop, account_of.get(loop.loop_condition.id, OWN))
-        elif not loop.accu_var.startswith(composition.BOUND):
+        else:
             loop.iter_var = _EAGER
     for expression in reversed(expressions):  # copies are taken of what is below
         if expression.id not in collecting and (price := _price(running, expression)):

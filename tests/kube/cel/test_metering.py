@@ -88,6 +88,14 @@ def test_each_variable_has_a_limit_of_its_own() -> None:
         value("variables.a", a=repeated(6, CHECK))
 
 
+def test_an_expression_with_many_variables_works_and_is_limited() -> None:
+    variables = {"v0": "0", **{f"v{n + 1}": f"variables.v{n} + 1" for n in range(45)}}
+    assert value("variables.v45", **variables) == 45
+    assert value(f"variables.v45 == 45 && {repeated(12_000, 'true')}", **variables) is True
+    with pytest.raises(CelEvaluationError, match=COST_EXCEEDED):
+        value(f"variables.v45 == 45 && {repeated(6, CHECK)}", **variables)
+
+
 def test_a_long_loop_pays_once_for_work_that_is_repeated_in_parts() -> None:
     loop = repeated(12_000, f"n % 3000 != 0 || {CHECK}")
     assert value(loop) is True
@@ -107,7 +115,7 @@ def test_a_binding_pays_once_for_a_variable() -> None:
     for _ in range(3):
         assert value("variables.a", budget, a=repeated(2, CHECK)) is True
     with pytest.raises(OutOfBudget):
-        value("variables.b", budget, b=CHECK)
+        value("variables.b", budget, a=repeated(2, CHECK), b=CHECK)
 
 
 @pytest.mark.parametrize("unfit", [repeated(6, CHECK), repeated(900_000, "true"), "object.missing"])
