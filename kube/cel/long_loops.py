@@ -20,6 +20,7 @@ from podling.kube.cel.functions import stand_ins
 PARTS_MAX: Final = 256
 _RANGE: Final = "@range"
 _SO_FAR: Final = "@so_far"
+_START: Final = "@start"
 _KNOWN: Final = "@known"
 _ERROR: Final = "@error"
 _BLOCK: Final = 32
@@ -135,28 +136,33 @@ class LongLoops:
 
     def _loop(self, loop: Expr.Comprehension, scope: Scope) -> Any:
         over = self._value(loop.iter_range, scope)
-        if loop.iter_var2 and isinstance(over, list):
-            # The index would restart at 0 with each part.
-            raise CelEvaluationError(COST_EXCEEDED)
         result = self._value(loop.accu_init, scope)
         items = list(over.items()) if isinstance(over, dict) else over
-        part = self._program(_continued(loop))
+        rest = _continued(loop)
+        if loop.iter_var2 and isinstance(over, list):
+            step = rest.comprehension_expr.loop_step
+            _continue_index(syntax.Builder(self._running), step, loop.iter_var)
+        part = self._program(rest)
         start, size = 0, max(1, len(items) // 2)
         while start < len(items):
             some: Any = items[start : start + size]
             some = dict(some) if isinstance(over, dict) else some
             try:
-                result = self._at_once(part, {**scope, _RANGE: some, _SO_FAR: result})
+                result = self._at_once(
+                    part, {**scope, _RANGE: some, _SO_FAR: result, _START: start}
+                )
             except CelIterationLimit:
                 if size > 1:
                     size //= 2
                     continue
-                result = self._step(loop, some, {**scope, loop.accu_var: result})
+                result = self._step(loop, some, start, {**scope, loop.accu_var: result})
             start += size
         return self._value(loop.result, {**scope, loop.accu_var: result})
 
-    def _step(self, loop: Expr.Comprehension, one: Any, scope: Scope) -> Any:
+    def _step(self, loop: Expr.Comprehension, one: Any, index: int, scope: Scope) -> Any:
         """Run a loop's step for a list or map of one item, which is too long by itself."""
+        if loop.iter_var2 and isinstance(one, list):
+            one = {index: one[0]}
         (item,) = one
         second = {loop.iter_var2: one[item]} if loop.iter_var2 else {}
         return self._in_parts(loop.loop_step, {**scope, loop.iter_var: item, **second})
@@ -173,6 +179,19 @@ def _continued(loop: Expr.Comprehension) -> Expr:
     part.comprehension_expr.accu_init.CopyFrom(Expr(id=-2, ident_expr=Expr.Ident(name=_SO_FAR)))
     part.comprehension_expr.result.ident_expr.name = loop.accu_var
     return part
+
+
+def _continue_index(new: syntax.Builder, expression: Expr, index: str) -> None:
+    """Make the uses of a loop's index in an expression count from the start of the whole list."""
+    loop = expression.comprehension_expr
+    if expression.ident_expr.name == index:
+        expression.CopyFrom(new.call("_+_", expression, new.name(_START)))
+    elif index in (loop.iter_var, loop.iter_var2, loop.accu_var):  # This loop hides the index.
+        _continue_index(new, loop.iter_range, index)
+        _continue_index(new, loop.accu_init, index)
+    else:
+        for child in syntax.children(expression):
+            _continue_index(new, child, index)
 
 
 def _loops(expression: Expr) -> bool:

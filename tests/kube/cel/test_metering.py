@@ -143,6 +143,18 @@ def test_loops_build_lists_and_maps_of_any_size(size: int) -> None:
             value(f"([0] + {text}).map(n, 1 / n)")
 
 
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "i == v",
+        "v < 11999 || [i].all(i, i == v) && optional.of(i).optMap(i, i).value() == v",
+        f"v < 11999 || {repeated(10_001, 'i == v')}",
+    ],
+)
+def test_a_long_loop_with_two_variables_counts_on(condition: str) -> None:
+    assert value(f"lists.range(12000).all(i, v, {condition})") is True
+
+
 @pytest.mark.ci
 @pytest.mark.skipif(sys.platform != "linux", reason="It reads the peak of memory in /proc.")
 def test_no_evaluation_takes_gigabytes() -> None:
