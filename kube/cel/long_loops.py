@@ -24,6 +24,8 @@ _START: Final = "@start"
 _KNOWN: Final = "@known"
 _ERROR: Final = "@error"
 _BLOCK: Final = 32
+_DECISIVE: Final = {"_&&_": False, "_||_": True}
+"""The result that ends `all` or `exists`, and hides the errors of other items."""
 
 Scope = Mapping[str, Any]
 
@@ -143,20 +145,27 @@ class LongLoops:
             step = rest.comprehension_expr.loop_step
             _continue_index(syntax.Builder(self._running), step, loop.iter_var)
         part = self._program(rest)
+        decisive, failure = _DECISIVE.get(loop.loop_step.call_expr.function), None
         start, size = 0, max(1, len(items) // 2)
-        while start < len(items):
+        while start < len(items) and (decisive is None or result is not decisive):
             some: Any = items[start : start + size]
             some = dict(some) if isinstance(over, dict) else some
+            given = {**scope, _RANGE: some, _SO_FAR: result, _START: start}
             try:
-                result = self._at_once(
-                    part, {**scope, _RANGE: some, _SO_FAR: result, _START: start}
-                )
-            except CelIterationLimit:
-                if size > 1:
-                    size //= 2
-                    continue
-                result = self._step(loop, some, start, {**scope, loop.accu_var: result})
+                try:
+                    result = self._at_once(part, given)
+                except CelIterationLimit:
+                    if size > 1:
+                        size //= 2
+                        continue
+                    result = self._step(loop, some, start, {**scope, loop.accu_var: result})
+            except CelEvaluationError as error:
+                if decisive is None or str(error) == COST_EXCEEDED:
+                    raise
+                failure = failure or str(error)
             start += size
+        if failure and result is not decisive:
+            raise CelEvaluationError(failure)
         return self._value(loop.result, {**scope, loop.accu_var: result})
 
     def _step(self, loop: Expr.Comprehension, one: Any, index: int, scope: Scope) -> Any:

@@ -155,6 +155,12 @@ def test_a_long_loop_with_two_variables_counts_on(condition: str) -> None:
     assert value(f"lists.range(12000).all(i, v, {condition})") is True
 
 
+def test_an_item_that_decides_a_long_loop_hides_the_errors_of_others() -> None:
+    assert value(repeated(12_000, "1 / n >= 0 && n < 11999")) is False
+    with pytest.raises(CelEvaluationError, match="division by zero"):
+        value(repeated(12_000, "1 / n >= 0"))
+
+
 @pytest.mark.ci
 @pytest.mark.skipif(sys.platform != "linux", reason="It reads the peak of memory in /proc.")
 def test_no_evaluation_takes_gigabytes() -> None:

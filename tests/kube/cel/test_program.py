@@ -128,7 +128,7 @@ def test_a_long_loop_runs_in_parts_and_an_endless_one_ends() -> None:
     assert unique.evaluate({"self": [*names, "7"]}) is False
     counted = compile_rule("self.map(x, self.filter(y, x != y).size()).sum()", {"self": listed})
     assert counted.evaluate({"self": names}) == 300 * 299
-    endless = compile_rule("self.all(x, self.all(y, self.all(z, x + y != z)))", {"self": listed})
+    endless = compile_rule("self.all(x, self.all(y, self.all(z, x + y != '-')))", {"self": listed})
     with pytest.raises(CelEvaluationError, match="cost limit exceeded"):
         endless.evaluate({"self": names})
 
