@@ -13,9 +13,10 @@ from typing import Any
 
 from google.protobuf import message
 
-from podling.kube.cel import bindings, long_loops, metering, syntax, wording
+from podling.kube.cel import bindings, long_loops, metering, patience, syntax, wording
 from podling.kube.cel.descriptors import TypeNames
 from podling.kube.cel.errors import (
+    COST_EXCEEDED,
     CelCompileError,
     CelEvaluationError,
     CelIterationLimit,
@@ -40,6 +41,8 @@ from podling.kube.cel.functions import (
 _SHIPPED = ("strings", "lists", "math", "sets", "optional")
 """The library's own extensions that Kubernetes enables too, and `math` for stored expressions."""
 _GARBAGE_MAX = 16 << 20
+_COPIED_ITEM = 96
+"""The bytes that an item of a list or map takes on its way to Python."""
 
 
 @cache
@@ -194,7 +197,9 @@ class Library:
 
     def _result(self, value: Any) -> Any:
         try:
-            plain = value.plain_value()
+            plain = value.value()
+            if isinstance(plain, list | dict):
+                return _copy(value)
             if isinstance(plain, str) and value.type() == self._cel.Type.ERROR:
                 raise CelEvaluationError(wording.evaluation_error(plain))
             return plain
@@ -203,3 +208,33 @@ class Library:
             SystemError,
         ) as error:  # a value of a type that Python has nothing for
             raise CelEvaluationError(str(error)) from None
+
+
+def _copy(result: Any) -> Any:
+    """Return a list or map of the library as Python's own. Raises CelEvaluationError or Overdue.
+
+    Each reference to a value becomes a copy, so this stops where they would take too much memory.
+    """
+    left, waiting = metering.MEMORY_MAX, patience.CURRENT.get()
+
+    def copy(lazy: Any) -> Any:
+        nonlocal left
+        value = lazy.value()
+        if not isinstance(value, (str, list, dict, bytearray)):
+            return value
+        left -= len(value) * (_COPIED_ITEM if isinstance(value, (list, dict)) else 1)
+        if left < 0:
+            raise CelEvaluationError(COST_EXCEEDED)
+        if isinstance(value, (str, bytearray)):
+            return value
+        if waiting.is_over():
+            raise patience.Overdue
+        if isinstance(value, dict):
+            left -= sum(len(key) for key in value if isinstance(key, str))
+            plain: Any = {key: copy(each) for key, each in value.items()}
+        else:
+            plain = [*map(copy, value)]
+        value.clear()  # `lazy` would keep the library's handles, which are larger than the copies.
+        return plain
+
+    return copy(result)

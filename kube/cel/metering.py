@@ -35,6 +35,7 @@ NEED: Final = "@need"
 _ITEM: Final = 32
 """The bytes that the library takes for an item of a list."""
 _RESULT: Final = -1
+_LONG_KEY: Final = 4096
 _UNUSED: Final = "#unused"
 """The loop variable by which the library knows `cel.bind`, whose value is computed on first use."""
 _EAGER: Final = "#eager"
@@ -161,6 +162,11 @@ _RANGE = _Price(lambda count, *_: max(count, 0), memory=lambda count, *_: _items
 _TRAVERSES = _Price(_text)
 _ADDS = _Price(measured=(0, 1), memory=_joined)
 _REPLACES = _Price()
+_MISSES = _Price(measured=(0, 1))
+"""A lookup in a loop is free, but its error has a copy of the key, so a long key is cut."""
+_TRIED = _Price(memory=lambda *_: MEMORY_MAX + 1)
+"""The price of a call whose result has proved too large in `_is_small`."""
+_RESULT_MAX: Final = {"join": MEMORY_MAX // 4, "flatten": MEMORY_MAX // _growing(1)}
 _WRITES = _Price(measured=(_RESULT,), memory=_text)
 _BY_FUNCTION: Final = {
     **dict.fromkeys(("lowerAscii", "upperAscii", "trim", "url"), _READS),
@@ -190,7 +196,7 @@ _BY_OVERLOAD: Final = {
     "list_distinct": _SQUARE, "list_reverse": _Price(_text, memory=_growing),
 }  # fmt: skip
 """Prices that apply only where the type checker has found a single overload, as upstream."""
-_PRICES: Final = (*_BY_FUNCTION.values(), *_BY_OVERLOAD.values(), _ADDS)
+_PRICES: Final = (*_BY_FUNCTION.values(), *_BY_OVERLOAD.values(), _ADDS, _TRIED)
 _OPERATORS: Final = frozenset(
     ("_<_", "_<=_", "_>_", "_>=_", "_==_", "_!=_", "_-_", "_*_", "_/_", "_%_", "!_", "size",
      "@not_strictly_false")
@@ -272,14 +278,19 @@ def add_charges(running: CheckedExpr, account_of: Mapping[int, str]) -> None:
     new, expressions = syntax.Builder(running), list(syntax.walk(running.expr))
     loops = [each.comprehension_expr for each in expressions if each.HasField("comprehension_expr")]
     collecting = {step.id for step in map(collecting_step, loops) if step is not None}
+    repeated = {each.id for loop in loops for each in syntax.walk(loop.loop_step)}
     for loop in loops:
         if loop.iter_var != _UNUSED:
             _charge_steps(new, loop, account_of.get(loop.loop_condition.id, OWN))
         else:
             loop.iter_var = _EAGER
     for expression in reversed(expressions):  # copies are taken of what is below
-        if expression.id not in collecting and (price := _price(running, expression)):
-            _charge_call(new, expression, price, account_of.get(expression.id, OWN))
+        account = account_of.get(expression.id, OWN)
+        price = None if expression.id in collecting else _price(running, expression)
+        if expression.call_expr.function in _RESULT_MAX:
+            _charge_call(new, expression, _TRIED, account)
+        if price and (price is not _MISSES or expression.id in repeated):
+            _charge_call(new, expression, price, account)
 
 
 def _charge_steps(new: syntax.Builder, loop: Expr.Comprehension, account: str) -> None:
@@ -319,6 +330,9 @@ def _price(running: CheckedExpr, expression: Expr) -> _Price | None:
         return _SQUARE
     if not {"add_list", "add_bytes"}.isdisjoint(overloads):
         return _ADDS
+    if call.function == "_[_]" and any("map" in name for name in overloads):
+        key = call.args[1]
+        return None if key.HasField("const_expr") and key.ByteSize() < _LONG_KEY else _MISSES
     return _BY_FUNCTION.get(call.function)
 
 
@@ -328,15 +342,23 @@ def _charge_call(new: syntax.Builder, expression: Expr, price: _Price, account: 
     If an operand has no size, the charge fails, and it is left to the call to report that.
     """
     operands, bound = [*syntax.children(expression), expression], {}
-    measured = operands[:-1] if price is _REPLACES else [operands[at] for at in price.measured]
+    takes_all = price in (_REPLACES, _TRIED)
+    measured = operands[:-1] if takes_all else [operands[at] for at in price.measured]
     for operand in measured:
         if not operand.HasField("const_expr"):
             name = new.unused_name()
             bound[name] = Expr()
             bound[name].CopyFrom(operand)
             operand.CopyFrom(new.name(name))
-    is_paid = new.call("@not_strictly_false", _payment(new, price, account, measured))
-    result = new.call("_?_:_", is_paid, expression, new.call("@refuse"))
+    payment = _payment(new, price, account, measured)
+    if price is _TRIED:
+        payment = new.call("_?_:_", _is_small(new, expression.call_expr), True, payment)
+    is_paid = new.call("@not_strictly_false", payment)
+    refusal = new.call("@refuse")
+    if price is _MISSES:
+        cut = new.call("substring", 0, _LONG_KEY, target=measured[1])
+        refusal = new.call("_[_]", new.node(struct_expr=Expr.CreateStruct()), cut)
+    result = new.call("_?_:_", is_paid, expression, refusal)
     for name, value in reversed(bound.items()):
         loop = Expr.Comprehension(
             iter_var=_EAGER, iter_range=new.list_of(), accu_var=name, accu_init=value,
@@ -346,7 +368,44 @@ def _charge_call(new: syntax.Builder, expression: Expr, price: _Price, account: 
     expression.CopyFrom(result)
 
 
+def _is_small(new: syntax.Builder, call: Expr.Call) -> Expr:
+    """Return whether the result of a call on a list fits in memory, by trying slices of the list.
+
+    The list may hold thousands of references to one large value. The slices are few, because each
+    counts as an iteration.
+    """
+    total, at = new.unused_name(), new.unused_name()
+
+    def size() -> Expr:
+        return new.call("size", call.target)
+
+    def width() -> Expr:
+        return new.call("_+_", new.call("_/_", size(), 512), 16)
+
+    def fits() -> Expr:
+        return new.call("_<=_", new.name(total), _RESULT_MAX[call.function])
+
+    start = new.call("_*_", new.name(at), width())
+    end = new.call("math.@min", new.call("_+_", start, width()), size())
+    some = new.call(
+        call.function, *call.args, target=new.call("slice", start, end, target=call.target)
+    )
+    slices = new.call("lists.range", new.call("_+_", new.call("_/_", size(), width()), 1))
+    loop = Expr.Comprehension(
+        iter_var=at, iter_range=slices, accu_var=total, accu_init=new.value(0),
+        loop_condition=fits(), loop_step=new.call("_+_", new.name(total), new.call("size", some)),
+        result=fits(),
+    )  # fmt: skip
+    return new.call("_?_:_", new.call("_<=_", size(), 64), True, new.node(comprehension_expr=loop))
+
+
 def _payment(new: syntax.Builder, price: _Price, account: str, measured: list[Expr]) -> Expr:
+    if price is _TRIED:
+        return new.call("@charge", account, _PRICES.index(price), 0, 0, 0)
+    if price is _MISSES:
+        entries, key = measured
+        is_short = new.call("_<=_", new.call("size", key), _LONG_KEY)
+        return new.call("_?_:_", is_short, True, new.call("@in", key, entries))
     if price is _REPLACES:
         return new.call("@replace", account, *[*measured, new.value(-1)][:4])
     if price is _TRAVERSES:

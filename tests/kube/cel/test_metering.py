@@ -161,10 +161,24 @@ def test_an_item_that_decides_a_long_loop_hides_the_errors_of_others() -> None:
         value(repeated(12_000, "1 / n >= 0"))
 
 
+@pytest.mark.parametrize("size", [64, 65, 80, 200_000])
+def test_lists_of_any_size_can_be_joined_and_flattened(size: int) -> None:
+    items = f"(object.text + object.text + 'aaa').substring(0, {size}).split('')"
+    assert value(f"{items}.join('-')") == "-".join("a" * size)
+    assert value(f"size(dyn({items} + dyn([[[1], [2, 3]]])).flatten(2))") == size + 3
+
+
+def test_a_loop_finds_a_long_key_and_cuts_a_missing_one() -> None:
+    assert value("[{object.text: 1}].map(m, m[object.text])") == [1]
+    with pytest.raises(CelEvaluationError, match=r"^no such key: a{4096}$"):
+        value("[{object.text.substring(0, 4096): 1}].map(m, m[object.text])")
+
+
 @pytest.mark.ci
 @pytest.mark.skipif(sys.platform != "linux", reason="It reads the peak of memory in /proc.")
 def test_no_evaluation_takes_gigabytes() -> None:
     program = """if True:
+        import sys
         from contextlib import suppress
         from podling.kube.cel.errors import CelEvaluationError
         from podling.kube.cel.program import compile_rule
@@ -175,6 +189,15 @@ def test_no_evaluation_takes_gigabytes() -> None:
         assert value("lists.range(2000).all(n, size(object.numbers + object.numbers) > 0)")
         with suppress(CelEvaluationError):
             value("size(object.text.replace('a', object.text.substring(90000)))")
+        many = "lists.range(9000).map(n, object.text)"
+        for text in (
+            f"size({many}.join())", "size(object.numbers.map(n, '').join(object.text))",
+            "size(lists.range(3000).map(n, object.numbers).flatten())", f"{{'a': {many}}}",
+            "lists.range(9000).map(n, {object.text: 1})",
+        ):
+            with suppress(CelEvaluationError):
+                sys.exit(f"{text} has a result of {len(str(value(text)))} characters")
+        assert value("lists.range(9000).all(n, object[object.text] == 1 || true)")
         print(open("/proc/self/status").read().partition("VmHWM:")[2].split()[0])
     """
     assert int(subprocess.check_output([sys.executable, "-c", program])) < 600_000
