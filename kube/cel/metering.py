@@ -183,6 +183,7 @@ _BY_FUNCTION: Final = {
     "lists.range": _RANGE, "slice": _Price(_text, (_RESULT,), _growing),
     "flatten": _Price(measured=(_RESULT,), memory=_growing),
     **dict.fromkeys(("reverse", "sort", "@sortByAssociatedKeys"), _Price(memory=_growing)),
+    stand_ins.SUBSTRING: _Price(_READS.cost),
     regexes.MATCHES: _Price(measured=(0, 1)),
     unordered_lists.MERGE: _Price(measured=(_RESULT,), memory=_items),
 }  # fmt: skip

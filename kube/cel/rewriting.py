@@ -57,6 +57,8 @@ def _as_in_go(running: CheckedExpr, expression: Expr, overloads: Sequence[str]) 
     if call.function == "format":
         if not new_expressions.format_problem(running, expression):
             call.function = string_format.NAME
+    elif call.function == stand_ins.SUBSTRING:
+        _pass_through(running, expression, "string")
     elif call.function in conversions.READ:
         reads_string = any(name.startswith("string_to_") for name in overloads)
         if reads_string and not new_expressions.has_bad_constant(expression):

@@ -16,10 +16,12 @@ INSERT: Final = "cel.@mapInsert"
 MERGED: Final = "maps.@merged"
 _MILLISECONDS = "duration.@milliseconds"
 _SUM = "duration.@sum"
+SUBSTRING: Final = "strings.@substring"
 
 RENAMED: Final[Mapping[str, str]] = {
     "duration_to_milliseconds": _MILLISECONDS,
     "sum_list<duration>": _SUM,
+    "string_substring_int_int": SUBSTRING,
     "matches": regexes.MATCHES,
     "matches_string": regexes.MATCHES,
 }
@@ -50,7 +52,21 @@ def _sum(durations: list[timedelta]) -> timedelta:
     return sum(durations, start=timedelta())
 
 
+def _substring(text: str, start: int, end: int) -> bytearray:
+    """Return a part of a string, which the library refuses if it reaches the string's end.
+
+    It is returned as bytes, because the library would cut a string at a NUL character.
+    """
+    if start > end:
+        raise ValueError(f"invalid substring range. start: {start}, end: {end}")
+    for index in (start, end):
+        if not 0 <= index <= len(text):
+            raise ValueError(f"index out of range: {index}")
+    return bytearray(text[start:end].encode())
+
+
 FUNCTIONS = (
+    Function(SUBSTRING, ("string", "int", "int"), "bytes", _substring, member=True),
     Function(INSERT, (_MAP, "dyn", "dyn"), _MAP, _with_entry),
     Function(INSERT, (_MAP, _MAP), _MAP, lambda one, other: {**one, **other}),
     Function(MERGED, ("list<dyn>",), _MAP, _merged),

@@ -107,3 +107,12 @@ def test_values_are_those_of_go(expression: str, text: object, result: object) -
 def test_a_clause_refuses_another_type_at_run_time() -> None:
     with pytest.raises(CelEvaluationError, match="decimal clause can only be used on integers"):
         value("'%d'.format([object.x])", 1.5)
+
+
+def test_a_substring_may_reach_the_end_of_its_string() -> None:
+    assert value("object.x.substring(1, size(object.x))", "aé☃") == "é☃"
+    assert value(r"'a\x00b'.substring(0, 3)") == "a\0b"
+    with pytest.raises(CelEvaluationError, match=r"^index out of range: 4$"):
+        value("'abc'.substring(0, 4)")
+    with pytest.raises(CelEvaluationError, match=r"^invalid substring range\. start: 2, end: 1$"):
+        value("'abc'.substring(2, 1)")
