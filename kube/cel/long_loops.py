@@ -36,10 +36,13 @@ class LongLoops:
     def __init__(
         self, running: CheckedExpr,
         prepare: Callable[[bytes], Any], evaluate: Callable[[Any, Scope], Any],
+        evaluate_whole: Callable[[Scope], Any] | None = None,
     ) -> None:  # fmt: skip
         """`prepare` and `evaluate` are the library's methods, used to run one part of the
-        expression.
+        expression. `evaluate_whole` is tried if the parts fail, because they hand their values over
+        through Python, which has no optionals or unsigned integers.
         """
+        self._evaluate_whole = evaluate_whole
         self._running = CheckedExpr()
         self._running.CopyFrom(running)
         self._variables, self._expression = composition.decompose(self._running)
@@ -55,16 +58,26 @@ class LongLoops:
     def run(self, scope: Scope) -> Any:
         """Evaluate the expression with these variables. Raises CelEvaluationError."""
         self._inputs = scope
-        return (self._value if self._variables else self._in_parts)(self._expression, scope)
+        try:
+            return (self._value if self._variables else self._in_parts)(self._expression, scope)
+        except CelEvaluationError as error:
+            if self._evaluate_whole and str(error) != COST_EXCEEDED:
+                with suppress(CelIterationLimit):
+                    return self._evaluate_whole(scope)
+            raise
 
     def _defer_variables(self) -> None:
         """Make each use of a variable ask for it, so that one without a use is never evaluated."""
         new = syntax.Builder(self._running)
         for use in list(syntax.walk(self._running.expr)):
-            if (name := use.ident_expr.name) in self._variables:
-                ask = new.call(metering.NEED, name, new.name(_ERROR + name))
-                use.CopyFrom(new.call("_?_:_", new.name(_KNOWN + name), new.name(name), ask))
-                self._found |= {_KNOWN + name: False, _ERROR + name: ""}
+            if (name := use.ident_expr.name) not in self._variables:
+                continue
+            if _selects_optional(self._variables[name]):  # No part can hand an optional over.
+                use.CopyFrom(self._variables[name])
+                continue
+            ask = new.call(metering.NEED, name, new.name(_ERROR + name))
+            use.CopyFrom(new.call("_?_:_", new.name(_KNOWN + name), new.name(name), ask))
+            self._found |= {_KNOWN + name: False, _ERROR + name: ""}
 
     def _find(self, name: str) -> None:
         """Evaluate a variable. If it fails, each of its uses does."""
@@ -201,6 +214,13 @@ def _continue_index(new: syntax.Builder, expression: Expr, index: str) -> None:
     else:
         for child in syntax.children(expression):
             _continue_index(new, child, index)
+
+
+def _selects_optional(expression: Expr) -> bool:
+    """Whether an expression has the form `a.?b`, `a[?b]` or `a.?b.c`."""
+    while expression.HasField("select_expr"):
+        expression = expression.select_expr.operand
+    return expression.call_expr.function in ("_?._", "_[?_]")
 
 
 def _loops(expression: Expr) -> bool:

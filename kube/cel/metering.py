@@ -29,6 +29,8 @@ OWN: Final = ""
 """The account of the expression itself. Each variable of a policy has another, as upstream."""
 MEMORY_MAX: Final = 256 << 20
 """The bytes beyond which an evaluation is repeated in parts."""
+WHOLE_MEMORY_MAX: Final = 4 * MEMORY_MAX
+"""The bytes for an evaluation that has failed in parts."""
 _ALL_MEMORY_MAX: Final = 32 * MEMORY_MAX
 """The bytes that the parts may take one after the other, which limits their time."""
 NEED: Final = "@need"
@@ -52,11 +54,12 @@ class VariableNeeded(Exception):
 class Meter:
     """What one evaluation has spent, which may take several runs of the library."""
 
-    __slots__ = ("_freed", "_patience", "limit", "memory", "spent", "stopped")
+    __slots__ = ("_freed", "_patience", "limit", "memory", "memory_max", "spent", "stopped")
 
     def __init__(self, limit: float = MARGIN * EXPRESSION_COST) -> None:
         """`limit` is the most that one account may spend."""
         self.limit = limit
+        self.memory_max = MEMORY_MAX
         self.spent: dict[str, int] = {}
         self.memory = self._freed = 0
 
@@ -89,7 +92,7 @@ class Meter:
         if cost > self._patience.cost or self._patience.is_over():
             return self.stop(patience.Overdue())
         self.memory += memory
-        if self.memory <= MEMORY_MAX:
+        if self.memory <= self.memory_max:
             return True
         helps = memory < MEMORY_MAX // 4  # Parts hand their values over as copies.
         return self.stop((CelIterationLimit if helps else CelEvaluationError)(COST_EXCEEDED))
@@ -164,7 +167,7 @@ _ADDS = _Price(measured=(0, 1), memory=_joined)
 _REPLACES = _Price()
 _MISSES = _Price(measured=(0, 1))
 """A lookup in a loop is free, but its error has a copy of the key, so a long key is cut."""
-_TRIED = _Price(memory=lambda *_: MEMORY_MAX + 1)
+_TRIED = _Price(memory=lambda *_: WHOLE_MEMORY_MAX + 1)
 """The price of a call whose result has proved too large in `_is_small`."""
 _RESULT_MAX: Final = {"join": MEMORY_MAX // 4, "flatten": MEMORY_MAX // _growing(1)}
 _WRITES = _Price(measured=(_RESULT,), memory=_text)

@@ -139,8 +139,14 @@ def run_in_parts(
         activation = loaded.activate(scope, authorize)
         return bindings.dump(loaded.evaluate(prepared, activation, meter), "dyn")
 
+    def evaluate_whole(scope: Mapping[str, Any]) -> Any:
+        meter.spent, meter.memory_max = spent, metering.WHOLE_MEMORY_MAX
+        prepared = loaded.prepare(syntax.serialize(running))
+        return loaded.evaluate(prepared, loaded.activate(scope, authorize), meter)
+
+    spent, lacks_memory = meter.spent.copy(), meter.memory > meter.memory_max
     prepare = partial(loaded.prepare, accounts=metering.accounts(running))
-    return LongLoops(running, prepare, evaluate_part)
+    return LongLoops(running, prepare, evaluate_part, evaluate_whole if lacks_memory else None)
 
 
 def data_types(variables: Mapping[str, Variable]) -> dict[str, Declared]:

@@ -126,6 +126,18 @@ def test_a_long_loop_ignores_a_variable_that_it_does_not_need(unfit: str) -> Non
         value(repeated(12_000, "n < 11000 || variables.a"), a=unfit)
 
 
+def test_an_evaluation_in_parts_can_use_an_optional_field() -> None:
+    variables = {"a": "object", "b": "variables.a.?numbers", "c": "object.?missing.field"}
+    condition = "variables.b.hasValue() && variables.c.orValue(n) == n"
+    assert value(repeated(12_000, condition), **variables) is True
+
+
+@pytest.mark.ci
+def test_an_evaluation_that_cannot_run_in_parts_gets_more_memory() -> None:
+    copies = repeated(450, "l + l != []")
+    assert value(f"object.?numbers.optMap(l, l.size() > 0 && {copies}).value()") is True
+
+
 def test_a_long_loop_pays_once_for_its_variables() -> None:
     variables = {"result": repeated(2, CHECK), "b": repeated(30_000, "variables.result")}
     assert value(repeated(50_000, "variables.b && variables.result"), **variables) is True
