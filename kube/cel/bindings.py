@@ -115,11 +115,11 @@ def implementations(cel: Any, functions: Iterable[Function]) -> Any:
 
 def predicates(cel: Any, functions: Iterable[Function]) -> Any:
     """Return the CEL extension for functions whose arguments and results need no conversion."""
-    overloads = {}
+    overloads: dict[str, list[Any]] = {}
     for each in functions:
         kinds = [getattr(cel.Type, _kind(parameter)) for parameter in each.parameters]
-        overload = cel.Overload(each.name, cel.Type.BOOL, kinds, impl=each.implementation)
-        overloads[each.name] = [overload]
+        overload = cel.Overload(overload_id(each), cel.Type.BOOL, kinds, impl=each.implementation)
+        overloads.setdefault(each.name, []).append(overload)
     return _extension(cel, overloads, "predicates")
 
 

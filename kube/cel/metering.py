@@ -250,7 +250,8 @@ def _need(name: str, error: str) -> bool:
 
 FUNCTIONS: Final = (
     Function("@charge", ("string", "int", "int", "int", "int"), "bool", _charge),
-    Function("@traverse", ("string", "dyn"), "bool", _traverse),
+    # Not `dyn`, because the library crashes if it passes an optional to Python.
+    *(Function("@traverse", ("string", of), "bool", _traverse) for of in ("string", "list<dyn>")),
     Function("@replace", ("string", "string", "string", "string", "int"), "bool", _replace),
     Function("@step", ("string", "int", "int"), "bool", _step),
     Function("@refuse", (), "bool", _refuse),

@@ -238,6 +238,13 @@ def test_metering_changes_no_error_and_allows_deep_expressions() -> None:
     assert value("'a'.replace('a', " * 28 + "'b'" + ")" * 28) == "b"
 
 
+def test_an_optional_in_the_wrong_place_is_only_an_error() -> None:
+    with pytest.raises(CelEvaluationError, match="no such overload"):
+        value("dyn(object.?numbers).max()")
+    with pytest.raises(CelEvaluationError):
+        value("{'a': object.?numbers}")
+
+
 def test_a_loop_that_ends_early_leaves_nothing_to_later_calls() -> None:
     empty = "[''].filter(y, ['a', 'b', 'c'].exists(z, z + y == 'a'))"
     for depth in range(1, 5):
