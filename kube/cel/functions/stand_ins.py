@@ -38,7 +38,9 @@ def _with_entry(entries: dict[Any, Any], key: Any, value: Any) -> dict[Any, Any]
     return {**entries, key: value}
 
 
-def _merged(maps: list[dict[Any, Any]]) -> dict[Any, Any]:
+def _merged(maps: list[Any]) -> dict[Any, Any]:
+    if not all(isinstance(entries, dict) for entries in maps):
+        raise ValueError("no such overload")
     return {key: value for entries in maps for key, value in entries.items()}
 
 
