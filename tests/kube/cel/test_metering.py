@@ -52,7 +52,7 @@ def repeated(times: int, condition: str) -> str:
         ("lists.range(100).distinct() != []", 20_100),
         ("lists.range(100).sort() != []", 20_100),
         ("lists.range(100).sortBy(x, x) != []", 21_300),
-        ("object.numbers.all(x, x >= 0)", 50_000),
+        pytest.param("object.numbers.all(x, x >= 0)", 50_000, marks=pytest.mark.release),
         (CHECK, 350_000),
     ],
 )
