@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, Final
 
-from podling.kube.cel import metering, syntax
+from podling.kube.cel import composition, metering, syntax
 from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr
 from podling.kube.cel.errors import COST_EXCEEDED, CelEvaluationError, CelIterationLimit
 from podling.kube.cel.functions import stand_ins
@@ -20,9 +20,12 @@ from podling.kube.cel.functions import stand_ins
 PARTS_MAX: Final = 256
 _RANGE: Final = "@range"
 _SO_FAR: Final = "@so_far"
+_START: Final = "@start"
 _KNOWN: Final = "@known"
 _ERROR: Final = "@error"
 _BLOCK: Final = 32
+_DECISIVE: Final = {"_&&_": False, "_||_": True}
+"""The result that ends `all` or `exists`, and hides the errors of other items."""
 
 Scope = Mapping[str, Any]
 
@@ -33,15 +36,16 @@ class LongLoops:
     def __init__(
         self, running: CheckedExpr,
         prepare: Callable[[bytes], Any], evaluate: Callable[[Any, Scope], Any],
+        evaluate_whole: Callable[[Scope], Any] | None = None,
     ) -> None:  # fmt: skip
         """`prepare` and `evaluate` are the library's methods, used to run one part of the
-        expression.
+        expression. `evaluate_whole` is tried if the parts fail, because they hand their values over
+        through Python, which has no optionals or unsigned integers.
         """
+        self._evaluate_whole = evaluate_whole
         self._running = CheckedExpr()
         self._running.CopyFrom(running)
-        self._variables = {
-            each.accu_var: each.accu_init for each in metering.variables(self._running)
-        }
+        self._variables, self._expression = composition.decompose(self._running)
         self._found: dict[str, Any] = {}
         """What is known of the variables of a policy."""
         self._inputs: Scope = {}
@@ -54,18 +58,26 @@ class LongLoops:
     def run(self, scope: Scope) -> Any:
         """Evaluate the expression with these variables. Raises CelEvaluationError."""
         self._inputs = scope
-        if not self._variables:
-            return self._in_parts(self._running.expr, scope)
-        return self._value(list(metering.variables(self._running))[-1].result, scope)
+        try:
+            return (self._value if self._variables else self._in_parts)(self._expression, scope)
+        except CelEvaluationError as error:
+            if self._evaluate_whole and str(error) != COST_EXCEEDED:
+                with suppress(CelIterationLimit):
+                    return self._evaluate_whole(scope)
+            raise
 
     def _defer_variables(self) -> None:
         """Make each use of a variable ask for it, so that one without a use is never evaluated."""
         new = syntax.Builder(self._running)
         for use in list(syntax.walk(self._running.expr)):
-            if (name := use.ident_expr.name) in self._variables:
-                ask = new.call(metering.NEED, name, new.name(_ERROR + name))
-                use.CopyFrom(new.call("_?_:_", new.name(_KNOWN + name), new.name(name), ask))
-                self._found |= {_KNOWN + name: False, _ERROR + name: ""}
+            if (name := use.ident_expr.name) not in self._variables:
+                continue
+            if _selects_optional(self._variables[name]):  # No part can hand an optional over.
+                use.CopyFrom(self._variables[name])
+                continue
+            ask = new.call(metering.NEED, name, new.name(_ERROR + name))
+            use.CopyFrom(new.call("_?_:_", new.name(_KNOWN + name), new.name(name), ask))
+            self._found |= {_KNOWN + name: False, _ERROR + name: ""}
 
     def _find(self, name: str) -> None:
         """Evaluate a variable. If it fails, each of its uses does."""
@@ -139,28 +151,40 @@ class LongLoops:
 
     def _loop(self, loop: Expr.Comprehension, scope: Scope) -> Any:
         over = self._value(loop.iter_range, scope)
-        if loop.iter_var2 and isinstance(over, list):
-            # The index would restart at 0 with each part.
-            raise CelEvaluationError(COST_EXCEEDED)
         result = self._value(loop.accu_init, scope)
         items = list(over.items()) if isinstance(over, dict) else over
-        part = self._program(_continued(loop))
+        rest = _continued(loop)
+        if loop.iter_var2 and isinstance(over, list):
+            step = rest.comprehension_expr.loop_step
+            _continue_index(syntax.Builder(self._running), step, loop.iter_var)
+        part = self._program(rest)
+        decisive, failure = _DECISIVE.get(loop.loop_step.call_expr.function), None
         start, size = 0, max(1, len(items) // 2)
-        while start < len(items):
+        while start < len(items) and (decisive is None or result is not decisive):
             some: Any = items[start : start + size]
             some = dict(some) if isinstance(over, dict) else some
+            given = {**scope, _RANGE: some, _SO_FAR: result, _START: start}
             try:
-                result = self._at_once(part, {**scope, _RANGE: some, _SO_FAR: result})
-            except CelIterationLimit:
-                if size > 1:
-                    size //= 2
-                    continue
-                result = self._step(loop, some, {**scope, loop.accu_var: result})
+                try:
+                    result = self._at_once(part, given)
+                except CelIterationLimit:
+                    if size > 1:
+                        size //= 2
+                        continue
+                    result = self._step(loop, some, start, {**scope, loop.accu_var: result})
+            except CelEvaluationError as error:
+                if decisive is None or str(error) == COST_EXCEEDED:
+                    raise
+                failure = failure or str(error)
             start += size
+        if failure and result is not decisive:
+            raise CelEvaluationError(failure)
         return self._value(loop.result, {**scope, loop.accu_var: result})
 
-    def _step(self, loop: Expr.Comprehension, one: Any, scope: Scope) -> Any:
+    def _step(self, loop: Expr.Comprehension, one: Any, index: int, scope: Scope) -> Any:
         """Run a loop's step for a list or map of one item, which is too long by itself."""
+        if loop.iter_var2 and isinstance(one, list):
+            one = {index: one[0]}
         (item,) = one
         second = {loop.iter_var2: one[item]} if loop.iter_var2 else {}
         return self._in_parts(loop.loop_step, {**scope, loop.iter_var: item, **second})
@@ -177,6 +201,26 @@ def _continued(loop: Expr.Comprehension) -> Expr:
     part.comprehension_expr.accu_init.CopyFrom(Expr(id=-2, ident_expr=Expr.Ident(name=_SO_FAR)))
     part.comprehension_expr.result.ident_expr.name = loop.accu_var
     return part
+
+
+def _continue_index(new: syntax.Builder, expression: Expr, index: str) -> None:
+    """Make the uses of a loop's index in an expression count from the start of the whole list."""
+    loop = expression.comprehension_expr
+    if expression.ident_expr.name == index:
+        expression.CopyFrom(new.call("_+_", expression, new.name(_START)))
+    elif index in (loop.iter_var, loop.iter_var2, loop.accu_var):  # This loop hides the index.
+        _continue_index(new, loop.iter_range, index)
+        _continue_index(new, loop.accu_init, index)
+    else:
+        for child in syntax.children(expression):
+            _continue_index(new, child, index)
+
+
+def _selects_optional(expression: Expr) -> bool:
+    """Whether an expression has the form `a.?b`, `a[?b]` or `a.?b.c`."""
+    while expression.HasField("select_expr"):
+        expression = expression.select_expr.operand
+    return expression.call_expr.function in ("_?._", "_[?_]")
 
 
 def _loops(expression: Expr) -> bool:

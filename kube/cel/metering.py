@@ -7,7 +7,7 @@ k8s.io/apiserver, `interpreter/runtimecost.go` and `ext` of cel-go.
 """
 
 import math
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from typing import Any, Final
@@ -29,19 +29,21 @@ OWN: Final = ""
 """The account of the expression itself. Each variable of a policy has another, as upstream."""
 MEMORY_MAX: Final = 256 << 20
 """The bytes beyond which an evaluation is repeated in parts."""
+WHOLE_MEMORY_MAX: Final = 4 * MEMORY_MAX
+"""The bytes for an evaluation that has failed in parts."""
 _ALL_MEMORY_MAX: Final = 32 * MEMORY_MAX
 """The bytes that the parts may take one after the other, which limits their time."""
 NEED: Final = "@need"
 _ITEM: Final = 32
 """The bytes that the library takes for an item of a list."""
 _RESULT: Final = -1
+_LONG_KEY: Final = 4096
 _UNUSED: Final = "#unused"
 """The loop variable by which the library knows `cel.bind`, whose value is computed on first use."""
 _EAGER: Final = "#eager"
 """Makes a binding an ordinary loop without steps.
 
 A loop that ends early leaves its item behind, and a later `cel.bind` can take that for its value.
-Only a policy's variables are safe from this, because they enclose all loops.
 """
 
 
@@ -52,11 +54,12 @@ class VariableNeeded(Exception):
 class Meter:
     """What one evaluation has spent, which may take several runs of the library."""
 
-    __slots__ = ("_freed", "_patience", "limit", "memory", "spent", "stopped")
+    __slots__ = ("_freed", "_patience", "limit", "memory", "memory_max", "spent", "stopped")
 
     def __init__(self, limit: float = MARGIN * EXPRESSION_COST) -> None:
         """`limit` is the most that one account may spend."""
         self.limit = limit
+        self.memory_max = MEMORY_MAX
         self.spent: dict[str, int] = {}
         self.memory = self._freed = 0
 
@@ -89,7 +92,7 @@ class Meter:
         if cost > self._patience.cost or self._patience.is_over():
             return self.stop(patience.Overdue())
         self.memory += memory
-        if self.memory <= MEMORY_MAX:
+        if self.memory <= self.memory_max:
             return True
         helps = memory < MEMORY_MAX // 4  # Parts hand their values over as copies.
         return self.stop((CelIterationLimit if helps else CelEvaluationError)(COST_EXCEEDED))
@@ -162,6 +165,11 @@ _RANGE = _Price(lambda count, *_: max(count, 0), memory=lambda count, *_: _items
 _TRAVERSES = _Price(_text)
 _ADDS = _Price(measured=(0, 1), memory=_joined)
 _REPLACES = _Price()
+_MISSES = _Price(measured=(0, 1))
+"""A lookup in a loop is free, but its error has a copy of the key, so a long key is cut."""
+_TRIED = _Price(memory=lambda *_: WHOLE_MEMORY_MAX + 1)
+"""The price of a call whose result has proved too large in `_is_small`."""
+_RESULT_MAX: Final = {"join": MEMORY_MAX // 4, "flatten": MEMORY_MAX // _growing(1)}
 _WRITES = _Price(measured=(_RESULT,), memory=_text)
 _BY_FUNCTION: Final = {
     **dict.fromkeys(("lowerAscii", "upperAscii", "trim", "url"), _READS),
@@ -178,6 +186,7 @@ _BY_FUNCTION: Final = {
     "lists.range": _RANGE, "slice": _Price(_text, (_RESULT,), _growing),
     "flatten": _Price(measured=(_RESULT,), memory=_growing),
     **dict.fromkeys(("reverse", "sort", "@sortByAssociatedKeys"), _Price(memory=_growing)),
+    stand_ins.SUBSTRING: _Price(_READS.cost),
     regexes.MATCHES: _Price(measured=(0, 1)),
     unordered_lists.MERGE: _Price(measured=(_RESULT,), memory=_items),
 }  # fmt: skip
@@ -191,7 +200,7 @@ _BY_OVERLOAD: Final = {
     "list_distinct": _SQUARE, "list_reverse": _Price(_text, memory=_growing),
 }  # fmt: skip
 """Prices that apply only where the type checker has found a single overload, as upstream."""
-_PRICES: Final = (*_BY_FUNCTION.values(), *_BY_OVERLOAD.values(), _ADDS)
+_PRICES: Final = (*_BY_FUNCTION.values(), *_BY_OVERLOAD.values(), _ADDS, _TRIED)
 _OPERATORS: Final = frozenset(
     ("_<_", "_<=_", "_>_", "_>=_", "_==_", "_!=_", "_-_", "_*_", "_/_", "_%_", "!_", "size",
      "@not_strictly_false")
@@ -241,7 +250,8 @@ def _need(name: str, error: str) -> bool:
 
 FUNCTIONS: Final = (
     Function("@charge", ("string", "int", "int", "int", "int"), "bool", _charge),
-    Function("@traverse", ("string", "dyn"), "bool", _traverse),
+    # Not `dyn`, because the library crashes if it passes an optional to Python.
+    *(Function("@traverse", ("string", of), "bool", _traverse) for of in ("string", "list<dyn>")),
     Function("@replace", ("string", "string", "string", "string", "int"), "bool", _replace),
     Function("@step", ("string", "int", "int"), "bool", _step),
     Function("@refuse", (), "bool", _refuse),
@@ -249,18 +259,10 @@ FUNCTIONS: Final = (
 )
 
 
-def variables(running: CheckedExpr) -> Iterator[Expr.Comprehension]:
-    """Yield the bindings that `composition` has put around an expression, outermost first."""
-    loop = running.expr.comprehension_expr
-    while loop.accu_var.startswith(composition.BOUND):
-        yield loop
-        loop = loop.result.comprehension_expr
-
-
 def accounts(running: CheckedExpr) -> dict[int, str]:
     """Map the IDs within a policy's variables to their accounts."""
-    bound = variables(running)
-    return {each.id: loop.accu_var for loop in bound for each in syntax.walk(loop.accu_init)}
+    variables = composition.decompose(running)[0]
+    return {each.id: name for name, value in variables.items() for each in syntax.walk(value)}
 
 
 def collecting_step(loop: Expr.Comprehension) -> Expr | None:
@@ -281,14 +283,19 @@ def add_charges(running: CheckedExpr, account_of: Mapping[int, str]) -> None:
     new, expressions = syntax.Builder(running), list(syntax.walk(running.expr))
     loops = [each.comprehension_expr for each in expressions if each.HasField("comprehension_expr")]
     collecting = {step.id for step in map(collecting_step, loops) if step is not None}
+    repeated = {each.id for loop in loops for each in syntax.walk(loop.loop_step)}
     for loop in loops:
         if loop.iter_var != _UNUSED:
             _charge_steps(new, loop, account_of.get(loop.loop_condition.id, OWN))
-        elif not loop.accu_var.startswith(composition.BOUND):
+        else:
             loop.iter_var = _EAGER
     for expression in reversed(expressions):  # copies are taken of what is below
-        if expression.id not in collecting and (price := _price(running, expression)):
-            _charge_call(new, expression, price, account_of.get(expression.id, OWN))
+        account = account_of.get(expression.id, OWN)
+        price = None if expression.id in collecting else _price(running, expression)
+        if expression.call_expr.function in _RESULT_MAX:
+            _charge_call(new, expression, _TRIED, account)
+        if price and (price is not _MISSES or expression.id in repeated):
+            _charge_call(new, expression, price, account)
 
 
 def _charge_steps(new: syntax.Builder, loop: Expr.Comprehension, account: str) -> None:
@@ -328,6 +335,9 @@ def _price(running: CheckedExpr, expression: Expr) -> _Price | None:
         return _SQUARE
     if not {"add_list", "add_bytes"}.isdisjoint(overloads):
         return _ADDS
+    if call.function == "_[_]" and any("map" in name for name in overloads):
+        key = call.args[1]
+        return None if key.HasField("const_expr") and key.ByteSize() < _LONG_KEY else _MISSES
     return _BY_FUNCTION.get(call.function)
 
 
@@ -337,15 +347,23 @@ def _charge_call(new: syntax.Builder, expression: Expr, price: _Price, account: 
     If an operand has no size, the charge fails, and it is left to the call to report that.
     """
     operands, bound = [*syntax.children(expression), expression], {}
-    measured = operands[:-1] if price is _REPLACES else [operands[at] for at in price.measured]
+    takes_all = price in (_REPLACES, _TRIED)
+    measured = operands[:-1] if takes_all else [operands[at] for at in price.measured]
     for operand in measured:
         if not operand.HasField("const_expr"):
             name = new.unused_name()
             bound[name] = Expr()
             bound[name].CopyFrom(operand)
             operand.CopyFrom(new.name(name))
-    is_paid = new.call("@not_strictly_false", _payment(new, price, account, measured))
-    result = new.call("_?_:_", is_paid, expression, new.call("@refuse"))
+    payment = _payment(new, price, account, measured)
+    if price is _TRIED:
+        payment = new.call("_?_:_", _is_small(new, expression.call_expr), True, payment)
+    is_paid = new.call("@not_strictly_false", payment)
+    refusal = new.call("@refuse")
+    if price is _MISSES:
+        cut = new.call("substring", 0, _LONG_KEY, target=measured[1])
+        refusal = new.call("_[_]", new.node(struct_expr=Expr.CreateStruct()), cut)
+    result = new.call("_?_:_", is_paid, expression, refusal)
     for name, value in reversed(bound.items()):
         loop = Expr.Comprehension(
             iter_var=_EAGER, iter_range=new.list_of(), accu_var=name, accu_init=value,
@@ -355,7 +373,44 @@ def _charge_call(new: syntax.Builder, expression: Expr, price: _Price, account: 
     expression.CopyFrom(result)
 
 
+def _is_small(new: syntax.Builder, call: Expr.Call) -> Expr:
+    """Return whether the result of a call on a list fits in memory, by trying slices of the list.
+
+    The list may hold thousands of references to one large value. The slices are few, because each
+    counts as an iteration.
+    """
+    total, at = new.unused_name(), new.unused_name()
+
+    def size() -> Expr:
+        return new.call("size", call.target)
+
+    def width() -> Expr:
+        return new.call("_+_", new.call("_/_", size(), 512), 16)
+
+    def fits() -> Expr:
+        return new.call("_<=_", new.name(total), _RESULT_MAX[call.function])
+
+    start = new.call("_*_", new.name(at), width())
+    end = new.call("math.@min", new.call("_+_", start, width()), size())
+    some = new.call(
+        call.function, *call.args, target=new.call("slice", start, end, target=call.target)
+    )
+    slices = new.call("lists.range", new.call("_+_", new.call("_/_", size(), width()), 1))
+    loop = Expr.Comprehension(
+        iter_var=at, iter_range=slices, accu_var=total, accu_init=new.value(0),
+        loop_condition=fits(), loop_step=new.call("_+_", new.name(total), new.call("size", some)),
+        result=fits(),
+    )  # fmt: skip
+    return new.call("_?_:_", new.call("_<=_", size(), 64), True, new.node(comprehension_expr=loop))
+
+
 def _payment(new: syntax.Builder, price: _Price, account: str, measured: list[Expr]) -> Expr:
+    if price is _TRIED:
+        return new.call("@charge", account, _PRICES.index(price), 0, 0, 0)
+    if price is _MISSES:
+        entries, key = measured
+        is_short = new.call("_<=_", new.call("size", key), _LONG_KEY)
+        return new.call("_?_:_", is_short, True, new.call("@in", key, entries))
     if price is _REPLACES:
         return new.call("@replace", account, *[*measured, new.value(-1)][:4])
     if price is _TRAVERSES:

@@ -52,7 +52,7 @@ def repeated(times: int, condition: str) -> str:
         ("lists.range(100).distinct() != []", 20_100),
         ("lists.range(100).sort() != []", 20_100),
         ("lists.range(100).sortBy(x, x) != []", 21_300),
-        ("object.numbers.all(x, x >= 0)", 50_000),
+        pytest.param("object.numbers.all(x, x >= 0)", 50_000, marks=pytest.mark.release),
         (CHECK, 350_000),
     ],
 )
@@ -88,6 +88,14 @@ def test_each_variable_has_a_limit_of_its_own() -> None:
         value("variables.a", a=repeated(6, CHECK))
 
 
+def test_an_expression_with_many_variables_works_and_is_limited() -> None:
+    variables = {"v0": "0", **{f"v{n + 1}": f"variables.v{n} + 1" for n in range(45)}}
+    assert value("variables.v45", **variables) == 45
+    assert value(f"variables.v45 == 45 && {repeated(12_000, 'true')}", **variables) is True
+    with pytest.raises(CelEvaluationError, match=COST_EXCEEDED):
+        value(f"variables.v45 == 45 && {repeated(6, CHECK)}", **variables)
+
+
 def test_a_long_loop_pays_once_for_work_that_is_repeated_in_parts() -> None:
     loop = repeated(12_000, f"n % 3000 != 0 || {CHECK}")
     assert value(loop) is True
@@ -107,7 +115,7 @@ def test_a_binding_pays_once_for_a_variable() -> None:
     for _ in range(3):
         assert value("variables.a", budget, a=repeated(2, CHECK)) is True
     with pytest.raises(OutOfBudget):
-        value("variables.b", budget, b=CHECK)
+        value("variables.b", budget, a=repeated(2, CHECK), b=CHECK)
 
 
 @pytest.mark.parametrize("unfit", [repeated(6, CHECK), repeated(900_000, "true"), "object.missing"])
@@ -116,6 +124,18 @@ def test_a_long_loop_ignores_a_variable_that_it_does_not_need(unfit: str) -> Non
     assert value(f"variables.a || {repeated(12_000, 'true')}", a=unfit.replace("900", "")) is True
     with pytest.raises(CelEvaluationError, match=f"{COST_EXCEEDED}|no such key: missing"):
         value(repeated(12_000, "n < 11000 || variables.a"), a=unfit)
+
+
+def test_an_evaluation_in_parts_can_use_an_optional_field() -> None:
+    variables = {"a": "object", "b": "variables.a.?numbers", "c": "object.?missing.field"}
+    condition = "variables.b.hasValue() && variables.c.orValue(n) == n"
+    assert value(repeated(12_000, condition), **variables) is True
+
+
+@pytest.mark.ci
+def test_an_evaluation_that_cannot_run_in_parts_gets_more_memory() -> None:
+    copies = repeated(450, "l + l != []")
+    assert value(f"object.?numbers.optMap(l, l.size() > 0 && {copies}).value()") is True
 
 
 def test_a_long_loop_pays_once_for_its_variables() -> None:
@@ -135,10 +155,42 @@ def test_loops_build_lists_and_maps_of_any_size(size: int) -> None:
             value(f"([0] + {text}).map(n, 1 / n)")
 
 
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "i == v",
+        "v < 11999 || [i].all(i, i == v) && optional.of(i).optMap(i, i).value() == v",
+        f"v < 11999 || {repeated(10_001, 'i == v')}",
+    ],
+)
+def test_a_long_loop_with_two_variables_counts_on(condition: str) -> None:
+    assert value(f"lists.range(12000).all(i, v, {condition})") is True
+
+
+def test_an_item_that_decides_a_long_loop_hides_the_errors_of_others() -> None:
+    assert value(repeated(12_000, "1 / n >= 0 && n < 11999")) is False
+    with pytest.raises(CelEvaluationError, match="division by zero"):
+        value(repeated(12_000, "1 / n >= 0"))
+
+
+@pytest.mark.parametrize("size", [64, 65, 80, 200_000])
+def test_lists_of_any_size_can_be_joined_and_flattened(size: int) -> None:
+    items = f"(object.text + object.text + 'aaa').substring(0, {size}).split('')"
+    assert value(f"{items}.join('-')") == "-".join("a" * size)
+    assert value(f"size(dyn({items} + dyn([[[1], [2, 3]]])).flatten(2))") == size + 3
+
+
+def test_a_loop_finds_a_long_key_and_cuts_a_missing_one() -> None:
+    assert value("[{object.text: 1}].map(m, m[object.text])") == [1]
+    with pytest.raises(CelEvaluationError, match=r"^no such key: a{4096}$"):
+        value("[{object.text.substring(0, 4096): 1}].map(m, m[object.text])")
+
+
 @pytest.mark.ci
 @pytest.mark.skipif(sys.platform != "linux", reason="It reads the peak of memory in /proc.")
 def test_no_evaluation_takes_gigabytes() -> None:
     program = """if True:
+        import sys
         from contextlib import suppress
         from podling.kube.cel.errors import CelEvaluationError
         from podling.kube.cel.program import compile_rule
@@ -149,6 +201,15 @@ def test_no_evaluation_takes_gigabytes() -> None:
         assert value("lists.range(2000).all(n, size(object.numbers + object.numbers) > 0)")
         with suppress(CelEvaluationError):
             value("size(object.text.replace('a', object.text.substring(90000)))")
+        many = "lists.range(9000).map(n, object.text)"
+        for text in (
+            f"size({many}.join())", "size(object.numbers.map(n, '').join(object.text))",
+            "size(lists.range(3000).map(n, object.numbers).flatten())", f"{{'a': {many}}}",
+            "lists.range(9000).map(n, {object.text: 1})",
+        ):
+            with suppress(CelEvaluationError):
+                sys.exit(f"{text} has a result of {len(str(value(text)))} characters")
+        assert value("lists.range(9000).all(n, object[object.text] == 1 || true)")
         print(open("/proc/self/status").read().partition("VmHWM:")[2].split()[0])
     """
     assert int(subprocess.check_output([sys.executable, "-c", program])) < 600_000
@@ -175,6 +236,13 @@ def test_metering_changes_no_error_and_allows_deep_expressions() -> None:
     with pytest.raises(CelEvaluationError, match="no such key: first"):
         value("object.first in object.second.split(',')")
     assert value("'a'.replace('a', " * 28 + "'b'" + ")" * 28) == "b"
+
+
+def test_an_optional_in_the_wrong_place_is_only_an_error() -> None:
+    with pytest.raises(CelEvaluationError, match="no such overload"):
+        value("dyn(object.?numbers).max()")
+    with pytest.raises(CelEvaluationError):
+        value("{'a': object.?numbers}")
 
 
 def test_a_loop_that_ends_early_leaves_nothing_to_later_calls() -> None:
