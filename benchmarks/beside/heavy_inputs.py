@@ -74,7 +74,7 @@ async def unicode_pattern(server: Server) -> list[str]:
 
 
 async def find_in_long_text(server: Server) -> list[str]:
-    expression = "object.data.text.find('[a-z]+(.*TODO)?') != 'TODO'"
+    expression = "object.data.text.find('[a-z]+(.*END)?') != 'END'"
     return await _under_policy(server, expression, "word " * 40_000)
 
 
