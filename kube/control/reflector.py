@@ -39,6 +39,8 @@ SHORT_WATCH: Final = 1.0
 """A watch that ends without an event in fewer seconds than this counts as failed."""
 YIELD_EVERY: Final = 256
 """Number of events after which the reflector yields to the event loop, even if more are waiting."""
+YIELD_BYTES: Final = 256 << 10
+"""Bytes of objects after which it yields too, because subscribers take longer for large ones."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,7 +137,7 @@ class Reflector:
     async def _watch(self, seconds: int) -> None:
         loop = asyncio.get_running_loop()
         began = loop.time()
-        seen = 0
+        seen = size = 0
         try:
             async with self._open(seconds) as events:
                 # A watch that stays open for a while counts as recovered, even without events.
@@ -144,7 +146,9 @@ class Reflector:
                     async for event in events:
                         self._take(event)
                         seen += 1
-                        if seen % YIELD_EVERY == 0:
+                        size += len(event.encoded)
+                        if seen % YIELD_EVERY == 0 or size >= YIELD_BYTES:
+                            size = 0
                             await asyncio.sleep(0)
                 finally:
                     settled.cancel()
