@@ -6,8 +6,12 @@ runs.
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, fields
+from hashlib import sha256
 from operator import attrgetter
 from typing import Any, Final, NamedTuple
+from weakref import WeakValueDictionary
+
+import orjson
 
 from podling.kube.objects import (
     conditions,
@@ -152,6 +156,20 @@ class PodClaim(NamedTuple):
     ephemeral: bool
 
 
+@dataclass(frozen=True)
+class _Terms:
+    """A parsed `spec.affinity`, which all pods and versions of a pod with the same one share."""
+
+    required: tuple[NodeTerm, ...] | None = None
+    preferred: tuple[tuple[int, NodeTerm], ...] = ()
+    of_pods: PodAffinity = PodAffinity()  # noqa: RUF009 - it is immutable
+    unreadable: str = ""
+
+
+_NO_TERMS: Final = _Terms()
+_terms_in_use: Final[WeakValueDictionary[tuple[str, bytes], _Terms]] = WeakValueDictionary()
+
+
 @dataclass(slots=True)
 class PodInfo:
     """The fields of a pod that scheduling uses. Equal if nothing relevant to placement has changed.
@@ -213,6 +231,8 @@ class PodInfo:
     """The labels by which Services select a pod without a group, as of its scheduling attempt."""
     peers: Peers | None = field(default=None, compare=False)
     """As of its scheduling attempt too. While its owner is unknown, the group stands for them."""
+    parsed: _Terms = field(default=_NO_TERMS, compare=False, repr=False)
+    """Keeps the terms available to other pods for as long as this one is known."""
 
     def placed(self, node_name: str, labels: Mapping[str, str]) -> "PodInfo":
         """Return the pod as it will be when it is bound. `dataclasses.replace` is much slower."""
@@ -242,7 +262,7 @@ class PodInfo:
 
 _all_fields = attrgetter(*(each.name for each in fields(PodInfo)))
 _all_but_identity = attrgetter(
-    *(each.name for each in fields(PodInfo) if each.name not in ("key", "uid"))
+    *(each.name for each in fields(PodInfo) if each.name not in ("key", "uid", "parsed"))
 )
 
 
@@ -250,8 +270,7 @@ def pod_info(pod: Object, namespace_labels: Mapping[str, str] | None = None) -> 
     """Extract the scheduling fields of a pod. Raises ValueError or KeyError if it is malformed."""
     spec = pod["spec"]
     phase = (pod.get("status") or {}).get("phase", "")
-    affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}
-    preferred = affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ()
+    terms = _terms(pod) if spec.get("affinity") else _NO_TERMS
     requests = _requests(pod)
     node_name = spec.get("nodeName") or ""
     finished = phase in pod_state.FINISHED
@@ -268,13 +287,11 @@ def pod_info(pod: Object, namespace_labels: Mapping[str, str] | None = None) -> 
         assumed_cpu=_assumed(spec, requests, "cpu", ASSUMED_CPU),
         assumed_memory=_assumed(spec, requests, "memory", ASSUMED_MEMORY),
         host_ports=tuple(_host_ports(spec)),
-        nodes=node_selection(spec),
-        preferred_terms=tuple(
-            (wish.get("weight", 0), node_term(wish.get("preference") or {})) for wish in preferred
-        ),
+        nodes=NodeSelection(spec.get("nodeSelector") or {}, terms.required),
+        preferred_terms=terms.preferred,
         tolerations=tolerations(spec),
         spread=tuple(_spread(item) for item in spec.get("topologySpreadConstraints") or ()),
-        affinity=_pod_affinity(spec.get("affinity") or {}, pod),
+        affinity=terms.of_pods,
         claims=tuple(_claims(pod)),
         resource_claims=tuple(
             PodClaim(name, not entry.get("resourceClaimName"))
@@ -282,7 +299,7 @@ def pod_info(pod: Object, namespace_labels: Mapping[str, str] | None = None) -> 
         ),
         disks=tuple(_disks(spec)),
         images=tuple(_images(spec)),
-        unreadable=_unreadable(spec),
+        unreadable=_unreadable(_spread_selectors(spec)) or terms.unreadable,
         group=_group(pod),
         finished=finished,
         waits=not (node_name or finished or deleting),
@@ -293,6 +310,7 @@ def pod_info(pod: Object, namespace_labels: Mapping[str, str] | None = None) -> 
         deleting=deleting,
         preempted=deleting and _is_victim(pod),
         nominated_node=(pod.get("status") or {}).get("nominatedNodeName") or "",
+        parsed=terms,
     )
 
 
@@ -349,9 +367,22 @@ def _spread(item: Mapping[str, Any]) -> SpreadConstraint:
     return SpreadConstraint.of(item, label_selectors.readable(item.get("labelSelector")))
 
 
+def _terms(pod: Object) -> _Terms:
+    affinity = pod["spec"]["affinity"]
+    key = meta.namespace(pod), sha256(orjson.dumps(affinity)).digest()
+    if (terms := _terms_in_use.get(key)) is None:
+        of_nodes = affinity.get("nodeAffinity") or {}
+        wishes = of_nodes.get("preferredDuringSchedulingIgnoredDuringExecution") or ()
+        terms = _terms_in_use[key] = _Terms(
+            node_selection(pod["spec"]).terms,
+            tuple((it.get("weight", 0), node_term(it.get("preference") or {})) for it in wishes),
+            _pod_affinity(affinity, pod),
+            _unreadable(_affinity_selectors(affinity)),
+        )
+    return terms
+
+
 def _pod_affinity(affinity: Mapping[str, Any], pod: Object) -> PodAffinity:
-    if not affinity:
-        return PodAffinity()
     required, preferred = _pod_terms(affinity.get("podAffinity") or {}, pod)
     apart, avoided = _pod_terms(affinity.get("podAntiAffinity") or {}, pod)
     unwanted = tuple((-weight, term) for weight, term in avoided)
@@ -383,8 +414,8 @@ def _pod_term(term: Mapping[str, Any], pod: Object) -> PodTerm:
     )
 
 
-def _unreadable(spec: Mapping[str, Any]) -> str:
-    for selector in _selectors_of_pods(spec):
+def _unreadable(selectors: Iterable[Mapping[str, Any] | None]) -> str:
+    for selector in selectors:
         try:
             label_selectors.from_object(selector)
         except SelectorError as error:
@@ -392,10 +423,12 @@ def _unreadable(spec: Mapping[str, Any]) -> str:
     return ""
 
 
-def _selectors_of_pods(spec: Mapping[str, Any]) -> Iterator[Mapping[str, Any] | None]:
+def _spread_selectors(spec: Mapping[str, Any]) -> Iterator[Mapping[str, Any] | None]:
     for constraint in spec.get("topologySpreadConstraints") or ():
         yield constraint.get("labelSelector")
-    affinity = spec.get("affinity") or {}
+
+
+def _affinity_selectors(affinity: Mapping[str, Any]) -> Iterator[Mapping[str, Any] | None]:
     for rules in (affinity.get("podAffinity") or {}, affinity.get("podAntiAffinity") or {}):
         for term in rules.get("requiredDuringSchedulingIgnoredDuringExecution") or ():
             yield term.get("labelSelector")

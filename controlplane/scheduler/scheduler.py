@@ -65,6 +65,10 @@ SCHEDULED: Final = "Scheduled"
 FAILED_SCHEDULING: Final = "FailedScheduling"
 DECISIONS_IN_A_ROW: Final = 16
 """Decisions made before yielding to the event loop. Their bindings reach the store together."""
+TURN: Final = 0.01
+"""Seconds after which a single decision is followed by a yield to the event loop."""
+LARGE_POD: Final = 32 << 10
+"""Bytes above which a pod is read in the scheduler's loop, not while an informer notifies."""
 PRE_BIND_PATIENCE = 2.0
 """Seconds after which a binding that waits for volumes or devices no longer counts as work."""
 _BIND: Final = 'running Bind plugin "DefaultBinder"'
@@ -116,6 +120,8 @@ class Scheduler:
         self._pending = PendingPods(config.pending)
         #: The waiting pods, by key: exactly the keys in `_pending`.
         self._waiting: dict[str, PodInfo] = {}
+        #: The keys of the large pods that have changed and are read before the next decision.
+        self._unread: dict[str, None] = {}
         self._attempts: dict[str, Attempts] = {}
         self._causes = KeyCauses()
         self._news = asyncio.Event()
@@ -171,6 +177,20 @@ class Scheduler:
             self._notify(NodeChange(before, facts))
 
     def _pod_changed(self, key: str) -> None:
+        if len(self._pods.encoded(key) or b"") > LARGE_POD:
+            self._unread[key] = None
+            self._news.set()
+        else:
+            self._take_pod(key)
+
+    async def _read_large_pods(self) -> None:
+        """Take the pods that are unread now; waiting for later ones could delay all decisions."""
+        for key in tuple(self._unread):
+            await asyncio.sleep(0)
+            del self._unread[key]
+            self._pods.notify(self._take_pod, key)
+
+    def _take_pod(self, key: str) -> None:
         pod = self._pods.view(key)
         if pod is None or self._is_for_another(pod["spec"]):
             self._pod_gone(key)
@@ -275,6 +295,7 @@ class Scheduler:
         for source in (self._namespaces, self._nodes, self._pods, self._binder, self._preemptor):
             await source.wait_synced()
         self._clock.activity.roles[self.name] = True
+        now = asyncio.get_running_loop().time
         for number in itertools.count(1):
             await self._slots.acquire()
             try:
@@ -282,6 +303,7 @@ class Scheduler:
             except Exception:
                 self._slots.release()  # The loop restarts, and must not run out of slots.
                 raise
+            began = now()
             self._metrics.begin(self._attempts.setdefault(pod.key, Attempts(pod.scheduler_name)))
             try:
                 with self._clock.activity.doing(f"scheduler {pod.key}"):
@@ -297,7 +319,8 @@ class Scheduler:
                 log.exception("cannot schedule %s", pod.key)
                 self._decision_failed(pod, f"cannot decide: {error!r}")
             # Yield after an unschedulable pod too, because it required checking every node.
-            if number % DECISIONS_IN_A_ROW == 0 or not self._cluster.is_assumed(pod):
+            is_due = number % DECISIONS_IN_A_ROW == 0 or now() - began > TURN
+            if is_due or not self._cluster.is_assumed(pod):
                 await asyncio.sleep(0)
 
     def _decision_failed(self, pod: PodInfo, message: str) -> None:
@@ -311,10 +334,14 @@ class Scheduler:
         """Wait for the next pod to schedule, and return its key."""
         while True:
             await self._binder.volumes.csi.wait_synced()
+            if self._unread:
+                await self._read_large_pods()
             self._pending.advance(self._now())
             key = self._pending.pop()
             if key is not None:
                 return key
+            if self._unread:
+                continue
             self._news.clear()
             self._timer.cancel()
             if (due := self._pending.next_due()) != FOREVER:

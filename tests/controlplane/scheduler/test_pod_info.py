@@ -160,3 +160,16 @@ def test_a_selector_that_cannot_be_parsed_is_noticed_wherever_it_is() -> None:
         pods.append(a_pod(affinity=required(rule, [{}, bad])))
         pods.append(a_pod(affinity=preferred(rule, {}, {"weight": 1, "podAffinityTerm": bad})))
     assert ["values set can't be empty" in each.unreadable for each in pods] == [True] * 5
+
+
+def test_pods_of_one_namespace_share_the_terms_of_an_equal_affinity() -> None:
+    def read(namespace: str, app: str) -> Any:
+        term = {"topologyKey": "zone", "labelSelector": {"matchLabels": {"app": app}}}
+        apart = {"requiredDuringSchedulingIgnoredDuringExecution": [term]}
+        made = pod(affinity={"podAntiAffinity": apart})
+        return pod_info(made | {"metadata": made["metadata"] | {"namespace": namespace}})
+
+    first = read("one", "web")
+    assert read("one", "web").affinity is first.affinity
+    assert read("one", "db").affinity != first.affinity
+    assert read("two", "web").affinity.apart[0].namespaces == {"two"}

@@ -8,6 +8,7 @@ from podling.controlplane.scheduler.configuration.loading import SchedulerConfig
 from podling.controlplane.scheduler.pending import PendingConfig
 from podling.controlplane.scheduler.plugins.plugin import Plugin
 from podling.controlplane.scheduler.profiles import EnabledPlugin, Profile, default_profile
+from podling.controlplane.scheduler.scheduler import LARGE_POD
 from podling.kube import kinds
 from podling.kube.control import causes
 from podling.kube.objects import meta
@@ -328,3 +329,18 @@ def test_no_plugin_is_asked_about_the_replica_of_a_hopeless_pod(bench):
     calls.clear()
     bench.create(a.pod("q"))
     assert (bench.told, calls) == ([first], [])
+
+
+@on_bench("scheduler")
+def test_large_pods_are_scheduled_and_take_their_room_before_any_decision(bench):
+    def large(name):
+        made = a.pod(name, requests=WHOLE)
+        made["metadata"]["annotations"] = {"padding": "x" * LARGE_POD}
+        return made
+
+    bench.create(a.node("a"))
+    bench.create(large("first"))
+    assert bound(bench) == ["first"]
+    bench.create(a.pod("small", requests=WHOLE))
+    bench.restart()
+    assert "small" not in bound(bench)
