@@ -13,6 +13,7 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import HttpRequest, HttpResponse
 from podling.kube.control.informer import Informer, InformerFactory
+from podling.kube.control.reflector import YIELD_BYTES
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.tools.simulate.api_link import ApiLink
@@ -306,3 +307,21 @@ async def test_a_relist_overtakes_a_watch_that_lags(
     await factory.stop()
     assert notified == ["default/a", "default/b", "default/a"]
     assert informer.previous("default/a") is None  # to a later subscriber, it is simply there
+
+
+async def test_other_tasks_run_between_the_events_of_large_objects(
+    client: Client, rng: Random
+) -> None:
+    async with following(client, rng) as informer:
+        seen: list[str] = []
+
+        def note(key: str) -> None:
+            seen.append("event")
+            asyncio.get_running_loop().call_soon(seen.append, "other")
+
+        informer.subscribe(note)
+        told = Told(informer)
+        large = [config_map(name) | {"data": {"v": "x" * YIELD_BYTES}} for name in "abc"]
+        await asyncio.gather(*(client.create(kinds.CONFIG_MAP, each) for each in large))
+        await told.until_equal(client)
+        assert seen[:5] == ["event", "other", "event", "other", "event"]
