@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+from podling.kube.cel import patience
 from podling.kube.cel.admission import (
     CONDITIONS_COST,
     Budget,
@@ -19,10 +20,17 @@ class Failure(Exception):
     """A webhook's conditions or a policy could not be evaluated; the failure policy decides."""
 
 
+def check_patience() -> None:
+    """Raise `patience.Overdue` if compiling has taken too long for the thread that does it."""
+    if patience.CURRENT.get().is_over():
+        raise patience.Overdue
+
+
 class Compiled:
     """One expression. If it does not compile, it fails when it is evaluated."""
 
     def __init__(self, environment: Environment, text: str) -> None:
+        check_patience()
         self.text = text
         self.reads: frozenset[str] = frozenset()
         self._expression: Expression | None = None

@@ -102,7 +102,7 @@ class MutatingAdmissionPolicy:
     async def _holds(
         self, review: Review, policy: MutatingPolicy, kind: Kind, param: Param | None
     ) -> bool:
-        reads = await review.compiled(policy.compile) if policy.reads is None else policy.reads
+        reads = await policy.prepare(review) if policy.reads is None else policy.reads
         if not policy.conditions:
             return True
         inputs = await review.inputs(await review.view(kind), reads, param)

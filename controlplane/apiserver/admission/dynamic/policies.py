@@ -1,5 +1,6 @@
 """What validating and mutating policies share: bindings, compilation and parameters."""
 
+import asyncio
 from collections.abc import Iterator, Mapping
 from typing import Generic, TypeVar
 
@@ -7,7 +8,7 @@ from podling.controlplane.apiserver.admission.dynamic import expressions
 from podling.controlplane.apiserver.admission.dynamic.expressions import Compiled, Failure
 from podling.controlplane.apiserver.admission.dynamic.matching import Criteria
 from podling.controlplane.apiserver.admission.dynamic.parts import Parts
-from podling.controlplane.apiserver.admission.dynamic.review import Param
+from podling.controlplane.apiserver.admission.dynamic.review import Param, Review
 from podling.controlplane.apiserver.heavy_work import WAITS
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage import encoded
@@ -30,12 +31,19 @@ class Policy:
         self.conditions: list[Compiled] = []
         self.reads: frozenset[str] | None = None
         """The inputs that any of its expressions reads; None until `compile` has run."""
+        self._compiling = asyncio.Lock()
+
+    async def prepare(self, review: Review) -> frozenset[str]:
+        """Compile the policy, once for all requests that wait for it, and return `reads`."""
+        async with self._compiling:
+            return await review.compiled(self.compile) if self.reads is None else self.reads
 
     def compile(self) -> frozenset[str]:
         if self.reads is None:
             params = ANYTHING if self.spec.get("paramKind") else None
             environment = Environment(params=params, mutates=self.mutates)
             for variable in self.spec.get("variables") or ():
+                expressions.check_patience()
                 environment.define(variable["name"], variable["expression"])
             self.conditions = expressions.compile_all(environment, self.spec.get("matchConditions"))
             self.reads = expressions.reads_of([*self.conditions, *self._compile(environment)])

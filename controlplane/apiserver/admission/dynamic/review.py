@@ -122,8 +122,11 @@ class Review:
             return await self._parts.heavy.evaluate(LONG, work, True)
 
     async def compiled(self, work: Callable[[], T]) -> T:
-        """Call a function that compiles expressions, which takes milliseconds for each."""
-        return await self._parts.heavy.run(LIGHT + 1, work)
+        """Call a function that compiles expressions, which takes milliseconds for each.
+
+        It must be safe to repeat, because it gives way to other heavy work if it takes long.
+        """
+        return await self._parts.heavy.evaluate(LIGHT + 1, work)
 
     @property
     def weight(self) -> int:

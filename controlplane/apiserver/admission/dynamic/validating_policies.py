@@ -193,7 +193,7 @@ class ValidatingAdmissionPolicy:
                 subject = _subject(entry) if error.of_binding else f"'{policy.name}'"
                 outcome.deny(subject, Violation(str(error)))
             return
-        reads = await review.compiled(policy.compile) if policy.reads is None else policy.reads
+        reads = await policy.prepare(review) if policy.reads is None else policy.reads
         for param in params:
             inputs = await review.inputs(await review.view(kind), reads, param)
             found, annotations = await review.evaluate(partial(policy.judge, inputs))

@@ -1,13 +1,16 @@
 """Validating and mutating admission policies."""
 
 import asyncio
+import itertools
 
 import orjson
 import pytest
 
+from podling.controlplane.apiserver.admission.dynamic.validating_policies import ValidatingPolicy
 from podling.controlplane.apiserver.heavy_work import LIGHT
 from podling.controlplane.apiserver.request import audit_annotations
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
+from podling.kube.cel.patience import Overdue, Patience
 from tests.controlplane.apiserver.admission.dynamic.hooks import (
     DEPLOYMENTS,
     GROUP,
@@ -275,3 +278,18 @@ async def test_a_large_object_is_judged_like_a_small_one(api: Api, failure_polic
             f"failed expression: {small}",
             "",
         ]
+
+
+def test_compiling_gives_way_when_patience_ends_and_can_be_repeated() -> None:
+    compiled = ValidatingPolicy(policy(validations=checks(*["has(object.data)"] * 5)))
+    ticks = itertools.count(1).__next__
+    with pytest.raises(Overdue):
+        Patience(0.5, 1, ticks, ticks).run(compiled.compile)
+    assert compiled.reads is None
+    assert "object" in compiled.compile()
+
+
+async def test_requests_that_wait_for_a_long_compilation_are_all_judged(api: Api) -> None:
+    await enforce(api, policy(validations=checks(*(f"object.data.n != '{n}'" for n in range(60)))))
+    found = await asyncio.gather(*(denial(api, config_map("a", {"n": n})) for n in ("59", "60")))
+    assert found == ["failed expression: object.data.n != '59'", ""]
