@@ -114,10 +114,13 @@ class Review:
             shown.inputs[key] = Inputs(views.for_cel(given), access, limits_calls=limits_calls)
         return shown.inputs[key]
 
-    async def evaluate(self, work: Callable[[bool], T]) -> T:
-        """Call `work(is_patient)`: first inline, and in a thread if it takes long."""
+    async def evaluate(self, work: Callable[[bool], T], weight: int = 0) -> T:
+        """Call `work(is_patient)`: first inline, and in a thread if it takes long.
+
+        `weight` is that of the expressions; heavy ones are not tried inline.
+        """
         try:
-            return await self._parts.heavy.evaluate(self.weight, work, False)
+            return await self._parts.heavy.evaluate(max(self.weight, weight), work, False)
         except NeedsPatience:
             return await self._parts.heavy.evaluate(LONG, work, True)
 

@@ -194,8 +194,10 @@ class ValidatingAdmissionPolicy:
                 outcome.deny(subject, Violation(str(error)))
             return
         reads = await policy.prepare(review) if policy.reads is None else policy.reads
+        # A simple expression takes half as long as checking a JSON value does.
+        weight = len(policy.spec.get("validations") or ()) // 2
         for param in params:
             inputs = await review.inputs(await review.view(kind), reads, param)
-            found, annotations = await review.evaluate(partial(policy.judge, inputs))
+            found, annotations = await review.evaluate(partial(policy.judge, inputs), weight)
             if found or annotations:
                 outcome.add(entry, found, annotations)
