@@ -41,6 +41,11 @@ def returns_optional(function: Function) -> bool:
     return function.result.startswith(_OPTIONAL)
 
 
+def takes_any_value(function: Function) -> bool:
+    """Whether the library may pass a value of any type to the function, also in a list or map."""
+    return any(_kind(parameter) in ("DYN", "LIST", "MAP") for parameter in function.parameters)
+
+
 def overload_id(function: Function) -> str:
     return "_".join((function.name, *function.parameters))
 

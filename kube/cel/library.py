@@ -13,7 +13,8 @@ from typing import Any
 
 from google.protobuf import message
 
-from podling.kube.cel import bindings, long_loops, metering, patience, syntax, wording
+from podling.kube.cel import bindings, long_loops, metering, optionals, patience, syntax, wording
+from podling.kube.cel.astpb.checked_pb2 import CheckedExpr
 from podling.kube.cel.descriptors import TypeNames
 from podling.kube.cel.errors import (
     COST_EXCEEDED,
@@ -105,11 +106,12 @@ class Library:
             *unordered_lists.FUNCTIONS, *stand_ins.FUNCTIONS, *json_patches.FUNCTIONS,
             *conversions.FUNCTIONS, *string_format.FUNCTIONS, *regexes.STAND_INS,
         )  # fmt: skip
+        self._in_python = {f.name for f in (*functions, *hidden) if bindings.takes_any_value(f)}
         self._running = cel.NewEnv(
             config=bindings.configuration(cel, _SHIPPED),
             extensions=[
                 bindings.implementations(cel, (*functions, *hidden)),
-                bindings.predicates(cel, metering.FUNCTIONS),
+                bindings.predicates(cel, (*metering.FUNCTIONS, *optionals.FUNCTIONS)),
             ],
         )
 
@@ -155,16 +157,23 @@ class Library:
 
         For a part of an expression, pass the `metering.accounts` of the whole.
         """
-        # The additions can make a tree too deep for protobuf. Such an expression runs without them.
+        # The additions can make a tree too deep for protobuf. Such an expression runs with fewer.
         with suppress(RuntimeError, message.Error):
-            running = syntax.parse(checked)
+            running = self._guarded(checked)
             metering.add_charges(running, metering.accounts(running) | dict(accounts or {}))
             long_loops.collect_in_blocks(running)
             return self._running.deserialize(syntax.serialize(running))
+        with suppress(RuntimeError, message.Error):
+            return self._running.deserialize(syntax.serialize(self._guarded(checked)))
         try:
             return self._running.deserialize(checked)
         except RuntimeError as error:
             raise CelCompileError(wording.compile_error(str(error))) from None
+
+    def _guarded(self, checked: bytes) -> CheckedExpr:
+        running = syntax.parse(checked)
+        optionals.guard(running, self._in_python)
+        return running
 
     def activate(
         self, values: Mapping[str, Any], authorize: authorizers.Authorize | None = None

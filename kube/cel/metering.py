@@ -40,11 +40,6 @@ _RESULT: Final = -1
 _LONG_KEY: Final = 4096
 _UNUSED: Final = "#unused"
 """The loop variable by which the library knows `cel.bind`, whose value is computed on first use."""
-_EAGER: Final = "#eager"
-"""Makes a binding an ordinary loop without steps.
-
-A loop that ends early leaves its item behind, and a later `cel.bind` can take that for its value.
-"""
 
 
 class VariableNeeded(Exception):
@@ -288,7 +283,7 @@ def add_charges(running: CheckedExpr, account_of: Mapping[int, str]) -> None:
         if loop.iter_var != _UNUSED:
             _charge_steps(new, loop, account_of.get(loop.loop_condition.id, OWN))
         else:
-            loop.iter_var = _EAGER
+            loop.iter_var = syntax.EAGER
     for expression in reversed(expressions):  # copies are taken of what is below
         account = account_of.get(expression.id, OWN)
         price = None if expression.id in collecting else _price(running, expression)
@@ -365,11 +360,7 @@ def _charge_call(new: syntax.Builder, expression: Expr, price: _Price, account: 
         refusal = new.call("_[_]", new.node(struct_expr=Expr.CreateStruct()), cut)
     result = new.call("_?_:_", is_paid, expression, refusal)
     for name, value in reversed(bound.items()):
-        loop = Expr.Comprehension(
-            iter_var=_EAGER, iter_range=new.list_of(), accu_var=name, accu_init=value,
-            loop_condition=new.value(False), loop_step=new.name(name), result=result,
-        )  # fmt: skip
-        result = new.node(comprehension_expr=loop)
+        result = new.bind(name, value, result)
     expression.CopyFrom(result)
 
 

@@ -10,6 +10,11 @@ from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Constant, Expr, Type
 
 _PRIMITIVES = ("dyn", "bool", "int", "uint", "double", "string", "bytes")
 _WELL_KNOWN = ("dyn", "any", "google.protobuf.Timestamp", "google.protobuf.Duration")
+EAGER = "#eager"
+"""The loop variable that makes a binding an ordinary loop without steps.
+
+A loop that ends early leaves its item behind, and a later `cel.bind` can take that for its value.
+"""
 
 
 def parse(checked: bytes) -> CheckedExpr:
@@ -107,6 +112,14 @@ class Builder:
 
     def list_of(self, *items: Expr) -> Expr:
         return self.node(list_expr=Expr.CreateList(elements=items))
+
+    def bind(self, name: str, value: Expr, result: Expr) -> Expr:
+        """Return `result`, in which `name` stands for a value that is computed first."""
+        loop = Expr.Comprehension(
+            iter_var=EAGER, iter_range=self.list_of(), accu_var=name, accu_init=value,
+            loop_condition=self.value(False), loop_step=self.name(name), result=result,
+        )  # fmt: skip
+        return self.node(comprehension_expr=loop)
 
     def call(self, function: str, *arguments: Expr | int | str, target: Expr | None = None) -> Expr:
         operands = map(self.value, arguments)
