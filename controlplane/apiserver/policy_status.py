@@ -70,7 +70,8 @@ class PolicyStatus:
     async def _check(self, policy: Object) -> None:
         spec = policy["spec"]
         matched, params = type_checking.resources(spec, self._catalogue)
-        found = await self._heavy.run(LIGHT + 1, type_checking.warnings, spec, matched, params)
+        check = type_checking.warnings
+        found = await self._heavy.evaluate(LIGHT + 1, check, spec, matched, params)
         checked = {
             "observedGeneration": meta.generation(policy),
             "typeChecking": {"expressionWarnings": found} if found else {},

@@ -20,6 +20,9 @@ SLICE = 200
 #: The keys to enqueue for the object.
 Relate = Callable[[Object], Iterable[str]]
 
+LARGE = 32 << 10
+"""Bytes above which an object takes so long to decode that a slice ends with it."""
+
 
 class Subscriptions:
     """A controller's informer subscriptions, kept so that it can end them, as informers outlive
@@ -40,6 +43,8 @@ class Subscriptions:
         for start in range(0, len(backlog), SLICE):
             for key in backlog[start : start + SLICE]:
                 informer.notify(subscriber, key)
+                if len(informer.encoded(key) or b"") > LARGE:
+                    await asyncio.sleep(0)
             await asyncio.sleep(0)
 
     async def relate(

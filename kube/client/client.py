@@ -306,14 +306,19 @@ class Client:
         return HttpRequest(method, path, query or {}, headers, body)
 
 
+_DECODED_AT_ONCE = 256 << 10
+
+
 async def _events(stream: HttpStream) -> AsyncGenerator[WatchEvent, None]:
     decoder = FrameDecoder()
     try:
         async for piece in stream:
-            for event in decoder.feed(piece):
-                if event.type == watch_frames.ERROR:
-                    raise ApiError.from_status(event.object)
-                yield event
+            # In parts, so that the reader can yield before all of a large piece is decoded.
+            for start in range(0, len(piece), _DECODED_AT_ONCE):
+                for event in decoder.feed(piece[start : start + _DECODED_AT_ONCE]):
+                    if event.type == watch_frames.ERROR:
+                        raise ApiError.from_status(event.object)
+                    yield event
     except FrameError as error:
         raise TransportError(f"cannot decode the watch: {error}") from error
     if decoder.partial:

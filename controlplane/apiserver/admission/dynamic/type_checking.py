@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator, Set
 
+from podling.controlplane.apiserver.admission.dynamic.expressions import check_patience
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.kube.cel import declarations, identifiers
@@ -58,6 +59,7 @@ def warnings(spec: Object, matched: list[Resource], params: Resource | None) -> 
         for variable in variables:
             environment.define(variable["name"], variable["expression"])
         for path, text in written.items():
+            check_patience()
             try:
                 environment.compile(text)
             except CelCompileError as error:
