@@ -86,8 +86,9 @@ async def quadratic_policy(server: Server) -> list[str]:
 
 async def unread_watches(server: Server) -> list[str]:
     path = await _create(server, CONFIG_MAPS, _large("watched", 0))
-    watches = [await server.connect() for _ in range(100)]
-    for watch in watches:
+    watches = []
+    for _ in range(100):
+        watches.append(watch := await server.connect())
         await watch.begin("GET", f"{CONFIG_MAPS}?watch=1")
         watch.stop_reading()
     await _update(server, "watched", 15)

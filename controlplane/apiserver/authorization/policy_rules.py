@@ -87,7 +87,7 @@ class PolicyRule:
         """Split the rule into equivalent rules with one verb and one resource, name or path
         each.
         """
-        names: list[tuple[str, ...]] = [(name,) for name in self.resource_names] or [()]
+        names = _single_names(self)
         for group, resource, verb, name in product(
             self.api_groups, self.resources, self.verbs, names
         ):
@@ -159,7 +159,7 @@ class _Grants:
         self._verbs = _bits(rule.verbs for rule in owned)
         self._groups = _bits(rule.api_groups for rule in owned)
         self._resources = _bits(rule.resources for rule in owned)
-        self._names = _bits([(name,) for name in rule.resource_names] or [()] for rule in owned)
+        self._names = _bits(map(_single_names, owned))
         self._urls = _bits(rule.non_resource_urls for rule in owned)
 
     def gaps(self, rule: PolicyRule) -> Iterator[PolicyRule]:
@@ -167,10 +167,7 @@ class _Grants:
         verbs = [(each, self._verbs[each] | self._verbs[ALL]) for each in rule.verbs]
         groups = [(each, self._groups[each] | self._groups[ALL]) for each in rule.api_groups]
         resources = [(each, self._of_resource(each)) for each in rule.resources]
-        names = [
-            (each, self._names[each] | self._names[()])
-            for each in [(name,) for name in rule.resource_names] or [()]
-        ]
+        names = [(each, self._names[each] | self._names[()]) for each in _single_names(rule)]
         for group, resource, verb, name in _ungranted([groups, resources, verbs, names]):
             yield PolicyRule((verb,), (group,), (resource,), name)
         urls = [(each, self._of_url(each) & self._names[()]) for each in rule.non_resource_urls]
@@ -184,6 +181,11 @@ class _Grants:
 
     def _of_url(self, url: str) -> int:
         return reduce(or_, (bits for own, bits in self._urls.items() if _path_covers(own, url)), 0)
+
+
+def _single_names(rule: PolicyRule) -> list[tuple[str, ...]]:
+    """Return the `resource_names` of a rule's parts. An empty tuple stands for every name."""
+    return [(name,) for name in rule.resource_names] or [()]
 
 
 def _bits(values_of_rules: Iterable[Iterable[Any]]) -> Counter[Any]:
