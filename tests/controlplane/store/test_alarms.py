@@ -112,7 +112,8 @@ async def test_with_a_limit_on_history_a_hot_loop_never_fills_the_store():
 @in_virtual_time
 async def test_with_a_limit_on_history_a_full_store_takes_writes_again_after_a_deletion():
     async with cluster(quota_bytes=5000, history_bytes=20_000) as (_, leader, follower, _):
-        await leader.store.put(rq.PutRequest(b"large", bytes(6000)))
+        await leader.store.put(rq.PutRequest(b"kept", bytes(4000)))
+        await leader.store.put(rq.PutRequest(b"large", bytes(2000)))
         await asyncio.sleep(5)
         assert len(leader.store.alarms.raised()) == 3
         with pytest.raises(errors.NoSpace):
