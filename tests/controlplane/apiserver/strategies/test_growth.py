@@ -30,7 +30,7 @@ def test_ten_times_as_many_entries_cost_about_ten_times_as_much(specimen):
     def grows_too_fast(path, size):
         base, few, many = (
             calls(partial(create_and_update, grown(specimen, path, 1 + count)))
-            for count in (0, size, 10 * size)
+            for count in (size // 10, size, 10 * size)
         )
         return many - base > 15 * max(few - base, size)
 
