@@ -1,14 +1,32 @@
 """Measures how work grows with its input by counting calls, which a busy machine cannot skew."""
 
-import cProfile
-import pstats
+import gc
+import sys
 from collections.abc import Callable
 
 
 def calls(work: Callable[[], object]) -> int:
-    with cProfile.Profile() as profile:
+    """How many calls the work makes.
+
+    What earlier tests have left behind must not count. So the garbage collector, which would run
+    their finalizers, is off, and `cProfile` is not used, as it sees all threads since Python 3.12.
+    """
+    counted = 0
+
+    def count(frame, event, argument):
+        nonlocal counted
+        counted += event in ("call", "c_call")
+
+    collects = gc.isenabled()
+    gc.disable()
+    sys.setprofile(count)
+    try:
         work()
-    return pstats.Stats(profile).total_calls
+    finally:
+        sys.setprofile(None)
+        if collects:
+            gc.enable()
+    return counted
 
 
 def growth(prepare: Callable[[int], Callable[[], object]], size: int = 50) -> float:
