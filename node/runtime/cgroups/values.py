@@ -58,6 +58,8 @@ class Usage:
     threads: int = 0
     io: tuple[BlockIo, ...] = ()
     """The block I/O by device; available only in v2 with the io controller delegated."""
+    unmeasured: frozenset[str] = frozenset()
+    """The controllers that are missing, whose details are therefore unknown rather than zero."""
 
     @property
     def working_set(self) -> int:

@@ -38,6 +38,9 @@ class Stat:
     system_ticks: int = 0
     """The part of `cpu_ticks` that was spent in the kernel."""
     threads: int = 1
+    minor_faults: int = 0
+    """The page faults that needed no disk, counted like `cpu_ticks`."""
+    major_faults: int = 0
 
 
 def stat(pid: int) -> Stat | None:
@@ -58,6 +61,8 @@ def stat(pid: int) -> Stat | None:
         start_ticks=int(fields[19]),
         system_ticks=int(fields[12]) + int(fields[14]),
         threads=int(fields[17]),
+        minor_faults=int(fields[7]) + int(fields[8]),
+        major_faults=int(fields[9]) + int(fields[10]),
     )
 
 

@@ -116,10 +116,11 @@ def _of_cgroup(used: Usage, limits: Limits) -> Iterator[Value]:
     yield "cpu_usage_seconds_total", used.cpu / NANO, "total"
     yield "cpu_user_seconds_total", used.cpu_user / NANO
     yield "cpu_system_seconds_total", used.cpu_system / NANO
-    if limits.cpu_quota:
+    if limits.cpu_quota and "cpu" not in used.unmeasured:
         yield "cpu_cfs_periods_total", used.periods
         yield "cpu_cfs_throttled_periods_total", used.throttled_periods
         yield "cpu_cfs_throttled_seconds_total", used.throttled / NANO
+    if limits.cpu_quota:
         yield "spec_cpu_quota", limits.cpu_quota
     yield "spec_cpu_period", limits.cpu_period
     yield "spec_cpu_shares", limits.cpu_shares
@@ -130,14 +131,15 @@ def _of_cgroup(used: Usage, limits: Limits) -> Iterator[Value]:
         yield "memory_max_usage_bytes", used.memory_peak
     yield "memory_working_set_bytes", used.working_set
     yield "memory_rss", used.rss
-    yield "memory_cache", used.cache
-    yield "memory_kernel_usage", used.kernel
-    yield "memory_mapped_file", used.mapped_file
-    yield "memory_swap", used.swap
-    yield "memory_failcnt", used.limit_hits
+    if "memory" not in used.unmeasured:
+        yield "memory_cache", used.cache
+        yield "memory_kernel_usage", used.kernel
+        yield "memory_mapped_file", used.mapped_file
+        yield "memory_swap", used.swap
+        yield "memory_failcnt", used.limit_hits
+        yield "oom_events_total", used.oom_kills
     yield "memory_failures_total", used.page_faults, "pgfault", "hierarchy"
     yield "memory_failures_total", used.major_page_faults, "pgmajfault", "hierarchy"
-    yield "oom_events_total", used.oom_kills
     yield "processes", used.processes
     yield "threads", used.threads
     yield "threads_max", limits.pids

@@ -6,21 +6,23 @@ import os
 import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 
 from podling.node.disk_usage import DiskMeter, DiskUsage
-from podling.node.runtime.cgroups.cgroup import Cgroup
+from podling.node.runtime.cgroups.cgroup import CONTROLLERS, Cgroup
 from podling.node.runtime.cgroups.values import Usage
 from podling.node.runtime.cri.pod_cgroups import PodCgroups
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
+from podling.node.runtime.cri.stats.rising_counters import RisingCounters
 from podling.node.runtime.shim import process_table
 
 _TICK = 1_000_000_000 // os.sysconf("SC_CLK_TCK")
 _PAGE = os.sysconf("SC_PAGE_SIZE")
 _DISK_BYTES = re.compile(r"^(read_bytes|write_bytes): (\d+)", re.MULTILINE)
+_READS_MAX = 3
 
 Interfaces = dict[str, list[int]]
 """The /proc/net/dev columns of each interface: bytes, packets, errors and drops, received from
@@ -39,6 +41,8 @@ class ContainerSample:
     usage: Usage
     written: DiskUsage
     """The disk usage of the container's writable layer."""
+    counted: Counter[str] = field(default_factory=Counter)
+    """The counters from /proc, for what no cgroup counts."""
 
     @cached_property
     def open_files(self) -> list[str]:
@@ -52,16 +56,9 @@ class ContainerSample:
         return found
 
     def disk_bytes(self) -> Counter[str]:
-        """Return `read_bytes` and `write_bytes` of all disks together, if the kernel shows them.
-
-        They count the container's living processes, and those that they have waited for.
-        """
-        totals: Counter[str] = Counter()
-        for pid in self.pids:
-            with contextlib.suppress(OSError):
-                for name, count in _DISK_BYTES.findall(Path(f"/proc/{pid}/io").read_text()):
-                    totals[name] += int(count)
-        return totals
+        """Return `read_bytes` and `write_bytes` of all disks together, if the kernel shows them."""
+        names = self.counted.keys() & {"read_bytes", "write_bytes"}
+        return Counter({name: self.counted[name] for name in names})
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,10 +79,14 @@ class Sampler:
         self._table = table
         self._cgroups = cgroups
         self._disk = DiskMeter()
+        self._counters = RisingCounters()
 
     async def containers(self, records: Sequence[ContainerRecord]) -> list[ContainerSample]:
         layers = {record.id: self._writable(record) for record in records}
         sizes = await self._disk.measure(path for paths in layers.values() for path in paths)
+        self._counters.keep_only(
+            each.id for kept in (self._table.sandboxes(), self._table.containers()) for each in kept
+        )
         samples = []
         for record in records:
             cgroup, process = self._cgroups.of_container(record), self._table.process(record.id)
@@ -95,9 +96,11 @@ class Sampler:
             parts = [sizes[path] for path in layers[record.id]]
             written = DiskUsage(sum(p.size for p in parts), sum(p.inodes for p in parts))
             started_at = process.started_at if process else 0
-            used = _usage(cgroup, pids, map(_resident, pids))
+            self._counters.add(record.sandbox_id, record.id, _sums(pids))
+            counted = self._counters.total(record.id)
+            used = _usage(cgroup, pids, map(_resident, pids), counted)
             samples.append(
-                ContainerSample(record, self._table.now(), started_at, pids, used, written)
+                ContainerSample(record, self._table.now(), started_at, pids, used, written, counted)
             )
             await asyncio.sleep(0)
         return samples
@@ -111,7 +114,8 @@ class Sampler:
             containers = inside[record.id]
             pids = [pid for each in containers for pid in each.pids]
             sizes = (each.usage.memory for each in containers)
-            used = _usage(self._cgroups.of_sandbox(record.id), pids, sizes)
+            counted = self._counters.total(record.id)
+            used = _usage(self._cgroups.of_sandbox(record.id), pids, sizes, counted)
             samples.append(
                 PodSample(record, self._table.now(), used, containers, _interfaces(pids))
             )
@@ -136,19 +140,50 @@ class Sampler:
         return [self._table.files.changes(record), *shared]
 
 
-def _usage(cgroup: Cgroup, pids: list[int], sizes: Iterable[int]) -> Usage:
-    """Return the usage of a cgroup. Without the memory controller, `sizes` are summed instead."""
-    used = replace(cgroup.usage(), processes=len(pids))
-    if not cgroup:  # Of the living, and of those that they waited for.
-        stats = [stat for stat in map(process_table.stat, pids) if stat]
-        cpu = sum(stat.cpu_ticks for stat in stats) * _TICK
-        system = sum(stat.system_ticks for stat in stats) * _TICK
-        threads = sum(stat.threads for stat in stats)
-        used = replace(used, cpu=cpu, cpu_user=cpu - system, cpu_system=system, threads=threads)
-    if "memory" not in cgroup.controllers:
-        resident = sum(sizes)
-        used = replace(used, memory=resident, rss=resident)
+def _usage(cgroup: Cgroup, pids: list[int], sizes: Iterable[int], counted: Counter[str]) -> Usage:
+    """Return the usage of a cgroup. `counted` and the sum of `sizes` replace what it lacks."""
+    unmeasured = frozenset(CONTROLLERS).difference(cgroup.controllers)
+    used = replace(cgroup.usage(), processes=len(pids), unmeasured=unmeasured)
+    if not cgroup:
+        user, system = counted["user_ticks"] * _TICK, counted["system_ticks"] * _TICK
+        threads = sum(stat.threads for stat in map(process_table.stat, pids) if stat)
+        used = replace(used, cpu=user + system, cpu_user=user, cpu_system=system, threads=threads)
+    if "memory" in unmeasured:
+        resident, major = sum(sizes), counted["major_faults"]
+        faults = counted["minor_faults"] + major
+        used = replace(
+            used, memory=resident, rss=resident, page_faults=faults, major_page_faults=major
+        )
     return used
+
+
+def _sums(pids: list[int]) -> Counter[str]:
+    """Return the counters of these processes, and of those that they have waited for.
+
+    A process that ends meanwhile may have moved its counts to a parent that was already read. They
+    would be missing now and look new at the next time, so the others are read again.
+    """
+    sums: Counter[str] = Counter()
+    for _ in range(_READS_MAX):
+        sums.clear()
+        living = [pid for pid in pids if _add_counters(pid, sums)]
+        if living == pids:
+            break
+        pids = living
+    return sums
+
+
+def _add_counters(pid: int, sums: Counter[str]) -> bool:
+    """Add the counters of a process, and return whether it still exists."""
+    with contextlib.suppress(OSError):
+        for name, count in _DISK_BYTES.findall(Path(f"/proc/{pid}/io").read_text()):
+            sums[name] += int(count)
+    if stat := process_table.stat(pid):
+        sums["user_ticks"] += stat.cpu_ticks - stat.system_ticks
+        sums["system_ticks"] += stat.system_ticks
+        sums["minor_faults"] += stat.minor_faults
+        sums["major_faults"] += stat.major_faults
+    return stat is not None
 
 
 def _resident(pid: int) -> int:

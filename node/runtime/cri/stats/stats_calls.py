@@ -86,6 +86,7 @@ class StatsCalls:
 
     def _container(self, sample: ContainerSample) -> cri.ContainerStats:
         config, now = sample.record.config, sample.time
+        swapped = None if "memory" in sample.usage.unmeasured else _value(sample.usage.swap)
         return cri.ContainerStats(
             attributes=cri.ContainerAttributes(
                 id=sample.record.id,
@@ -95,7 +96,7 @@ class StatsCalls:
             ),
             cpu=cri.CpuUsage(timestamp=now, usage_core_nano_seconds=_value(sample.usage.cpu)),
             memory=_memory(sample.usage, config.linux.resources.memory_limit_in_bytes, now),
-            swap=cri.SwapUsage(timestamp=now, swap_usage_bytes=_value(sample.usage.swap)),
+            swap=cri.SwapUsage(timestamp=now, swap_usage_bytes=swapped),
             writable_layer=cri.FilesystemUsage(
                 timestamp=now,
                 fs_id=cri.FilesystemIdentifier(mountpoint=str(self._directory)),

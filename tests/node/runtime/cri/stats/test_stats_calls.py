@@ -1,5 +1,9 @@
 """The usage of real containers on a node without cgroups."""
 
+import os
+import signal
+import sys
+
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
@@ -83,3 +87,66 @@ async def test_lists_of_statistics_have_only_what_runs_and_matches(node):
         assert await of_containers(**wanted) == containers[:1]
     await node.cri.StopContainer(cri.StopContainerRequest(container_id=containers[0]))
     assert await of_containers() == containers[1:]
+
+
+UNAWAITED_CHILD = """
+import os, signal, sys, time
+signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+if not (child := os.fork()):
+    while time.process_time() < 0.3:
+        filled = b"x" * 1_000_000
+    with open("file", "wb") as file:
+        file.write(filled)
+    print("child", os.getpid(), flush=True)
+signal.pause()
+"""
+
+
+async def metrics_of_the_pod(node):
+    """Return the values of the only pod and of its containers, by name and labels."""
+    (pod,) = (await node.cri.ListPodSandboxMetrics(cri.ListPodSandboxMetricsRequest())).pod_metrics
+    every = [*pod.metrics, *(one for each in pod.container_metrics for one in each.metrics)]
+    return {(each.name, *each.label_values): each.value.value + each.fraction for each in every}
+
+
+async def test_counters_do_not_fall_when_a_child_or_a_container_ends(node):
+    sandbox = await node.sandbox(level="process")
+    container = await node.create(sandbox, sys.executable, "-c", UNAWAITED_CHILD)
+    await node.start_container(container)
+    await until(lambda: "child" in node.log(), "the child's work")
+    before = await metrics_of_the_pod(node)
+    counters = [key for key in before if key[0].endswith("_total") and "inodes" not in key[0]]
+    cpu = [before[key] for key in counters if key[0] == "container_cpu_usage_seconds_total"]
+    assert len(cpu) == 2
+    assert 0.25 < cpu[0] == cpu[1] < 30
+    assert max(before[key] for key in counters if "pgfault" in key) > 100
+
+    child = int(node.log().split()[-1])
+    os.kill(child, signal.SIGKILL)
+    await until(lambda: not os.path.exists(f"/proc/{child}"), "the end of the child")
+    after = await metrics_of_the_pod(node)
+    assert [
+        key for key in counters if not before[key] <= after[key] < 1.5 * before[key] + 0.1
+    ] == []
+
+    await node.cri.StopContainer(cri.StopContainerRequest(container_id=container))
+    await node.cri.RemoveContainer(cri.RemoveContainerRequest(container_id=container))
+    last = await metrics_of_the_pod(node)
+    of_the_pod = [key for key in counters if key in last]
+    assert len(of_the_pod) == 5
+    assert [last[key] for key in of_the_pod] == [after[key] for key in of_the_pod]
+
+
+async def test_what_only_a_cgroup_measures_is_absent(node):
+    linux = {"resources": {"cpu_quota": 50_000, "cpu_period": 100_000}}
+    sandbox = await node.sandbox(level="process")
+    container = await node.create(sandbox, "sleep", "60", linux=linux)
+    await node.start_container(container)
+    names = {name.removeprefix("container_") for name, *_ in await metrics_of_the_pod(node)}
+    assert {name for name in names if name.startswith(("cpu_", "memory_", "oom_"))} == {
+        *("cpu_usage_seconds_total", "cpu_user_seconds_total", "cpu_system_seconds_total"),
+        *("memory_usage_bytes", "memory_working_set_bytes", "memory_rss", "memory_failures_total"),
+    }
+    assert "spec_cpu_quota" in names
+    request = cri.ContainerStatsRequest(container_id=container)
+    assert not (await node.cri.ContainerStats(request)).stats.swap.HasField("swap_usage_bytes")
