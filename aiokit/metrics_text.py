@@ -13,6 +13,8 @@ from prometheus_client.core import Metric
 from prometheus_client.registry import Collector
 from prometheus_client.utils import floatToGoString
 
+CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
+"""Every scraper accepts this version, while old ones do not know the library's latest."""
 _ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 
 

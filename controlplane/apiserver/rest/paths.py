@@ -25,7 +25,7 @@ from podling.kube import component_metrics
 from podling.kube.objects import errors
 from podling.kube.versions import Version
 
-METRICS_TEXT = "text/plain; version=0.0.4; charset=utf-8"
+METRICS_TEXT = metrics_text.CONTENT_TYPE
 ALIVE: Mapping[str, str] = {"ping": ""}
 """The checks of `/livez`: a server that responds at all does not need a restart."""
 

@@ -17,8 +17,9 @@ from dataclasses import dataclass
 
 import orjson
 from aiohttp import web
-from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, generate_latest
+from prometheus_client import CollectorRegistry, generate_latest
 
+from podling.aiokit import metrics_text
 from podling.aiokit.web_server import WebServer
 from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
@@ -147,7 +148,7 @@ class HttpEndpoints:
 
     async def _metrics(self, request: web.Request) -> web.Response:
         body = generate_latest(self._registry)
-        return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
+        return web.Response(body=body, headers={"Content-Type": metrics_text.CONTENT_TYPE})
 
 
 def _checked(checks: Mapping[str, Check]) -> Callable[[web.Request], Awaitable[web.Response]]:

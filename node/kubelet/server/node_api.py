@@ -30,7 +30,7 @@ from typing import Any
 
 import orjson
 from aiohttp import web
-from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Gauge
+from prometheus_client import CollectorRegistry, Gauge
 
 from podling.aiokit import metrics_text
 from podling.aiokit.anonymous_peers import AnonymousLimits
@@ -229,7 +229,7 @@ async def _health_metrics(request: web.Request) -> web.Response:
 
 
 def _scraped(body: bytes) -> web.Response:
-    return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
+    return web.Response(body=body, headers={"Content-Type": metrics_text.CONTENT_TYPE})
 
 
 def _pod_list(pods: list[Object]) -> web.Response:

@@ -200,6 +200,8 @@ async def test_each_path_is_served(talking_pod: Node, asker: Asker) -> None:
         async with asker.stream(path) as response:
             assert (response.status, response.content_type) == (status, "text/plain")
             assert text in await response.text()
+            if path == "/metrics":  # Every scraper accepts this version, whatever else it asks for.
+                assert "; version=0.0.4;" in response.headers["Content-Type"]
 
 
 @pytest.mark.parametrize("kubelet_changes", [{"revoked_groups": {"system:masters"}}])
