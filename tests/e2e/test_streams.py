@@ -92,6 +92,9 @@ def test_exec_and_port_forward(kubectl: Kubectl, environment: dict[str, str]) ->
     assert ended.stderr == "b\ncommand terminated with exit code 3\n"
     ended = kubectl("exec", "-i", "web", "--", "cat", typed="typed", **environment)
     assert (ended.stdout, ended.returncode) == ("typed", 0)
+    files = [f"file-{number}" for number in range(9000)]
+    ended = kubectl("exec", "web", "--", "echo", *files, **environment)
+    assert (ended.stdout.split(), ended.stderr) == (files, "")
     forward = ("port-forward", "-v=6", "pod/web", ":8080")
     with kubectl.start(*forward, environment=environment, stderr=subprocess.STDOUT) as forwarding:
         assert forwarding.stdout is not None

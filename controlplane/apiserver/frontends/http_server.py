@@ -57,7 +57,9 @@ REQUEST_LINE_MAX = 256 << 10
 HEADER_MAX = 32 << 10
 """The longest header in bytes; it fits an OIDC token with hundreds of groups."""
 PARTS_MAX = 100
-"""The most parameters in a query, and the most segments in a path."""
+"""The most segments in a path, and the most parameters in the query of an anonymous caller."""
+PARAMETERS_MAX = 10_000
+"""The most parameters in a query, as in Go's `net/url`. Each argument of an exec is one."""
 
 
 class Handle(Protocol):
@@ -362,7 +364,7 @@ def _head(request: web.BaseRequest, user: User, refusal: errors.ApiError | None)
     return ApiRequest(
         method=request.method,
         path=path,
-        query=_query(raw_query) if raw_query else {},
+        query=_query(raw_query, user) if raw_query else {},
         headers=headers,
         user=user,
         impersonated=impersonation.wanted_user(request.headers.items()) if impersonates else None,
@@ -372,12 +374,13 @@ def _head(request: web.BaseRequest, user: User, refusal: errors.ApiError | None)
     )
 
 
-def _query(raw: str) -> dict[str, str]:
+def _query(raw: str, user: User) -> dict[str, str]:
     """Parse a query string. For a repeated parameter, the first value is used."""
+    most = PARTS_MAX if user.name == ANONYMOUS else PARAMETERS_MAX
     try:
-        pairs = parse_qsl(raw, keep_blank_values=True, max_num_fields=PARTS_MAX)
+        pairs = parse_qsl(raw, keep_blank_values=True, max_num_fields=most)
     except ValueError as error:
-        raise errors.BadRequest(f"more than {PARTS_MAX} query parameters") from error
+        raise errors.BadRequest(f"more than {most} query parameters") from error
     return dict(reversed(pairs))
 
 

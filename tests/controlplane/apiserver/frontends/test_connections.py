@@ -206,11 +206,19 @@ async def test_a_request_line_may_be_long_but_not_endless(certificates: Certific
     async with running_server(certificates) as server, peer(server, "admin") as client:
         for path, status in (
             (f"{CONFIG_MAPS}?labelSelector=a+in+({values})", 200),
-            (f"{CONFIG_MAPS}?{'&'.join('a' * 200)}", 400),
+            (f"{CONFIG_MAPS}?{'&'.join('a' * 10_000)}", 200),
+            (f"{CONFIG_MAPS}?{'&'.join('a' * 10_001)}", 400),
             ("/a" * 200, 400),
             ("/" + "a" * MEGABYTE, 431),
         ):
             client.send(f"GET {path} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
+            assert (await client.answer())[0] == status
+
+
+async def test_a_caller_without_credentials_may_send_few_parameters(certificates):
+    async with running_server(certificates) as server, peer(server) as client:
+        for count, status in ((100, 200), (101, 400)):
+            client.send(f"GET /livez?{'&'.join('a' * count)} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
             assert (await client.answer())[0] == status
 
 
