@@ -106,22 +106,34 @@ def descriptor(fields: Any) -> Descriptor:
     """Parse a descriptor from JSON fields. Raises InvalidImage."""
     try:
         return Descriptor(str(fields["mediaType"]), str(fields["digest"]), int(fields["size"]))
-    except (KeyError, TypeError, ValueError) as error:
-        raise InvalidImage(f"not a descriptor: {error!r}") from None
+    except (KeyError, TypeError, ValueError):
+        raise InvalidImage(
+            "not a descriptor: it must have a mediaType, a digest and a size"
+        ) from None
 
 
 def describe(content: bytes) -> Descriptor:
     """The descriptor of a manifest or an index. Raises InvalidImage."""
-    return Descriptor(media_type(read_json(content)), digest_of(content), len(content))
+    return Descriptor(media_type(_read_manifest(content)), digest_of(content), len(content))
 
 
 def manifest(content: bytes) -> Manifest:
     """Parse an image manifest. Raises InvalidImage."""
-    document = read_json(content)
+    document = _read_manifest(content)
     if media_type(document) not in MANIFESTS:
         raise InvalidImage(f"{media_type(document)} is not supported")
     layers = tuple(descriptor(layer) for layer in document.get("layers") or [])
     return Manifest(descriptor(document.get("config")), layers)
+
+
+def _read_manifest(content: bytes) -> dict[str, Any]:
+    document = read_json(content)
+    if document.get("schemaVersion") == 1 and "fsLayers" in document:
+        raise InvalidImage(
+            "the image is in Docker's old format, schema 1, which is not supported; "
+            "use a newer tag, or build the image again"
+        )
+    return document
 
 
 def own_platform() -> str:

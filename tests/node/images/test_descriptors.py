@@ -90,6 +90,19 @@ def test_dockers_manifest_and_one_without_a_type_are_read_and_an_index_is_not():
         read(manifests=[])
 
 
+@pytest.mark.parametrize("read", [descriptors.describe, descriptors.manifest])
+def test_an_image_in_dockers_first_format_is_named_as_such(read):
+    old = {"schemaVersion": 1, "name": "old", "fsLayers": [{"blobSum": digest_of(b"")}]}
+    with pytest.raises(InvalidImage, match="Docker's old format, schema 1"):
+        read(json.dumps(old).encode())
+
+
+@pytest.mark.parametrize("config", [None, {}, [], {"mediaType": "a", "digest": "b", "size": "c"}])
+def test_a_manifest_without_a_proper_configuration_is_refused_in_plain_words(config):
+    with pytest.raises(InvalidImage, match=r"must have a mediaType, a digest and a size$"):
+        descriptors.manifest(json.dumps({"schemaVersion": 2, "config": config}).encode())
+
+
 def test_a_chain_id_covers_all_lower_layers():
     second = digest_of(b"a b")
     assert descriptors.chain_ids("abc") == ["a", second, digest_of(f"{second} c".encode())]
