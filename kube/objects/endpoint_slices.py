@@ -1,4 +1,4 @@
-"""How an EndpointSlice names its Service, and the time of its last change."""
+"""How an EndpointSlice names its Service, its manager, and the time of its last change."""
 
 from typing import Final
 
@@ -6,6 +6,9 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 SERVICE_NAME_LABEL: Final = "kubernetes.io/service-name"
+MANAGED_BY_LABEL: Final = "endpointslice.kubernetes.io/managed-by"
+CONTROLLER: Final = "endpointslice-controller.k8s.io"
+"""The manager of the slices that follow from a Service's selector."""
 TRIGGER_TIME: Final = "endpoints.kubernetes.io/last-change-trigger-time"
 
 

@@ -18,7 +18,7 @@ from itertools import compress
 from typing import Literal, NamedTuple
 
 from podling.kube.objects import meta
-from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
+from podling.kube.objects.endpoint_slices import CONTROLLER, MANAGED_BY_LABEL, SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
 from podling.proxy.services.endpoints import Endpoint as Endpoint
 from podling.proxy.services.endpoints import by_address, joined, on_port
@@ -178,6 +178,8 @@ class PortEndpoints(NamedTuple):
     hints: Mapping[Endpoint, Hints]
     """The topology hints of the endpoints that have any."""
     protocol: str = "TCP"
+    follows_selector: bool = False
+    """Whether Kubernetes' own controller keeps the slice in line with its Service."""
 
     def serves(self, name: str, protocol: str) -> bool:
         """Whether these are endpoints of the Service's port with this name and protocol."""
@@ -246,6 +248,7 @@ def read_slice(endpoint_slice: Object, *, headless: bool = False) -> list[PortEn
     endpoints = () if named else endpoint_slice.get("endpoints") or ()
     ready = _with_nodes(filter(_is_ready, endpoints))
     draining, hints = _with_nodes(filter(_is_draining, endpoints)), _with_hints(endpoints)
+    follows_selector = meta.labels(endpoint_slice).get(MANAGED_BY_LABEL) == CONTROLLER
     return [
         PortEndpoints(
             service,
@@ -254,6 +257,7 @@ def read_slice(endpoint_slice: Object, *, headless: bool = False) -> list[PortEn
             on_port(draining, port["port"]),
             on_port(hints, port["port"]),
             port.get("protocol") or "TCP",
+            follows_selector,
         )
         for port in endpoint_slice.get("ports") or ()
         if 0 < (port.get("port") or 0) < 1 << 16

@@ -70,6 +70,7 @@ class ServiceProxy:
         self._open_files = open_files
         self._shares_sockets = not node.own_machine and addresses.can_steer()
         self._left_out: dict[str, str] = {}
+        self._mismatches: dict[str, str] = {}
         self._metrics = metrics
         self._services: Informer = informers.informer(kinds.SERVICE)
         self._slices: Informer = informers.informer(kinds.ENDPOINT_SLICE)
@@ -119,6 +120,9 @@ class ServiceProxy:
         located = routing_table.needs_nodes(services, slices, self._node)
         nodes = await self._node_networks() if located else {}
         table = self._tables.step(services, slices, nodes)
+        said, self._mismatches = self._mismatches, self._tables.mismatches()
+        for key, text in self._mismatches.items() - said.items():
+            self._report(key, "ProtocolMismatch", text)
         table = without_unsafe(table, self._node, self._tables.addresses())
         plain = table
         kept_open: Collection[Frontend] = ()

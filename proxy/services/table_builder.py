@@ -38,6 +38,8 @@ class _Built:
     stale: deque[tuple[ServicePort, int]] = field(default_factory=deque)
     """The ports whose routes are still to be built, each with its cost."""
     addresses: frozenset[str] = frozenset()
+    mismatch: str = ""
+    """The message about a slice whose protocol is not that of the Service, if there is one."""
 
 
 class TableBuilder:
@@ -90,6 +92,10 @@ class TableBuilder:
             if len(built.tables) < (count := len(built.inputs[0].ports))
         }
 
+    def mismatches(self) -> dict[str, str]:
+        """Return a message for each Service that ignores a slice because of its protocol."""
+        return {key: built.mismatch for key, built in self._built.items() if built.mismatch}
+
     def _advance(self, built: _Built, allowed: int) -> int:
         service, behind, nodes = built.inputs
         spent = 0
@@ -128,7 +134,22 @@ def _planned(built: _Built, former: _Built) -> _Built:
     waiting = {port: costs[port] for port, _ in former.stale if port in costs}
     built.stale.extend((waiting | costs).items())
     built.addresses = former.addresses | _addresses(behind) if costs else frozenset()
+    built.mismatch = _mismatch(service, behind)
     return built
+
+
+def _mismatch(service: Service, behind: list[PortEndpoints]) -> str:
+    protocols = {port.name: port.protocol for port in service.ports}
+    for one in behind:
+        wanted = protocols.get(one.port, one.protocol)
+        if wanted != one.protocol and not one.follows_selector:
+            port = f'the port "{one.port}"' if one.port else "the port"
+            return (
+                f"{port} is {wanted} in the Service but {one.protocol} in one of its "
+                "EndpointSlices, so the endpoints of that slice get no traffic: "
+                f"set `protocol: {wanted}` in the slice"
+            )
+    return ""
 
 
 def _addresses(behind: list[PortEndpoints]) -> frozenset[str]:

@@ -9,12 +9,12 @@ from itertools import chain
 from typing import Any
 
 from podling.kube.objects import meta, pod_state
-from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
+from podling.kube.objects.endpoint_slices import CONTROLLER, MANAGED_BY_LABEL, SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
 
-MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
+MANAGED_BY = MANAGED_BY_LABEL
 HEADLESS = "service.kubernetes.io/headless"
-MANAGER = "endpointslice-controller.k8s.io"
+MANAGER = CONTROLLER
 TOPOLOGY_ZONE = "topology.kubernetes.io/zone"
 
 #: (name, protocol, number, application protocol) of each port; also names the group.

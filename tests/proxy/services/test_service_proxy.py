@@ -170,6 +170,35 @@ def put_ports(cluster, name, address, count):
     cluster.put(kinds.ENDPOINT_SLICE, endpoint_slice([endpoint(ADDRESS)], name) | {"ports": ports})
 
 
+async def test_a_written_slice_with_another_protocol_than_its_service_is_reported_once():
+    def put(name, address, *protocols, labels=()):
+        ports = [{"name": "dns", "port": 2053, "protocol": "UDP"}]
+        cluster.put(kinds.SERVICE, service(name, address, ports=ports))
+        for number, protocol in enumerate(protocols):
+            written = endpoint_slice([endpoint(ADDRESS)], name, port_name="dns")
+            written["ports"][0]["protocol"] = protocol
+            written["metadata"]["name"] = f"{name}-{number}"
+            written["metadata"]["labels"].update(labels)
+            cluster.put(kinds.ENDPOINT_SLICE, written)
+
+    cluster = Cluster()
+    put("wrong", "127.23.0.20", "TCP", "UDP")
+    put("right", "127.23.0.21", "UDP")
+    # The controller's own slice differs for a moment whenever a Service's protocol is changed.
+    managed = {"endpointslice.kubernetes.io/managed-by": "endpointslice-controller.k8s.io"}
+    put("changed", "127.23.0.22", "TCP", labels=managed)
+    async with Proxy(cluster, NODE._replace(own_machine=True)) as proxy:
+        await until(lambda: len(proxy.sockets.held) == 2)
+        put("wrong", "127.23.0.20", "TCP", "UDP", "UDP")
+        put("later", "127.23.0.23", "UDP")
+        await until(lambda: len(proxy.sockets.held) == 3)
+    text = (
+        'the port "dns" is UDP in the Service but TCP in one of its EndpointSlices, so the '
+        "endpoints of that slice get no traffic: set `protocol: UDP` in the slice"
+    )
+    assert proxy.events == [("default/wrong", "Warning", "ProtocolMismatch", text)]
+
+
 async def test_a_large_service_gives_way_to_small_ones_when_open_files_are_few():
     cluster = Cluster()
     put_ports(cluster, "media", "127.23.0.20", 100)
