@@ -156,6 +156,12 @@ def test_an_invalid_backend_keeps_its_share_of_the_requests(backend, reason):
     assert world.parents() == [{"Accepted": "Accepted", "ResolvedRefs": f"!{reason}"}]
 
 
+def test_a_weight_of_zero_is_not_a_missing_weight():
+    refs = [ref("web", port=80) | {"weight": 0}, ref("web", port=80)]
+    world = World(gateway(), route(rule(backendRefs=refs)))
+    assert world.rules()[0].backends == (Backend(WEB, 0), Backend(WEB, 1))
+
+
 def test_a_grant_permits_only_what_it_names_and_only_while_it_exists():
     world = World(gateway(), service("other/web"), route(rule(backend="other/web")))
     world.put(

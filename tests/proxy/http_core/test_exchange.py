@@ -56,6 +56,12 @@ async def test_weights_share_requests_and_an_invalid_backend_gets_500(rig):
     assert 35 < seen[500] < 65
 
 
+async def test_the_only_backend_gets_nothing_if_its_weight_is_zero(rig):
+    await rig.endpoint()
+    rig.serve(rule(backends=(to("web", weight=0),)))
+    assert (await rig.fetch()).status == 500
+
+
 async def test_any_request_goes_to_the_next_endpoint_if_one_refuses_it(rig):
     rig.refusing()
     rig.serve()
