@@ -87,8 +87,8 @@ def _by(what: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
 @click.option(
     "--silent",
     is_flag=True,
-    help="Imitate a power failure: until the node is back, its connections hang instead of being "
-    "closed or refused.",
+    help="Imitate a dead machine: until the node is back, its connections hang instead of being "
+    "closed or refused. Unlike in a power cut, data that was not synced survives.",
 )
 @_target
 @click.pass_obj

@@ -114,7 +114,7 @@ def _section(load: Load, names: str) -> dict[str, Load]:
 
 SECTIONS = {
     "Run a cluster": _section(
-        _running, "up deploy down status ui kubectl kubeconfig image logs network doctor completion"
+        _running, "up deploy kubectl status ui logs down image kubeconfig network doctor completion"
     ),
     "Test and inject faults": _section(
         _testing, "explore preview chaos clock snapshot rbac envtest kind conformance simulate"
@@ -138,6 +138,11 @@ INSTEAD = {
     "get": "podling status, podling kubeconfig or podling kubectl get",
     "export": "podling kubeconfig --merge or podling logs",
     "version": "podling --version",
+    "ps": "podling kubectl get pods or podling status",
+    "run": "podling deploy or podling kubectl run",
+    "init": "podling up",
+    "help": "podling --help or podling COMMAND --help",
 }
 """What to suggest for the commands of kind and similar tools."""
+KIND_COMMANDS = {"create", "delete", "load", "get", "export"}
 COMMANDS = {name: load for section in SECTIONS.values() for name, load in section.items()}

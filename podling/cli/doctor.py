@@ -33,7 +33,7 @@ def _checked_image(_context: click.Context, _option: click.Parameter, name: str)
 )
 @click.pass_obj
 def doctor(layout: Layout, output: str, image: str) -> None:
-    """Show which features work on this machine, and how to enable the others.
+    """Show what works on this machine, and how to enable the rest.
 
     This checks the isolation level, cgroups, low ports, the pod network, disk space, registry
     access, kubectl, user IDs, the pods' own ports, DNS, NetworkPolicies and network cuts. It needs

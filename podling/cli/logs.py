@@ -3,10 +3,12 @@
 import contextlib
 import math
 import re
+import shlex
 
 import click
 
 from podling.cli.options import completing, directory
+from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.waiting import Deadline
 from podling.launcher.log_reader import Line, LogReader, selections
@@ -35,7 +37,7 @@ def logs(layout: Layout, component: str, follow: bool, tail: int | None) -> None
     process such as replica-1 or node-2. Without it, all logs of this machine are printed. For the
     logs of pods, use `podling kubectl logs`.
     """
-    with contextlib.closing(LogReader(layout, component)) as reader:
+    with contextlib.closing(_reader(layout, component)) as reader:
         lines = reader.read()
         if not lines:
             click.echo(f"{component or 'the cluster'} has logged nothing so far", err=True)
@@ -43,6 +45,17 @@ def logs(layout: Layout, component: str, follow: bool, tail: int | None) -> None
         with contextlib.suppress(KeyboardInterrupt):
             while follow:
                 _print(Deadline(math.inf).wait_for(reader.read, lambda: "lines", POLL_SECONDS))
+
+
+def _reader(layout: Layout, component: str) -> LogReader:
+    """Open the logs. A name that is no component's is most likely a pod's, as the error says."""
+    try:
+        return LogReader(layout, component)
+    except LauncherError as error:
+        if not component or component in selections(layout):
+            raise
+        advice = f"For the log of a pod, run: podling kubectl logs {shlex.quote(component)}"
+        raise LauncherError(f"{error}\n{advice}") from error
 
 
 def _print(lines: list[Line]) -> None:

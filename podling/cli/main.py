@@ -7,7 +7,7 @@ import click
 
 import podling
 from podling.aiokit import os_errors
-from podling.cli.commands import COMMANDS, INSTEAD, SECTIONS
+from podling.cli.commands import COMMANDS, INSTEAD, KIND_COMMANDS, SECTIONS
 from podling.cli.lazy_group import LazyGroup
 from podling.cli.value_types import UserPath
 from podling.cluster.errors import LauncherError
@@ -37,11 +37,16 @@ class MainGroup(LazyGroup):
         if command is not None:
             old_commands.restore(cmd_name, command)
         elif cmd_name in INSTEAD and not ctx.resilient_parsing:
-            ctx.fail(
-                f"No such command '{cmd_name}'. Did you mean: {INSTEAD[cmd_name]}\n"
-                'For kind\'s own commands, run: eval "$(podling kind)"'
-            )
+            message = f"No such command '{cmd_name}'. Did you mean: {INSTEAD[cmd_name]}"
+            if cmd_name in KIND_COMMANDS:
+                message += '\nFor kind\'s own commands, run: eval "$(podling kind)"'
+            ctx.fail(message)
         return command
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the commands before the options, so that the first screen has the common ones."""
+        self.format_commands(ctx, formatter)
+        click.Command.format_options(self, ctx, formatter)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         for section, names in SECTIONS.items():
@@ -93,10 +98,10 @@ def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> N
 )
 @click.pass_context
 def main(context: click.Context, directory: Path | None) -> None:
-    """Podling runs a real, highly available Kubernetes cluster as ordinary processes.
+    """Podling runs a highly available Kubernetes cluster as ordinary processes.
 
-    Begin with `podling up`, and then run your application with `podling deploy`. To find out
-    whether it survives rollouts, drains and lost nodes, run `podling chaos drill`.
+    Begin with `podling up`, and then run your application with `podling deploy`. To see whether it
+    survives failures, run `podling chaos drill`.
     """
     if context.invoked_subcommand in LINUX_ONLY:
         from podling.cluster import real_nodes

@@ -18,8 +18,8 @@ def snapshot() -> None:
     """Save the objects of a test cluster, and return to them.
 
     A snapshot has objects, but not the contents of volumes. It works in memory and on one machine,
-    and only in the cluster that saved it. To protect objects, use `podling backup`. That
-    lacks the data in volumes too, and names the directory to save.
+    and only in the cluster that saved it. To protect objects, use `podling backup`. Neither saves
+    the data in volumes, so copy that separately.
     """
 
 

@@ -89,7 +89,10 @@ class _Whole:
 @click.option("--all", "shows_all", is_flag=True, help="Show all findings about applications.")
 @click.pass_obj
 def status(layout: Layout, output: str, check: bool, shows_all: bool) -> None:
-    """Show the cluster's problems, and why applications do not work, each with its remedy."""
+    """Show what is wrong with the cluster or an application.
+
+    Each problem comes with its remedy.
+    """
     output = ALL_AS_TEXT if shows_all and output == "text" else output
     strays.check_none(layout)
     found = other_hosts.find(layout)

@@ -57,9 +57,10 @@ def ui(
     no_browser: bool,
     target: Path | None,
 ) -> None:
-    """Show a live picture of Raft, workloads, writes and traffic in the browser.
+    """Show the cluster live in the browser.
 
-    The link contains a token, and whoever has it can see what you can. Stop with Ctrl-C.
+    The page has the findings of `podling status`, Raft, workloads, writes and traffic. The link
+    contains a token, and whoever has it can see what you can. Stop with Ctrl-C.
     """
     if path is None and not layout.kubeconfig.exists():
         raise click.ClickException(f"no cluster in {layout.root}; make one with: podling up")

@@ -48,6 +48,40 @@ def test_the_top_help_leads_to_the_drills():
     assert "podling chaos drill" in " ".join(CliRunner().invoke(main, ["--help"]).output.split())
 
 
+def test_the_first_screen_has_the_everyday_commands_and_components_come_later():
+    lines = CliRunner().invoke(main, ["--help"], terminal_width=78).output.splitlines()
+    first, rest = ({line.split()[0] for line in part if line} for part in (lines[:24], lines[24:]))
+    assert {"up", "deploy", "kubectl", "status", "ui", "logs", "down", "image", "doctor"} <= first
+    assert {"server", "node", "store", "apiserver", "kubelet", "runtime", "--dir"} <= rest
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant", "is_kinds"),
+    [
+        ("apply", "podling kubectl apply", False),
+        ("ps", "podling kubectl get pods", False),
+        ("help", "podling --help", False),
+        ("version", "podling --version", False),
+        ("start", "podling up", False),
+        ("create", "podling up", True),
+    ],
+)
+def test_a_command_of_another_tool_leads_to_the_right_one(typed, meant, is_kinds):
+    result = CliRunner().invoke(main, [typed, "something"])
+    assert result.exit_code == 2
+    assert meant in result.output
+    assert ("podling kind" in result.output) == is_kinds
+
+
+def test_help_that_is_about_backups_says_that_they_lack_volumes():
+    helps = {path: " ".join(command.help.split()) for path, command in commands()}
+    assert "volume contents are not included" in helps["podling backup"]
+    assert "Neither saves the data in volumes" in helps["podling snapshot"]
+    assert [path for path, text in helps.items() if "podling backup" in text] == [
+        "podling snapshot"
+    ]
+
+
 def listed_options(*arguments):
     result = CliRunner().invoke(main, arguments)
     assert result.exit_code == 0

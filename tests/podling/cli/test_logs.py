@@ -54,6 +54,13 @@ def test_an_unknown_name_lists_the_known_ones(layout, tmp_path):
     assert "there are no logs" in logs(Layout(tmp_path / "none")).output
 
 
+def test_the_name_of_a_pod_leads_to_kubectl(layout, tmp_path):
+    result = logs(layout, "web-0")
+    assert result.exit_code == 1
+    assert result.output.endswith("For the log of a pod, run: podling kubectl logs web-0\n")
+    assert "kubectl" not in logs(Layout(tmp_path / "none"), "scheduler").output
+
+
 def test_what_a_client_sent_cannot_control_the_terminal(layout):
     layout.log("node-1").write_text(record(4, "node-1", "node.kubelet.server", "\x1b]0;title\x07"))
     assert logs(layout, "kubelet").output.endswith("\\x1b]0;title\\x07\n")
