@@ -9,7 +9,7 @@ import argparse
 import inspect
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import click
@@ -23,8 +23,9 @@ HEADER = """\
 
 <!-- Written by scripts/generate_cli_reference.py. Edit the help texts, then run it again. -->
 
-This page has the text of `podling COMMAND --help`, and of `podling up --help-all`. The option
-`--dir` is listed only once; commands that work on a cluster also accept it after their name.
+This page has the text of `podling COMMAND --help`, and of `podling up --help-all`. An option that
+several commands share is described once. Commands that work on a cluster accept `--dir` before or
+after their name.
 
 A file that a command reads whole may have 64 MiB. The exceptions are scenarios (1 MiB), kind's
 configuration (256 KiB), a drill's request body (16 KiB), manifests (128 MiB) and the report for
@@ -33,12 +34,26 @@ ESCAPED = {"*": r"\*", "\\": r"\\", "<": "&lt;"}
 """GitHub also accepts a backslash before `<`, but the site would show it."""
 
 
+UPSTREAM = {
+    "podling store": "etcd",
+    "podling apiserver": "kube-apiserver",
+    "podling kubelet": "the kubelet",
+}
+"""The commands that take the flags of another program, which the page only names."""
+RESTARTS = re.compile(r" A change restarts ([^.]+)\.")
+
+Row = tuple[str, str]
+"""An option as it is typed, and its description."""
+
+
 def render(command: click.Command, name: str) -> str:
     """Return the whole page, with a section for `command` and for each visible subcommand."""
-    return "\n\n".join([HEADER, *_blocks(click.Context(command, info_name=name))]) + "\n"
+    blocks = _blocks(click.Context(command, info_name=name), {})
+    return "\n\n".join([HEADER, *blocks]) + "\n"
 
 
-def _blocks(context: click.Context) -> Iterator[str]:
+def _blocks(context: click.Context, described: dict[Row, str]) -> Iterator[str]:
+    """Yield a command's blocks. `described` links each option so far to its first command."""
     command = context.command
     children = list(_children(context))
     yield f"{'##' if context.command_path.count(' ') < 2 else '###'} {context.command_path}"
@@ -47,16 +62,40 @@ def _blocks(context: click.Context) -> Iterator[str]:
     yield from _paragraphs(command.help)
     if children and context.parent is None:
         yield f"The commands are {', '.join(map(_link, children))}."
-    for section, rows in _options(context).items():
-        if section and not isinstance(command, SectionedCommand):
-            # Such a command has headings only on the settings that it shares with `up`.
-            flags = ", ".join(term for term, _ in rows)
-            yield f"**{section}**, as in [`up`](#podling-up): {flags}"
-        else:
-            yield f"**{section}**\n\n{_list(rows)}" if section else _list(rows)
+    if program := UPSTREAM.get(context.command_path):
+        flags = _flags(row for rows in _options(context).values() for row in rows)
+        yield f"Most flags are those of {program}, and `--help` describes each: {flags}."
+    else:
+        yield from _option_blocks(context, described)
     yield from _paragraphs(command.epilog)
     for child in children:
-        yield from _blocks(child)
+        yield from _blocks(child, described)
+
+
+def _option_blocks(context: click.Context, described: dict[Row, str]) -> Iterator[str]:
+    """Describe the new options, and then name the shared ones and those that restart processes."""
+    shared: dict[str, list[Row]] = {}
+    restarting: dict[str, list[Row]] = {}
+    for section, rows in _options(context).items():
+        lines = []
+        for row in rows:
+            if row in described:
+                shared.setdefault(described[row], []).append(row)
+            elif section and not isinstance(context.command, SectionedCommand):
+                # Such a command has headings only on the settings that it shares with `up`.
+                shared.setdefault("[`up`](#podling-up)", []).append(row)
+            else:
+                described[row] = _link(context)
+                if found := RESTARTS.search(row[1]):
+                    restarting.setdefault(found[1], []).append(row)
+                lines.append(f"* `{row[0]}`: {RESTARTS.sub('', row[1])}")
+        if lines:
+            yield "\n".join([f"**{section}**\n", *lines] if section else lines)
+    for processes, rows in restarting.items():
+        yield f"A change of {_flags(rows, 'or')} restarts {processes}."
+    if shared:
+        parts = (f"{_flags(rows)} as in {link}" for link, rows in shared.items())
+        yield f"It takes {', and '.join(parts)}."
 
 
 def _children(context: click.Context) -> Iterator[click.Context]:
@@ -67,18 +106,16 @@ def _children(context: click.Context) -> Iterator[click.Context]:
                 yield click.Context(command, parent=context, info_name=name)
 
 
-def _options(context: click.Context) -> dict[str, list[tuple[str, str]]]:
+def _options(context: click.Context) -> dict[str, list[Row]]:
     """Return the visible options by heading, in the order of `--help`."""
-    sections: dict[str, list[tuple[str, str]]] = {
-        section: [] for section in getattr(context.command, "sections", ())
-    }
+    sections: dict[str, list[Row]] = {each: [] for each in getattr(context.command, "sections", ())}
     default = "Other options" if sections else ""
     for parameter in context.command.params:
         is_repeated = parameter.opts == ["--dir"] and context.parent is not None
         is_option = isinstance(parameter, click.Option)
         if is_option and not is_repeated and (record := parameter.get_help_record(context)):
             rows = sections.setdefault(getattr(parameter, "section", default), [])
-            rows.append((f"`{record[0]}`", _prose(record[1])))
+            rows.append((record[0], _prose(record[1])))
     return {section: rows for section, rows in sections.items() if rows}
 
 
@@ -98,11 +135,13 @@ def _prose(text: str) -> str:
 
 
 def _link(context: click.Context) -> str:
-    return f"[`{context.info_name}`](#{context.command_path.replace(' ', '-')})"
+    name = context.command_path.partition(" ")[2]
+    return f"[`{name}`](#{context.command_path.replace(' ', '-')})"
 
 
-def _list(rows: list[tuple[str, str]]) -> str:
-    return "\n".join(f"* {term}: {description}" for term, description in rows)
+def _flags(rows: Iterable[Row], conjunction: str = "and") -> str:
+    *others, last = (f"`{flag}`" for term, _ in rows for flag in re.findall(r"--[\w-]+", term))
+    return f"{', '.join(others)} {conjunction} {last}" if others else last
 
 
 def main() -> None:
