@@ -34,12 +34,18 @@ ESCAPED = {"*": r"\*", "\\": r"\\", "<": "&lt;"}
 """GitHub also accepts a backslash before `<`, but the site would show it."""
 
 
-UPSTREAM = {
-    "podling store": "etcd",
-    "podling apiserver": "kube-apiserver",
-    "podling kubelet": "the kubelet",
-}
-"""The commands that take the flags of another program, which the page only names."""
+ONLY_NAMED = (
+    "podling store",
+    "podling store snapshot restore",
+    "podling store snapshot save",
+    "podling apiserver",
+    "podling kubelet",
+    "podling conformance",
+    "podling simulate cluster",
+    "podling simulate store",
+)
+"""The commands whose options the page only names: they follow etcd's or Kubernetes' own flags,
+or serve to test Podling itself."""
 RESTARTS = re.compile(r" A change restarts ([^.]+)\.")
 
 Row = tuple[str, str]
@@ -58,13 +64,14 @@ def _blocks(context: click.Context, described: dict[Row, str]) -> Iterator[str]:
     children = list(_children(context))
     yield f"{'##' if context.command_path.count(' ') < 2 else '###'} {context.command_path}"
     if any(isinstance(each, click.Argument) for each in command.params):
-        yield f"`{' '.join([context.command_path, *command.collect_usage_pieces(context)])}`"
+        pieces = [each for each in command.collect_usage_pieces(context) if each != "[OPTIONS]"]
+        yield f"Arguments: `{' '.join(pieces)}`"
     yield from _paragraphs(command.help)
     if children and context.parent is None:
         yield f"The commands are {', '.join(map(_link, children))}."
-    if program := UPSTREAM.get(context.command_path):
+    if context.command_path in ONLY_NAMED:
         flags = _flags(row for rows in _options(context).values() for row in rows)
-        yield f"Most flags are those of {program}, and `--help` describes each: {flags}."
+        yield f"Its `--help` describes the options {flags}."
     else:
         yield from _option_blocks(context, described)
     yield from _paragraphs(command.epilog)
