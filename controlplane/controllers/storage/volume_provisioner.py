@@ -3,6 +3,10 @@
 It works like the external provisioner of any CSI driver, using the same annotations, so another
 driver with its own provisioner can run beside it. Deletion takes steps that survive a crash: the
 PersistentVolume is marked for deletion, its directory is removed, and then its finalizer.
+
+These drivers are no CSI programs, so they need no root and no pod. Their volumes name a driver and
+a handle, and not a `hostPath`: a PersistentVolume's source is immutable, so a cluster whose
+directory is moved would lose its volumes.
 """
 
 from typing import Final

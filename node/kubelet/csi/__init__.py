@@ -9,4 +9,10 @@
 
 `specs`, `requests`, `driver_info`, `expansion` and `node_fields` make the decisions, and are pure.
 Source: the CSI specification, version 1, and the Kubernetes CSI developer documentation.
+
+A call to a driver can time out, fail halfway or outlive the kubelet, so a recorded path is
+forgotten only after `rmdir` has removed it, which can never delete data. Each volume and each pod
+has its own task, so a driver that hangs holds nothing that another pod needs. Paths are translated
+because a mount namespace for each node would hide the mounts from `podling down`. A node may not
+watch its claims, so it polls those whose driver can expand volumes.
 """

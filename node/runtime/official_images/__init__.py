@@ -9,4 +9,10 @@
     files/NAME/      those files, at their paths in the image; `@PROGRAM@` is the program found
 
 What an image does is taken from its page on Docker Hub.
+
+A stand-in is a tree of files, because a table of flags stops working as soon as a manifest mounts a
+configuration file or sets `command`. Translating paths with ptrace is not dependable, and
+`LD_PRELOAD` misses static programs. The scripts are in shell, because the container's user may be
+unable to read Podling's Python. CRI's pull request names no volumes, so the kubelet lists them in
+an annotation.
 """

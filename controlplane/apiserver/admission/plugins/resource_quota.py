@@ -3,6 +3,10 @@
 An object and its addition to `status.used` are written in one transaction. The usage is therefore
 correct at every revision, even when servers write concurrently or are killed. (Upstream writes the
 usage first, and its controller corrects it if the object was never stored.)
+
+That controller can release the reservation of an object that is still being created, which lets one
+object too many in. The price of the transaction is that each API server sends a namespace's new
+objects to the store one at a time, and that those of different servers can conflict.
 """
 
 import asyncio
