@@ -23,7 +23,7 @@ HEADER = """\
 
 <!-- Written by scripts/generate_cli_reference.py. Edit the help texts, then run it again. -->
 
-This page has the text of `podling COMMAND --help`, and of `podling up --help-all`. An option that
+This page is made from `podling COMMAND --help` and `podling up --help-all`. An option that
 several commands share is described once. Commands that work on a cluster accept `--dir` before or
 after their name.
 
@@ -40,12 +40,14 @@ ONLY_NAMED = (
     "podling store snapshot save",
     "podling apiserver",
     "podling kubelet",
+    "podling runtime",
+    "podling chaos api add",
     "podling conformance",
     "podling simulate cluster",
     "podling simulate store",
 )
-"""The commands whose options the page only names: they follow etcd's or Kubernetes' own flags,
-or serve to test Podling itself."""
+"""The commands whose options the page only names: they run single components, serve to test
+Podling itself, or are described on another page."""
 RESTARTS = re.compile(r" A change restarts ([^.]+)\.")
 
 Row = tuple[str, str]
@@ -61,21 +63,18 @@ def render(command: click.Command, name: str) -> str:
 def _blocks(context: click.Context, described: dict[Row, str]) -> Iterator[str]:
     """Yield a command's blocks. `described` links each option so far to its first command."""
     command = context.command
-    children = list(_children(context))
     yield f"{'##' if context.command_path.count(' ') < 2 else '###'} {context.command_path}"
     if any(isinstance(each, click.Argument) for each in command.params):
         pieces = [each for each in command.collect_usage_pieces(context) if each != "[OPTIONS]"]
         yield f"Arguments: `{' '.join(pieces)}`"
     yield from _paragraphs(command.help)
-    if children and context.parent is None:
-        yield f"The commands are {', '.join(map(_link, children))}."
     if context.command_path in ONLY_NAMED:
         flags = _flags(row for rows in _options(context).values() for row in rows)
         yield f"Its `--help` describes the options {flags}."
     else:
         yield from _option_blocks(context, described)
     yield from _paragraphs(command.epilog)
-    for child in children:
+    for child in _children(context):
         yield from _blocks(child, described)
 
 
