@@ -1,6 +1,7 @@
 """Pulls from registries that meter, redirect, throttle and break off, as real ones do."""
 
 import asyncio
+import itertools
 import json
 import random
 import ssl
@@ -144,6 +145,38 @@ async def test_a_token_covers_the_repository_and_every_scope_of_the_challenge(
 
     registry.intercept = challenge
     assert (await puller.pull(push(registry))).manifest.digest == SHOP.digest
+
+
+async def test_a_token_that_expires_during_a_pull_is_renewed(registry, puller) -> None:
+    issued, valid = itertools.count(), set()
+
+    async def expiring(request):
+        if request.path == "/token":
+            token = f"number-{next(issued)}"
+            valid.add(f"Bearer {token}")
+            return web.json_response({"token": token})
+        if "/blobs/" in request.path:
+            valid.discard("Bearer number-0")
+        if request.headers.get("Authorization") in valid:
+            return None
+        realm = f'Bearer realm="http://{registry.address}/token"'
+        return web.Response(status=401, headers={"WWW-Authenticate": realm})
+
+    registry.intercept = expiring
+    assert (await puller.pull(push(registry))).manifest.digest == SHOP.digest
+    assert next(issued) > 1
+
+
+async def test_a_registry_that_asks_for_a_password_gets_it(registry, puller) -> None:
+    async def basic(request):
+        if request.headers.get("Authorization") == "Basic YW5uOnNlY3JldA==":
+            return None
+        return web.Response(status=401, headers={"WWW-Authenticate": 'Basic realm="shop"'})
+
+    registry.intercept, name = basic, push(registry)
+    with pytest.raises(RegistryError):
+        await puller.pull(name)
+    assert (await puller.pull(name, Credentials("ann", "secret"))).manifest.digest == SHOP.digest
 
 
 @pytest.mark.parametrize("refusal", [404, 405])
