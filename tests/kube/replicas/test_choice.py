@@ -1,8 +1,10 @@
 """Single decisions about replicas. `test_finder.py` plays whole faults."""
 
+from random import Random
+
 import pytest
 
-from podling.kube.replicas.choice import Pace, ReplicaChoice
+from podling.kube.replicas.choice import Pace, ReplicaChoice, Standing
 
 A, B, C = ((name, 6443) for name in "abc")
 
@@ -85,3 +87,46 @@ def test_news_of_a_removed_replica_changes_nothing(choice):
     choice.set_replicas([B, A])
     choice.answered(A, True, 0)
     assert choice.ranked() == [B, A]
+
+
+def test_a_silent_server_passes_through_every_standing(choice):
+    standings = [choice.standing(B), choice.standing(A)]
+    for time in (1, 2, 4):
+        answer(choice, B, time)
+        standings.append(choice.standing(A))
+    assert standings == list(Standing)
+
+
+def random_events(rng, steps):
+    """Yield a method's name and arguments. Answers may be unasked for, and timers early."""
+    now, health = 0.0, {}
+    for _ in range(steps):
+        now += rng.choice([0, 0, 0.25, 0.5, rng.random()])
+        server = rng.choice([A, B, C])
+        if server not in health or rng.random() < 0.03:
+            health[server] = rng.choice([0, 0.5, 1])
+        works = rng.random() < health[server]
+        events = {
+            ("take_probes", now + rng.choice([0, 0.001])): 30,
+            ("answered", server, works, now): 40 if works else 5,
+            ("check", server, now): 10,
+            ("worked", server, now - 3 * rng.random(), now): 5 * works,
+            ("refused", server, now): 2,
+            ("set_replicas", tuple(rng.sample([A, B, C], rng.randrange(4)))): 1,
+        }
+        yield rng.choices(list(events), list(events.values()))[0]
+
+
+@pytest.mark.parametrize(
+    "pace", [Pace(2, 1, 3), Pace(2, 5), Pace(1, 0.5, 0.5, 0.25), Pace(1, 0.25, 0)], ids=str
+)
+def test_no_sequence_of_events_breaks_an_invariant(pace):
+    seen = set()
+    for seed in range(40):
+        choice = ReplicaChoice([A, B, C], pace)
+        for method, *arguments in random_events(Random(seed), 300):
+            getattr(choice, method)(*arguments)
+            assert choice.current in choice.replicas, seed
+            assert choice.abandoned() <= choice.avoided(), seed
+            seen.update(map(choice.standing, choice.replicas))
+    assert seen >= set(Standing) - (set() if pace.tolerance else {Standing.AVOIDED})
