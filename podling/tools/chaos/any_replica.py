@@ -2,12 +2,15 @@
 
 import contextlib
 import ssl
+import threading
 from collections.abc import Collection, Sequence
 from typing import Any
 
+from podling.aiokit.clock import system_stopwatch
 from podling.cluster.clients.admin_client import JSON, AdminClient, Unreachable
 from podling.cluster.state.cluster_file import ReplicaEntry
 from podling.kube.objects import errors
+from podling.kube.replicas.choice import Pace, ReplicaChoice, Server
 from podling.tools.chaos.refusals import is_refusal
 
 REQUEST_SECONDS = 3.0
@@ -16,18 +19,25 @@ FAILURES = (errors.ApiError, Unreachable)
 
 
 class AnyReplica:
-    """A request that fails raises one of `FAILURES`, and the next goes to another replica."""
+    """A request that fails raises one of `FAILURES`, and the next goes to another replica.
+
+    It has no watch that a move would end. So it needs no probes, and takes any failure as a refusal
+    of the connection, after which the choice leaves a replica at once.
+    """
 
     def __init__(self, replicas: Sequence[ReplicaEntry], tls: ssl.SSLContext) -> None:
-        self._names = [each.name for each in replicas]
-        self._clients = [AdminClient(each.api_url, tls, one_server=True) for each in replicas]
-        self._current = 0
+        self._servers = {each.name: (each.address, each.api_port) for each in replicas}
+        self._clients = {
+            self._servers[each.name]: AdminClient(each.api_url, tls, one_server=True)
+            for each in replicas
+        }
+        self._choice = ReplicaChoice(list(self._clients), Pace(REQUEST_SECONDS, REQUEST_SECONDS))
+        self._choosing = threading.Lock()
 
     def avoid(self, names: Collection[str]) -> None:
         """Move away from these replicas now, instead of after a timeout."""
-        others = [at for at, name in enumerate(self._names) if name not in names]
-        if others and self._current not in others:
-            self._current = others[0]
+        if self._servers.keys() - names:
+            self._leave(*(server for name, server in self._servers.items() if name in names))
 
     def get(self, path: str) -> Any:
         return self._request("GET", path)
@@ -46,7 +56,7 @@ class AnyReplica:
             self._request("DELETE", path)
 
     def _request(self, method: str, path: str, body: object = None, media: str = JSON) -> Any:
-        used = self._current
+        used = self._choice.current
         try:
             return self._clients[used].request(
                 method, path, body, content_type=media, timeout=REQUEST_SECONDS
@@ -54,6 +64,11 @@ class AnyReplica:
         except (errors.AlreadyExists, errors.NotFound):
             raise
         except FAILURES as error:
-            if self._current == used and not is_refusal(str(error)):
-                self._current = (used + 1) % len(self._clients)
+            if not is_refusal(str(error)):
+                self._leave(used)
             raise
+
+    def _leave(self, *servers: Server) -> None:
+        with self._choosing:
+            for server in servers:
+                self._choice.refused(server, system_stopwatch())
