@@ -121,14 +121,20 @@ def transport(
     """Create the transport for `config`. `endpoints` are equivalent servers to use instead of its
     own.
     """
-    settings = settings or HttpTransportConfig()
+    settings = settings_of(config, settings)
+    return HttpTransport(endpoints or (config.server,), config.ssl_context(), settings)
+
+
+def settings_of(config: Kubeconfig, own: HttpTransportConfig | None = None) -> HttpTransportConfig:
+    """Return a transport's settings. `config` supplies what its `own` leave empty."""
+    settings = own or HttpTransportConfig()
     if config.server_name and not settings.server_name:
         settings = replace(settings, server_name=config.server_name)
     if config.token and not settings.token:
         settings = replace(settings, token=config.token)
     if config.proxy and not settings.proxy:
         settings = replace(settings, proxy=config.proxy)
-    return HttpTransport(endpoints or (config.server,), config.ssl_context(), settings)
+    return settings
 
 
 class _Context(Struct):

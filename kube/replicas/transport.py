@@ -62,8 +62,15 @@ class ReplicaTransport:
         tls: ssl.SSLContext | None,
         config: HttpTransportConfig,
         observe: Observer = lambda *_: None,
+        *,
+        expects_503: bool = False,
     ) -> None:
-        """`pace` takes the place of the timeouts in `config`."""
+        """`pace` takes the place of the timeouts in `config`.
+
+        `expects_503` is for a client that reads through the replicas from nodes or pods, which may
+        be down. It gets that status without delay from a replica that is ready.
+        """
+        self._expects_503 = expects_503
         self._tls = tls
         self._observe = observe
         self._config = config
@@ -128,17 +135,20 @@ class ReplicaTransport:
             if response.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
                 self.finder.check(server)
             if response.status == HTTPStatus.SERVICE_UNAVAILABLE and request.method == "GET":
-                await self._wait_for_move(response)
+                await self._wait_for_move(server, response)
             answer = await finish(pool, response)
         if answer.status == HTTPStatus.OK and request.method in STORED:
             self.finder.worked(server, sent_at)
         return answer
 
-    async def _wait_for_move(self, response: aiohttp.ClientResponse) -> None:
+    async def _wait_for_move(self, server: Server, response: aiohttp.ClientResponse) -> None:
         """Hold an error back for as long as it takes to leave a server that is stopping."""
         if len(self.finder.choice.replicas) > 1:
             try:
-                await asyncio.sleep(3 * self.finder.pace.patience)
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(3 * self.finder.pace.patience):
+                        if not (self._expects_503 and await self.is_ready(server)):
+                            await asyncio.Future()
             except asyncio.CancelledError:
                 response.close()
                 raise

@@ -56,6 +56,7 @@ NAMES: Mapping[str, Mapping[str, str]] = {
     "podling.programs.replica": {"run": "podling.programs.replica.process:run"},
     "podling.programs.store": {"run": "podling.programs.store.process:run"},
     "podling.proxy.http_core.tcp": {"half_close": f"{_TRANSPORTS}:half_close"},
+    "podling.tools.ui.failover": {"stay_with_majority": f"{_REMOVED}:stay_with_majority"},
 }
 """Module -> old name -> current `module:name`, which is imported on first use."""
 

@@ -1,5 +1,7 @@
 """Functions that have left modules which still exist. Each imports only what it needs itself."""
 
+import contextlib
+from collections.abc import Collection
 from typing import Any
 
 from podling.cluster.layout import Layout
@@ -57,3 +59,20 @@ def replicas_channel(layout: Layout, cluster: Cluster, identity: str, first: int
     files = layout.certificate("ca"), layout.key(identity), layout.certificate(identity)
     tls = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))
     return grpc.aio.secure_channel(target, tls, CHANNEL_OPTIONS)
+
+
+async def stay_with_majority(client: Any, replicas: Collection[Any]) -> None:
+    """Keep a client with an `HttpTransport` on a replica that has a quorum, if there is one."""
+    import asyncio
+
+    from podling.kube.client.transport import TransportError
+    from podling.kube.kinds import NAMESPACE
+    from podling.kube.objects.errors import ApiError
+    from podling.tools.ui.failover import INTERVAL, is_ready
+
+    while len(replicas) > 1:
+        await asyncio.sleep(INTERVAL)
+        if not await is_ready(client) and any(await asyncio.gather(*map(is_ready, replicas))):
+            # This read needs a quorum, and the transport fails over when it gets no answer.
+            with contextlib.suppress(ApiError, TransportError):
+                await client.get(NAMESPACE, "default")

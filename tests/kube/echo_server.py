@@ -15,6 +15,7 @@ from podling.kube.client.transport import HttpRequest
 GET = HttpRequest("GET", "/echo")
 POST = HttpRequest("POST", "/echo", body=b"{}")
 WATCH = HttpRequest("GET", "/watch")
+DOWN = HttpRequest("GET", "/down")
 RENEWAL = HttpRequest("PUT", "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/n")
 GONE = "http://127.0.0.1:1"
 """Where nobody listens, ever: no port 1 is given to who asks for any."""
@@ -41,6 +42,7 @@ class Server:
         application.router.add_get("/watch", self._watch)
         application.router.add_get("/livez", self._echo)
         application.router.add_get("/readyz", self._echo)
+        application.router.add_get(DOWN.path, self._down)
         return application
 
     def tell(self, piece: bytes) -> None:
@@ -61,6 +63,9 @@ class Server:
         return web.json_response(
             {"server": self.name, "peer": str(peer.get("subject", "")), "q": dict(request.query)}
         )
+
+    async def _down(self, request: web.Request) -> web.Response:
+        return web.Response(status=503, text="the node is down")
 
     async def _watch(self, request: web.Request) -> web.StreamResponse:
         response = web.StreamResponse()

@@ -1,26 +1,31 @@
-"""Moves a client off a partitioned replica, whose watches stay open but deliver no events."""
+"""Keeps the page on a replica that has a quorum. Without one, its watches would fall silent."""
 
 import asyncio
-import contextlib
 from collections.abc import Collection
 
-from podling.kube.client.client import Client
-from podling.kube.client.transport import TransportError
-from podling.kube.kinds import NAMESPACE
-from podling.kube.objects.errors import ApiError
+from yarl import URL
 
+from podling.compat import old_names
+from podling.kube.client import kubeconfig
+from podling.kube.client.client import Client
+from podling.kube.client.kubeconfig import Kubeconfig
+from podling.kube.client.transport import Transport, TransportError
+from podling.kube.objects.errors import ApiError
+from podling.kube.replicas.choice import Pace
+from podling.kube.replicas.transport import ReplicaTransport
+
+PACE = Pace(quiet=1.0, patience=0.75)
 INTERVAL = 2.0
 MOVE_TRIES = 5
 
 
-async def stay_with_majority(client: Client, replicas: Collection[Client]) -> None:
-    """Keep the client on a replica that has a quorum, if there is one."""
-    while len(replicas) > 1:
-        await asyncio.sleep(INTERVAL)
-        if not await is_ready(client) and any(await asyncio.gather(*map(is_ready, replicas))):
-            # This read needs a quorum, and the transport fails over when it gets no answer.
-            with contextlib.suppress(ApiError, TransportError):
-                await client.get(NAMESPACE, "default")
+def transport(config: Kubeconfig, urls: Collection[str]) -> Transport:
+    """Return a transport to one server of any sort, or to the best of several replicas."""
+    if len(urls) <= 1:
+        return kubeconfig.transport(config, tuple(urls))
+    replicas = [(str(each.host), each.port or 0) for each in map(URL, urls)]
+    settings = kubeconfig.settings_of(config)
+    return ReplicaTransport(replicas, PACE, config.ssl_context(), settings, expects_503=True)
 
 
 async def reaches_quorum(client: Client, replicas: Collection[Client]) -> bool:
@@ -40,3 +45,6 @@ async def is_ready(client: Client) -> bool:
     except (ApiError, TransportError):
         return False
     return True
+
+
+old_names.restore(__name__)

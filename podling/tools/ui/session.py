@@ -11,7 +11,6 @@ from podling.aiokit.tasks import TaskSet
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.state import cluster_file
-from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
 from podling.kube.client.kubeconfig import Kubeconfig
 from podling.kube.client.transport import Transport
@@ -69,7 +68,7 @@ async def opened(config: Kubeconfig, layout: Layout | None) -> AsyncIterator[Ses
     async with contextlib.AsyncExitStack() as stack:
 
         def connect(*endpoints: str) -> Transport:
-            transport = kubeconfig.transport(config, endpoints)
+            transport = failover.transport(config, endpoints)
             stack.push_async_callback(transport.close)
             return transport
 
@@ -82,7 +81,4 @@ async def opened(config: Kubeconfig, layout: Layout | None) -> AsyncIterator[Ses
         await informers.start()
         stack.push_async_callback(informers.stop)
         tasks = await stack.enter_async_context(TaskSet("ui"))
-        tasks.keep(
-            partial(failover.stay_with_majority, any_one, each_alone.values()), name="failover"
-        )
         yield Session(config, any_one, each_alone, informers, tasks, rng, layout)

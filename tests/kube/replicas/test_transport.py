@@ -14,7 +14,7 @@ from podling.kube.client.transport import HttpRequest, TransportError
 from podling.kube.replicas.choice import Pace
 from podling.kube.replicas.transport import ReplicaTransport
 from tests.kube.authority import Authority
-from tests.kube.echo_server import GET, GONE, POST, RENEWAL, WATCH, ask, behind_door, serving
+from tests.kube.echo_server import DOWN, GET, GONE, POST, RENEWAL, WATCH, ask, behind_door, serving
 from tests.waiting import until
 
 PACE = Pace(quiet=0.1, patience=0.1)
@@ -22,9 +22,9 @@ PATIENT = Pace(quiet=60, patience=60)
 
 
 @asynccontextmanager
-async def talking(*urls, pace=PACE, tls=None):
+async def talking(*urls, pace=PACE, tls=None, **options):
     replicas = [(URL(each).host, URL(each).port) for each in urls]
-    transport = ReplicaTransport(replicas, pace, tls, HttpTransportConfig())
+    transport = ReplicaTransport(replicas, pace, tls, HttpTransportConfig(), **options)
     try:
         async with asyncio.timeout(30):
             yield transport
@@ -91,6 +91,18 @@ async def test_neither_a_slow_request_nor_a_lost_quorum_ends_a_stream():
             await transport.request(POST, timeout=0.01)
         a.tell(b"still here")
         assert await anext(stream) == b"still here"
+
+
+async def test_an_expected_503_is_held_back_only_if_the_replica_is_not_ready():
+    async with (
+        serving("a") as a,
+        serving("b") as b,
+        talking(a.url, b.url, pace=PATIENT, expects_503=True) as transport,
+    ):
+        assert (await transport.request(DOWN, timeout=60)).status == 503
+        a.ready = False
+        with pytest.raises(TransportError, match="no answer within"):
+            await transport.request(DOWN, timeout=0.2)
 
 
 async def test_probes_and_lease_renewals_do_not_wait_while_watches_connect(tmp_path):
