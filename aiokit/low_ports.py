@@ -7,16 +7,30 @@ translates, so manifests and programs still say 80.
 
 import functools
 import socket
-from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
+from collections.abc import Collection, Iterable, Iterator
+from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from podling.aiokit.moved_ports import MovedPorts
+    from podling.aiokit.address_ports import AddressPorts
 
 PRIVILEGED_BELOW = 1024
 HIGH_PORT_OFFSET = 10_000
 
-moved: "MovedPorts | None" = None
+
+class Moves(Protocol):
+    """What translating needs of `moved_ports.MovedPorts`, which builds on this module."""
+
+    addresses: "AddressPorts"
+
+    def has_address(self, address: str) -> bool: ...
+    def actual(self, address: str, port: int, protocol: str) -> int: ...
+    def originals(self, address: str, port: int, protocol: str) -> list[int]: ...
+    def separate(self, address: str, port: int, protocol: str, others: Collection[int]) -> None: ...
+    def make_room(self, address: str, port: int, protocol: str) -> None: ...
+    def hold(self, address: str, real: int, protocol: str, port: int) -> None: ...
+
+
+moved: Moves | None = None
 """The moved ports of the loopback cluster to which this process belongs. It is set at the start."""
 
 
