@@ -4,6 +4,5 @@ They cover tasks and the lifecycle of a process, clocks and timers, logging, fil
 relays, HTTP, and TLS with its certificates. `activity`, `cluster_clock` and `links` let tests wait
 for a process, move its time and disturb its connections.
 
-Nothing here knows a Kubernetes object, Raft or etcd. This package imports no other Podling package,
-except `podling.compat` for names that earlier releases had.
+Nothing here knows a Kubernetes object, Raft or etcd. This package imports no other Podling package.
 """

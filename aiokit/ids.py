@@ -10,8 +10,6 @@ import secrets
 import string
 from collections.abc import Callable
 
-from podling.compat import old_names
-
 #: Returns a new unique identifier, for example an RFC 9562 UUID.
 IdSource = Callable[[], str]
 
@@ -42,6 +40,3 @@ def system_rng() -> random.Random:
     simulations.
     """
     return random.Random(secrets.randbits(64))
-
-
-old_names.restore(__name__)

@@ -13,8 +13,6 @@ from urllib.parse import quote
 import orjson
 from msgspec import Struct, StructMeta
 
-from podling.compat import old_names
-
 _PATH_SAFE = ":@!$&'()*+,;=~"
 """Characters that RFC 3986 allows in a path segment. RBAC names such as `system:node` need the
 colon.
@@ -185,5 +183,3 @@ VALIDATING_WEBHOOK_CONFIGURATION = _BUILT_IN[
 ]
 VOLUME_ATTACHMENT = _BUILT_IN["storage.k8s.io/v1 VolumeAttachment"]
 VOLUME_ATTRIBUTES_CLASS = _BUILT_IN["storage.k8s.io/v1 VolumeAttributesClass"]
-
-old_names.restore(__name__)

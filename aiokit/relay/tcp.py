@@ -11,7 +11,6 @@ import socket
 import struct
 
 from podling.aiokit.relay.destinations import Address
-from podling.compat import old_names
 
 DIAL_SECONDS = 2.0
 """Seconds that an endpoint may take to accept before the next one is tried."""
@@ -99,6 +98,3 @@ async def connected(
             await asyncio.get_running_loop().sock_connect(opened, address)
         undo.pop_all()
     return opened
-
-
-old_names.restore(__name__)

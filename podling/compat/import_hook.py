@@ -1,4 +1,7 @@
-"""Makes the modules that have moved importable by their old paths."""
+"""Makes the modules that have moved importable by their old paths.
+
+It also adds the old names to the modules of the lowest layers, which may not import this package.
+"""
 
 import importlib
 import sys
@@ -16,6 +19,14 @@ CHANGED = frozenset(
     )
 )  # fmt: skip
 """Old module paths at which `podling.compat.flat_kube` overrides some of the current names."""
+RESTORED = frozenset(
+    f"podling.{module}"
+    for module in (
+        "aiokit.ids", "aiokit.relay.tcp", "kube", "kube.client", "kube.kinds",
+        "proxy.http_core.tcp",
+    )
+)  # fmt: skip
+"""The modules for which the hook calls `old_names.restore`. The others do that themselves."""
 
 
 class MovedModules:
@@ -45,9 +56,46 @@ class MovedModules:
         vars(module).update(names, **overrides[module.__name__])
 
 
-def install() -> None:
-    """Install the import hook ahead of Python's own finders.
+class OldNames:
+    """An import finder for the modules in `RESTORED`. It leaves the search to those after it."""
 
-    Those would load a second copy of a module whose package has moved along with it.
+    def find_spec(
+        self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        if name not in RESTORED:
+            return None
+        for finder in sys.meta_path[sys.meta_path.index(self) + 1 :]:
+            if hasattr(finder, "find_spec") and (spec := finder.find_spec(name, path, target)):
+                spec.loader = _Restoring(spec, spec.loader)  # type: ignore[assignment]
+                return spec
+        return None
+
+
+class _Restoring:
+    """Stands in for the loader of a module until that is run, and then adds the old names."""
+
+    def __init__(self, spec: ModuleSpec, loader: object) -> None:
+        self._spec = spec
+        self._loader = loader
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(self._loader, name)
+
+    def exec_module(self, module: ModuleType) -> None:
+        from podling.compat import old_names  # Many commands need none of these modules.
+
+        module.__loader__ = self._spec.loader = self._loader  # type: ignore[assignment]
+        self._loader.exec_module(module)  # type: ignore[attr-defined]
+        old_names.restore(module.__name__)
+
+
+_FINDERS = MovedModules(), OldNames()
+
+
+def install() -> None:
+    """Install the import hook ahead of all other finders, or move it there again.
+
+    Those would load a second copy of a module whose package has moved along with it, and a module
+    in `RESTORED` without its old names.
     """
-    sys.meta_path.insert(0, MovedModules())
+    sys.meta_path[:] = [*_FINDERS, *(each for each in sys.meta_path if each not in _FINDERS)]

@@ -1,6 +1,7 @@
 """Old names and arguments that were renamed within modules that kept their path.
 
 Such a module ends with `old_names.restore(__name__)`, which adds what the tables here list for it.
+The import hook makes that call for the modules in its `RESTORED`.
 """
 
 import functools
@@ -110,7 +111,9 @@ def restore(module_name: str) -> None:
         setattr(owner, name, accepting(getattr(owner, name), renamed))
     for path, current in ATTRIBUTES.get(module_name, {}).items():
         setattr(*_member(module, path), property(operator.attrgetter(current)))
-    if module_name == "podling.kube.kinds":
+    if module_name == "podling.kube":
+        offer_moved_modules(module_name)
+    elif module_name == "podling.kube.kinds":
         _restore_kind(module.Kind)
     elif module_name == "podling.launcher.local_cluster":
         module.LocalCluster.__init__ = _ignoring_clock(module.LocalCluster.__init__)

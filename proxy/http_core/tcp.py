@@ -4,8 +4,6 @@ import math
 import socket
 import struct
 
-from podling.compat import old_names
-
 _TIMES = struct.Struct("44xI8xI")
 """The milliseconds since data was last sent and since the last ACK, in Linux's `tcp_info`."""
 
@@ -23,6 +21,3 @@ def stalled_seconds(connection: socket.socket | None) -> float:
         return float(max(_TIMES.unpack(info))) / 1000
     except (OSError, struct.error):
         return math.inf
-
-
-old_names.restore(__name__)

@@ -1,10 +1,13 @@
 """Every module of each release can still be imported by its old path, also an internal one."""
 
 import importlib
+import subprocess
+import sys
 from types import SimpleNamespace
 
 import pytest
 
+from podling.compat.import_hook import RESTORED
 from podling.compat.moved_modules import current_path
 from tests.releases import RELEASES, modules
 
@@ -37,3 +40,39 @@ def test_the_grpc_frontend_keeps_the_names_of_its_reports_and_peers():
     assert user_of_peer(context).name == "system:anonymous"
     assert address_of_peer(context) == "10.0.0.1"
     assert ClusterReport("a", "b", ()).leader == "b"
+
+
+ASKING_FOR_OLD_NAMES = """
+import podling.aiokit.ids, podling.aiokit.relay.tcp, podling.kube.client, podling.kube.kinds
+import podling.proxy.http_core.tcp
+podling.aiokit.ids.system_dice, podling.aiokit.relay.tcp.dial, podling.kube.errors.NotFound
+podling.kube.client.Client, podling.kube.kinds.ALL_VERBS, podling.kube.kinds.POD.short_names
+podling.proxy.http_core.tcp.half_close
+"""
+
+
+def run_python(source):
+    done = subprocess.run([sys.executable, "-c", source], capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("first", [*sorted(RESTORED), "podling.compat.old_names"])
+def test_old_names_resolve_whichever_module_is_imported_first(first):
+    run_python(f"import {first}{ASKING_FOR_OLD_NAMES}")
+
+
+@pytest.mark.ci
+def test_old_names_resolve_if_pytest_puts_its_import_hook_first():
+    run_python(
+        "import importlib.machinery, sys, podling\n"
+        "sys.meta_path.insert(0, importlib.machinery.PathFinder)\n"
+        f"import podling.pytest_plugin{ASKING_FOR_OLD_NAMES}"
+    )
+
+
+@pytest.mark.parametrize("name", sorted(RESTORED))
+def test_a_module_with_old_names_keeps_its_own_loader(name):
+    module = importlib.import_module(name)
+    assert module.__loader__ is module.__spec__.loader
+    assert not type(module.__loader__).__module__.startswith("podling.")
