@@ -64,7 +64,9 @@ def main() -> None:
         podling = [Path(sys.executable).with_name("podling"), "--dir", layout.root]
         ready = ["kubectl", "wait", "--for=condition=Available", "deployments", "--all"]
         subprocess.check_output([*podling, *ready, f"--timeout={SECONDS_MAX}s"])
-        Deadline(SECONDS_MAX).wait_for(lambda: findings() == math.ceil(count / 5), str, 1.0)
+        Deadline(SECONDS_MAX).wait_for(
+            lambda: findings() == math.ceil(count / 5), lambda: "the findings", 1.0
+        )
         works: dict[str, Callable[[], object]] = {
             "the diagnosis": findings,
             "podling status": partial(subprocess.check_output, [*podling, "status"]),

@@ -13,7 +13,7 @@ from podling.cli.options import directory, output_format
 from podling.cli.value_types import Timeout, UserPath
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
-from podling.cluster.waiting import WaitTimeout, wait_for
+from podling.cluster.waiting import WaitTimeout, no_message, wait_for
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
 from podling.tools.harness import clock, copies, previews
@@ -125,7 +125,7 @@ def _wait(running: commands.Command, timeout: float) -> str:
         return running.status is not None or running.log.stat().st_size > OUTPUT_MAX
 
     try:
-        wait_for(is_over, timeout, str)
+        wait_for(is_over, timeout, no_message)
     except WaitTimeout:
         return f"was killed after {timeout:g} s (--timeout)"
     if running.status is None:

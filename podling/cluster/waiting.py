@@ -41,6 +41,11 @@ def reported(what: Callable[[], str], say: Callable[[str], None]) -> Iterator[No
         thread.join()
 
 
+def no_message() -> str:
+    """The `what` of a wait whose WaitTimeout is never shown to anybody."""
+    return ""
+
+
 def _now() -> float:
     """A test may have stopped `time.monotonic` with freezegun, which leaves this clock alone."""
     return time.clock_gettime(time.CLOCK_MONOTONIC)

@@ -20,7 +20,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.private_files import try_lock
 from podling.cluster.state import faults
 from podling.cluster.state.faults import ChaosError, Fault
-from podling.cluster.waiting import Deadline, WaitTimeout, wait_for
+from podling.cluster.waiting import Deadline, WaitTimeout, no_message, wait_for
 from podling.kube.kinds import NODE, POD
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
@@ -51,7 +51,7 @@ class DrillTraces:
     def lock(self) -> BinaryIO | None:
         """Take the lock until the result is closed, or return None if somebody else has it."""
         try:
-            file = wait_for(lambda: try_lock(self._layout.drill_lock), LOCK_SECONDS, str)
+            file = wait_for(lambda: try_lock(self._layout.drill_lock), LOCK_SECONDS, no_message)
         except WaitTimeout:
             return None
         file.truncate()
@@ -114,7 +114,7 @@ class DrillTraces:
                 raise
             return True
 
-        Deadline(math.inf).wait_for(is_swept, str, interval=0.2)
+        Deadline(math.inf).wait_for(is_swept, no_message, interval=0.2)
         self._layout.drill_lock.unlink(missing_ok=True)
         return swept
 

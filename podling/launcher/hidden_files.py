@@ -8,7 +8,7 @@ import os
 from pathlib import Path
 
 from podling.aiokit.file_trees import walk
-from podling.cluster.waiting import WaitTimeout, wait_for
+from podling.cluster.waiting import WaitTimeout, no_message, wait_for
 
 PREFIXES = (".nfs", ".fuse_hidden", ".smb", ".__smb", ".__afs")
 CLOSING_SECONDS = 3.0
@@ -17,7 +17,7 @@ CLOSING_SECONDS = 3.0
 def remaining(folder: Path) -> str:
     """Wait a moment for the hidden files below a directory to go, and name one that stays."""
     with contextlib.suppress(WaitTimeout):
-        wait_for(lambda: not _first(folder), CLOSING_SECONDS, str)
+        wait_for(lambda: not _first(folder), CLOSING_SECONDS, no_message)
     return _first(folder)
 
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from podling.aiokit.clock import system_wall_clock
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
-from podling.cluster.waiting import WaitTimeout, wait_for
+from podling.cluster.waiting import WaitTimeout, no_message, wait_for
 from podling.launcher.forking import host_record, process_lock
 from podling.launcher.forking.host_record import Host
 
@@ -87,7 +87,7 @@ def _are_foreign(locks: list[Path], host: Host | None) -> bool:
         return False
     is_recorded = host and any(lock.name == host_record.WRITER_LOCK for lock in locks)
     with contextlib.suppress(WaitTimeout):
-        return not wait_for(are_ours_or_free, 0 if is_recorded else ENDING_SECONDS, str)
+        return not wait_for(are_ours_or_free, 0 if is_recorded else ENDING_SECONDS, no_message)
     return True
 
 
@@ -103,7 +103,7 @@ def _shows_life(layout: Layout, before: _Signs) -> bool:
     latest = max((at for _, at in before), default=0) / 1e9
     if system_wall_clock() - latest < GONE_SECONDS:
         with contextlib.suppress(WaitTimeout):
-            return wait_for(lambda: _signs(layout) != before, WATCH_SECONDS, str)
+            return wait_for(lambda: _signs(layout) != before, WATCH_SECONDS, no_message)
     return False
 
 

@@ -10,7 +10,7 @@ from podling.cluster.clients.api_client import ApiProbe
 from podling.cluster.state import faults
 from podling.cluster.state.cluster_file import member_of
 from podling.cluster.state.faults import Fault
-from podling.cluster.waiting import Deadline, WaitTimeout
+from podling.cluster.waiting import Deadline, WaitTimeout, no_message
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.launcher.local_cluster import LocalCluster
@@ -73,7 +73,7 @@ def _ask(
         return True
 
     try:
-        Deadline(patience).wait_for(responds, str, interval=0.1)
+        Deadline(patience).wait_for(responds, no_message, interval=0.1)
     except WaitTimeout:
         log.warning("API faults are left out, because the API does not serve: %s", failure)
     now = system_wall_clock()

@@ -10,7 +10,7 @@ from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.machines import roster
 from podling.cluster.state.cluster_file import ReplicaEntry
 from podling.cluster.state.faults import ChaosError
-from podling.cluster.waiting import Deadline, WaitTimeout
+from podling.cluster.waiting import Deadline, WaitTimeout, no_message
 from podling.controlplane.wal import set_aside
 from podling.controlplane.wal.disk import OsDisk
 from podling.kube.kinds import NAMESPACE
@@ -105,7 +105,7 @@ def _wait_until_served(probe: ApiProbe, replicas: Sequence[ReplicaEntry]) -> Non
             return False
         return not any(_state(probe, each).get("learner", True) for each in replicas)
 
-    Deadline(QUORUM_SECONDS).wait_for(all_serve, str, POLL_SECONDS)
+    Deadline(QUORUM_SECONDS).wait_for(all_serve, no_message, POLL_SECONDS)
 
 
 def _flip_bit(log: Path) -> None:

@@ -13,7 +13,7 @@ from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
 from podling.cluster.layout import Layout
 from podling.cluster.state import faults
-from podling.cluster.waiting import Deadline
+from podling.cluster.waiting import Deadline, no_message
 from podling.launcher.chaos.injector import Injector
 from podling.launcher.local_cluster import LocalCluster
 
@@ -30,7 +30,9 @@ def main(root: str, since: str) -> None:
         return list(filter(is_mine, faults.load(layout).faults))
 
     Deadline(math.inf).wait_for(
-        lambda: all(fault.is_over(system_wall_clock()) for fault in mine()), str, POLL_SECONDS
+        lambda: all(fault.is_over(system_wall_clock()) for fault in mine()),
+        no_message,
+        POLL_SECONDS,
     )
     if mine():
         rng = ids.system_rng()

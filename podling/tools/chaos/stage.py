@@ -19,7 +19,7 @@ from podling.cluster.images import ImageTable
 from podling.cluster.network import addresses
 from podling.cluster.state import faults
 from podling.cluster.state.faults import ChaosError
-from podling.cluster.waiting import Deadline, WaitTimeout
+from podling.cluster.waiting import Deadline, WaitTimeout, no_message
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta, pod_state
@@ -321,7 +321,7 @@ class Stage:
             return False
 
         try:
-            Deadline(CLEANUP_SECONDS).wait_for(is_gone, str, POLL_SECONDS)
+            Deadline(CLEANUP_SECONDS).wait_for(is_gone, no_message, POLL_SECONDS)
         except WaitTimeout:
             self._say(f"the namespace {name} could not be removed; delete it later")
 

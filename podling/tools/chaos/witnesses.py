@@ -16,7 +16,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import ReplicaEntry
 from podling.cluster.state.faults import ChaosError
-from podling.cluster.waiting import Deadline, WaitTimeout
+from podling.cluster.waiting import Deadline, WaitTimeout, no_message
 from podling.kube import kinds
 from podling.kube.objects import pod_state
 from podling.launcher import hollow_nodes
@@ -61,7 +61,7 @@ def problem_of(check: Callable[[], str]) -> str:
 def wait_until_fine(check: Callable[[], str], seconds: float = READY_SECONDS) -> str:
     """Repeat a check until it finds nothing wrong. Return the remaining problem, or ""."""
     try:
-        Deadline(seconds).wait_for(lambda: not problem_of(check), str, POLL_SECONDS)
+        Deadline(seconds).wait_for(lambda: not problem_of(check), no_message, POLL_SECONDS)
     except WaitTimeout:
         return problem_of(check)
     return ""

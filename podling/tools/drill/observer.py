@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 
 from podling.cluster.clients.admin_client import AdminClient
-from podling.cluster.waiting import Deadline, WaitTimeout
+from podling.cluster.waiting import Deadline, WaitTimeout, no_message
 from podling.diagnosis.pods.volumes import pinned_node
 from podling.kube import kinds
 from podling.kube.kinds import Kind
@@ -58,7 +58,7 @@ class Observer:
             return bool(condition())
 
         try:
-            return Deadline(seconds).wait_for(is_met, str, POLL_SECONDS)
+            return Deadline(seconds).wait_for(is_met, no_message, POLL_SECONDS)
         except WaitTimeout:
             return False
 

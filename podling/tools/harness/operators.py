@@ -15,7 +15,7 @@ from podling.aiokit.portable import LOCALHOST
 from podling.cluster.identity.certificates import Authority, Subject
 from podling.cluster.identity.kubeconfigs import Access
 from podling.cluster.state import cluster_file
-from podling.cluster.waiting import Deadline, WaitTimeout
+from podling.cluster.waiting import Deadline, WaitTimeout, no_message
 from podling.kube import kinds
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
@@ -154,7 +154,7 @@ class Operator:
 
         self.spawn()
         try:
-            Deadline(self._timeout).wait_for(is_ready, str, POLL_SECONDS)
+            Deadline(self._timeout).wait_for(is_ready, no_message, POLL_SECONDS)
         except BaseException as error:
             self.kill()
             if not isinstance(error, WaitTimeout):

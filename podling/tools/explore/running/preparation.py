@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from podling.cluster.waiting import Deadline, WaitTimeout
+from podling.cluster.waiting import Deadline, WaitTimeout, no_message
 from podling.kube import kinds
 from podling.kube.client.discovery import AGGREGATED
 from podling.kube.objects import errors, meta
@@ -55,7 +55,7 @@ def _set_up(parent: ClusterFork, step: Step, scenario: Scenario) -> None:
     action = actions.begin(step, parent, scenario.cwd)
     try:
         with contextlib.suppress(WaitTimeout):
-            Deadline(scenario.timeout).wait_for(lambda: action.status is not None, str)
+            Deadline(scenario.timeout).wait_for(lambda: action.status is not None, no_message)
         if action.status != 0:
             output = action.output()
             scenario.secrecy.add(known_secrets.sent_values(parent.api))
