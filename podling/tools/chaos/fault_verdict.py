@@ -11,6 +11,11 @@ NOT_JUDGED = "not judged"
 STARVED_SHARE = 1 / 3
 """The cluster's timeouts leave this share to spare, so a shorter wait for a CPU is no excuse."""
 
+Problem = str
+"""The result of a check: what is still wrong, in words for the user, or else `FINE`."""
+FINE: Problem = ""
+"""It is the only false result, so `first() or second()` is the first problem of two checks."""
+
 
 class Finding(NamedTuple):
     """Something that went wrong. Times are those of the stopwatch."""

@@ -32,6 +32,7 @@ from podling.launcher.forking.fork_client import ForkClient
 from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.machine_ports import MachinePorts
 from podling.tools.chaos import counter, impact, refusals, schedule, verdict, workload
+from podling.tools.chaos.fault_verdict import FINE, Problem
 from podling.tools.chaos.impact import Impact
 from podling.tools.chaos.witnesses import (
     Site,
@@ -86,7 +87,7 @@ class Stage:
         """The start times of this run's faults, which distinguish them from the user's."""
         self.has_injected = False
         self.recovery_seconds = 0.0
-        self.unrecovered = ""
+        self.unrecovered = FINE
         if in_force := self._chaos.list():
             raise ChaosError(f"a fault is in force ({in_force[0]}); end it: podling chaos heal")
         if problem := self._problem():
@@ -136,7 +137,7 @@ class Stage:
         self.recovery_seconds = max(self.recovery_seconds, system_stopwatch() - healed)
         polls = witnesses.observer.polls
 
-        def check() -> str:
+        def check() -> Problem:
             late = witnesses.restore_canaries() or witnesses.late_clients(generation)
             return late if witnesses.observer.polls > polls else "the nodes cannot be listed"
 
@@ -156,14 +157,14 @@ class Stage:
 
         return [Deadline(RECOVERY_SECONDS).wait_for(holder, lambda: f"the {role}", POLL_SECONDS)]
 
-    def write_patiently(self) -> str:
+    def write_patiently(self) -> Problem:
         """Create an object, however slowly. Raises ProbeError, or Refused if it is not admitted."""
         path, body = kinds.CONFIG_MAP.path(self._namespace), {"metadata": {"generateName": "slow-"}}
         if not self._refusals.attempt(
             lambda: self._request("POST", path, body, SLOW_WRITE_SECONDS)
         ):
             raise refusals.Refused
-        return ""
+        return FINE
 
     def _site(self) -> Site:
         shared = replace(
@@ -286,19 +287,21 @@ class Stage:
         """Find out whether the pods can have the default ServiceAccount, and its token."""
         path = kinds.SERVICE_ACCOUNT.path(self._namespace, "default", "token")
 
-        def missing() -> str:
+        def missing() -> Problem:
             try:
                 self._request("POST", path, {"spec": {}})
             except ProbeError as error:
-                return "" if self._refusals.note(error.message, refusals.TOKENS) else error.message
-            return ""
+                return (
+                    FINE if self._refusals.note(error.message, refusals.TOKENS) else error.message
+                )
+            return FINE
 
         if wait_until_fine(missing, ASK_SECONDS):  # Its controller is slow, or was refused.
             with contextlib.suppress(ProbeError):
                 account = {"metadata": {"name": "default"}}
                 self._create(kinds.SERVICE_ACCOUNT, account, *refusals.OF_PODS)
 
-    def _start_problem(self) -> str:
+    def _start_problem(self) -> Problem:
         """Like `_problem`, but the run does without a Deployment that gets no pod at all."""
         path = kinds.DEPLOYMENT.path(self._namespace, "web")
         with contextlib.suppress(ProbeError):
@@ -325,7 +328,7 @@ class Stage:
         except WaitTimeout:
             self._say(f"the namespace {name} could not be removed; delete it later")
 
-    def _problem(self) -> str:
+    def _problem(self) -> Problem:
         try:
             if crashed := ForkClient(self._layout).restarting():
                 return f"{', '.join(crashed)} crashed"
@@ -345,9 +348,9 @@ class Stage:
         if (ready := web["status"].get("readyReplicas", 0)) < wanted:
             return f"only {ready} of the Service's {wanted} pods are ready"
         if not self._service:
-            return ""
+            return FINE
         responds = all(workload.service_responds(self._service) for _ in range(2 * self._pods))
-        return "" if responds else "the Service does not respond"
+        return FINE if responds else "the Service does not respond"
 
     def _request(
         self, method: str, path: str, body: object = None, seconds: float = ASK_SECONDS

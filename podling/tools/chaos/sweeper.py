@@ -8,7 +8,7 @@ from podling.aiokit.clock import system_stopwatch
 from podling.cluster.state.faults import CUT, ChaosError
 from podling.cluster.waiting import WaitTimeout
 from podling.tools.chaos import connections
-from podling.tools.chaos.fault_verdict import FaultVerdict
+from podling.tools.chaos.fault_verdict import FINE, FaultVerdict, Problem
 from podling.tools.chaos.schedule import Step
 from podling.tools.chaos.stage import Stage, wait_until
 from podling.tools.chaos.sweep import Case, Members
@@ -73,9 +73,9 @@ class Sweeper:
             self._await_aftermath()
         return trial.verdict(system_stopwatch(), stage.clients.service_calls)
 
-    def _check_handover(self, slow: Sequence[str]) -> str:
+    def _check_handover(self, slow: Sequence[str]) -> Problem:
         leads = self._stage.holders("leader") == slow
-        return f"no faster replica took the lead from {slow[0]}" if leads else ""
+        return f"no faster replica took the lead from {slow[0]}" if leads else FINE
 
     def _repeat(self, steps: Sequence[Step], seconds: float, start: float) -> None:
         """Repeat a fault at other moments between two renewals, so that one may lose a renewal."""
@@ -94,7 +94,7 @@ class Sweeper:
         canaries = witnesses.canaries
         name = canaries.new_name("change")
 
-        def check() -> str:
+        def check() -> Problem:
             canaries.change(name)
             late = [
                 f"a {what} change did not reach {node}"
@@ -142,8 +142,8 @@ class Sweeper:
         """Nodes stay where an earlier fault has sent them, so cut one from the other replicas."""
         stage = self._stage
 
-        def check() -> str:
-            return "" if self._clients_of(replica) else f"no node could be led to {replica}"
+        def check() -> Problem:
+            return FINE if self._clients_of(replica) else f"no node could be led to {replica}"
 
         if peers:
             node = max(map(self._clients_of, peers), key=len)[:1] or stage.nodes[:1]

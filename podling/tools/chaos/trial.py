@@ -14,7 +14,14 @@ from podling.aiokit.clock import system_stopwatch
 from podling.cluster.state.faults import ChaosError
 from podling.kube import kinds
 from podling.tools.chaos import fault_verdict, refusals
-from podling.tools.chaos.fault_verdict import Call, FaultVerdict, Finding, longest_outage
+from podling.tools.chaos.fault_verdict import (
+    FINE,
+    Call,
+    FaultVerdict,
+    Finding,
+    Problem,
+    longest_outage,
+)
 from podling.tools.chaos.impact import Impact
 from podling.tools.chaos.observer import is_ready
 from podling.tools.chaos.witnesses import Witnesses, problem_of
@@ -28,8 +35,8 @@ GOOD_CALLS = 6
 TRAFFIC_SECONDS = 3.0
 """The longest outage of a Service that is tolerated if no node was hit."""
 
-Check = Callable[[], str]
-"""Returns what is still wrong, or "". Raises Refused if it cannot be made."""
+Check = Callable[[], Problem]
+"""Returns what is still wrong, or FINE. Raises Refused if it cannot be made."""
 
 
 class Trial:
@@ -159,7 +166,7 @@ class Trial:
         def silent() -> list[str]:
             return [node for node, times in seen.items() if len(times) <= RENEWALS]
 
-        def check() -> str:
+        def check() -> Problem:
             for node in silent():
                 lease = self._witnesses.api.get(kinds.LEASE.path("kube-node-lease", node))
                 seen[node].add(lease["spec"]["renewTime"])
@@ -172,7 +179,7 @@ class Trial:
         witnesses = self._witnesses
         name = self._canaries.new_name("change")
 
-        def check(what: str) -> str:
+        def check(what: str) -> Problem:
             self._canaries.change(name)
             if what not in self._canaries.changes() or (
                 what == "Service" and self._has_lost_service()
@@ -196,9 +203,9 @@ class Trial:
         pod = self._witnesses.observer.view.pods.get(name, {})
         starts = self._canaries.starts(node, name)
 
-        def check() -> str:
+        def check() -> Problem:
             has_restarted = self._canaries.starts(node, name) > starts
-            return "" if has_restarted else f"a crashed container did not restart on {node}"
+            return FINE if has_restarted else f"a crashed container did not restart on {node}"
 
         if is_ready(pod) and not self._over.is_set():
             self._canaries.retired.add(name)
@@ -219,22 +226,22 @@ class Trial:
             for node in nodes:
                 self._canaries.replace(node)
 
-        def start() -> str:
+        def start() -> Problem:
             ready = list(filter(observer.view.is_well, nodes))
             self._canaries.reconcile(observer.view, ready)
             self._give_up_if_refused(ready)
             late = [node for node in ready if not self._canaries.starts(node)]
             return _naming("no new pod started on the Ready node", late)
 
-        def replacement() -> str:
+        def replacement() -> Problem:
             view = observer.view
             ready = sum(map(view.is_well, view.web_nodes()))
             if ready >= self._web_pods:
-                return ""
+                return FINE
             self._witnesses.check_replacement()
             return "the pods of a lost node were not replaced"
 
-        def traffic() -> str:
+        def traffic() -> Problem:
             callers = [n for n in self._with_canary if n not in self._canaries.refused]
             if not callers:
                 raise refusals.Refused
@@ -264,5 +271,5 @@ class Trial:
         return hit and refusals.REPLACEMENT in witnesses.refusals
 
 
-def _naming(text: str, nodes: Sequence[str]) -> str:
-    return f"{text} {', '.join(nodes)}" if nodes else ""
+def _naming(text: str, nodes: Sequence[str]) -> Problem:
+    return f"{text} {', '.join(nodes)}" if nodes else FINE

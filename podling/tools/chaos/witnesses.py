@@ -23,6 +23,7 @@ from podling.launcher import hollow_nodes
 from podling.tools.chaos import canaries, counter, refusals
 from podling.tools.chaos.any_replica import FAILURES, AnyReplica
 from podling.tools.chaos.doors import NAME, Door, GrpcDoor, TokenDoor
+from podling.tools.chaos.fault_verdict import FINE, Problem
 from podling.tools.chaos.observer import Observer, is_ready
 from podling.tools.chaos.refusals import Refusals
 from podling.tools.chaos.starvation import Starvation
@@ -50,7 +51,7 @@ class Site:
     """Kills a container, given its node and its ID, without the API."""
 
 
-def problem_of(check: Callable[[], str]) -> str:
+def problem_of(check: Callable[[], Problem]) -> Problem:
     """Return what a check finds wrong, which may be that the API has failed."""
     try:
         return check()
@@ -58,13 +59,13 @@ def problem_of(check: Callable[[], str]) -> str:
         return str(error)
 
 
-def wait_until_fine(check: Callable[[], str], seconds: float = READY_SECONDS) -> str:
-    """Repeat a check until it finds nothing wrong. Return the remaining problem, or ""."""
+def wait_until_fine(check: Callable[[], Problem], seconds: float = READY_SECONDS) -> Problem:
+    """Repeat a check until it finds nothing wrong. Return the remaining problem, or FINE."""
     try:
         Deadline(seconds).wait_for(lambda: not problem_of(check), no_message, POLL_SECONDS)
     except WaitTimeout:
         return problem_of(check)
-    return ""
+    return FINE
 
 
 class Witnesses:
@@ -137,10 +138,10 @@ class Witnesses:
         if self.refusals.note(refusals.of_deployment(web), refusals.REPLACEMENT):
             raise refusals.Refused
 
-    def late_clients(self, generation: int, entries: Sequence[ReplicaEntry] = ()) -> str:
+    def late_clients(self, generation: int, entries: Sequence[ReplicaEntry] = ()) -> Problem:
         """Describe the clients that have not seen a write: those of `entries`, or else all."""
         if not self.has_counter:
-            return ""
+            return FINE
         if self.counter.acknowledged < generation:
             return f"no write succeeded at {self.site.shared.name}"
         entries = entries or [self.site.shared, *self.site.replicas]
@@ -148,14 +149,14 @@ class Witnesses:
             client for entry in entries for client in _clients(entry)[: 2 if self._token else 1]
         ]
         late = [each for each in clients if not self.counter.has_reached(each, generation)]
-        return f"a write did not reach {', '.join(late)}" if late else ""
+        return f"a write did not reach {', '.join(late)}" if late else FINE
 
     def has_canary(self, node: str) -> bool:
         """Return whether the node has a ready canary that the run has not crashed."""
         name = self.canaries.names.get(node, "")
         return name not in self.canaries.retired and is_ready(self.observer.view.pods.get(name, {}))
 
-    def restore_canaries(self) -> str:
+    def restore_canaries(self) -> Problem:
         """Replace lost canaries, and describe the nodes that still lack one."""
         view = self.observer.view
         self.canaries.reconcile(view, list(filter(view.is_well, self.site.nodes)))
@@ -165,9 +166,9 @@ class Witnesses:
             for node in self.canaries.names
             if not (view.is_well(node) and (self.has_canary(node) or node in refused))
         ]
-        return f"no new pod is ready on {', '.join(late)}" if late else ""
+        return f"no new pod is ready on {', '.join(late)}" if late else FINE
 
-    def _create_objects(self) -> str:
+    def _create_objects(self) -> Problem:
         attempt = self.refusals.attempt
         of_the_counter = refusals.CLIENTS, refusals.TOKENS
         for kind, obj in self.counter.objects():
@@ -179,17 +180,17 @@ class Witnesses:
         attempt(self._request_token, refusals.TOKENS)
         if self.site.nodes:
             self.canaries.create_objects()
-        return ""
+        return FINE
 
     def _request_token(self) -> None:
         path = kinds.SERVICE_ACCOUNT.path(self._namespace, counter.ACCOUNT, "token")
         made = self.api.create(path, {"spec": {"expirationSeconds": TOKEN_SECONDS}})
         self._token = made["status"]["token"]
 
-    def _delete_definition(self) -> str:
+    def _delete_definition(self) -> Problem:
         path = kinds.CUSTOM_RESOURCE_DEFINITION.path("", self.counter.kind.resource)
         self.refusals.attempt(partial(self.api.delete, path))
-        return ""
+        return FINE
 
     def _doors(self) -> Iterator[tuple[str, Door]]:
         layout = self.site.layout
@@ -215,7 +216,7 @@ class Witnesses:
             self.canaries.retired.add(self.canaries.names.pop(node))
             self.unchecked.append(f"changes and restarts on {node}, because {reason}")
 
-        def check() -> str:
+        def check() -> Problem:
             if not self.observer.polls:
                 return "the nodes are unknown"
             for node in waiting():
