@@ -35,22 +35,43 @@ _AUTHORITY_NAMES = (b"\x0a:authority", bytes.fromhex("88b83b5339ec327d7f"))
 _SPACE = 0b010100
 """A space in Huffman's code, which pads the end of a string with ones."""
 
+# These are the parts of `_ordinary_blocks`, as patterns over the bytes of RFC 7541, section 6.
+_SHORT_INDEXES = rb"[\x82-\xfe]*"
+"""Whole fields from the tables, in one byte each. 0x81, the empty authority, is not among them."""
+_LONG_INDEX = rb"\xff[\0-\x7f]"
+_KNOWN_NAME = rb"[\x06-\x0e\x42-\x7e]|[\x0f\x7f][\0-\x7f]"
+"""The index of a name other than `:authority`, in one or two bytes, which a value follows."""
+_TIMEOUT_NAME = rb"[\0\x40]\x0cgrpc-timeout"
+"""A name that is in no table, because its value changes with each call."""
+_PATH_NAME = rb"\x04"
+_SHORT_SIZES = range(1, 25)
+_HUFFMAN = 0x80
+"""The bit in the size of a string which says that it is in Huffman's code."""
+_NO_CODED_SPACE_FIRST = rb"(?!.[\x50-\x53])"
+"""After the size, these bytes begin with the six bits of `_SPACE`."""
+_NO_CODED_SPACE_LAST = rb"(?<![\x14\x54\x94\xd4\x29\xa9\x53\xa7\x4f\x9f\x3f\x7f])"
+"""These bytes can end a string whose last character is `_SPACE`, with 0 to 7 bits of padding."""
+
+
+def _short_string(coding: int) -> bytes:
+    """Return a pattern for a size and that many bytes. It lists each size, as it cannot count."""
+    return b"|".join(rb"\x%02x.{%d}" % (coding | size, size) for size in _SHORT_SIZES)
+
 
 @functools.cache
 def _ordinary_blocks() -> re.Pattern[bytes]:
-    """Return a pattern that saves parsing most blocks. It matches none that needs a change."""
-    short_indexes = rb"[\x82-\xfe]*"
-    index = rb"\xff[\0-\x7f]"
-    name = rb"[\x06-\x0e\x42-\x7e]|[\x0f\x7f][\0-\x7f]|[\0\x40]\x0cgrpc-timeout"
-    plain = b"|".join(rb"\x%02x.{%d}" % (size, size) for size in range(1, 25))
-    coded = b"|".join(rb"\x%02x.{%d}" % (0x80 | size, size) for size in range(1, 25))
-    # The first and the last bytes that a space can cause, with each length of padding.
-    no_coded_start = rb"(?!.[\x50-\x53])"
-    no_coded_end = rb"(?<![\x14\x54\x94\xd4\x29\xa9\x53\xa7\x4f\x9f\x3f\x7f])"
-    value = rb"%b(?:%b)%b|(?!.\s)(?:%b)(?<!\s)" % (no_coded_start, coded, no_coded_end, plain)
-    path = rb"\x04(?:%b)" % coded
-    field = rb"%b|%b|(?:%b)(?:%b)" % (index, path, name, value)
-    return re.compile(rb"%b(?:(?:%b)%b)*" % (short_indexes, field, short_indexes), re.DOTALL)
+    """Return a pattern that saves parsing most blocks. It matches none that needs a change.
+
+    It decodes nothing: a value can only have a space around it if its first or last byte looks like
+    one. A block that it misses needlessly is parsed, and so only takes longer.
+    """
+    plain, coded = _short_string(0), _short_string(_HUFFMAN)
+    stripped_coded = rb"%b(?:%b)%b" % (_NO_CODED_SPACE_FIRST, coded, _NO_CODED_SPACE_LAST)
+    stripped_plain = rb"(?!.\s)(?:%b)(?<!\s)" % plain
+    path = rb"%b(?:%b)" % (_PATH_NAME, coded)
+    named = rb"(?:%b|%b)(?:%b|%b)" % (_KNOWN_NAME, _TIMEOUT_NAME, stripped_coded, stripped_plain)
+    field = rb"%b|%b|%b" % (_LONG_INDEX, path, named)
+    return re.compile(rb"%b(?:(?:%b)%b)*" % (_SHORT_INDEXES, field, _SHORT_INDEXES), re.DOTALL)
 
 
 class HeaderFilter:
