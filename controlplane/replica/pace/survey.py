@@ -5,6 +5,7 @@ judge it: the followers judge the leader, and the leader judges a follower. Noth
 every member keeps up.
 """
 
+import enum
 import math
 from collections import defaultdict, deque
 from statistics import fmean
@@ -56,18 +57,28 @@ class Doubt:
         return faster if has_quorum(raft.configuration, faster) else frozenset()
 
 
+class Subject(enum.Enum):
+    """The state of a `Survey`: whom it measures."""
+
+    NOBODY = "It is idle, and has no suspects."
+    LEADER = "A follower measures its leader, which is the only suspect."
+    FOLLOWERS = "The leader measures the other voters. Those that were slow so far are suspects."
+
+
 class Survey:
     """Probes every other voter at each tick of a round, and tells those that were always slow.
 
-    idle        there are no `_suspects`; `begin` starts a survey
-    measuring   ends with a verdict, with a round that clears the last suspect, or with its term
+    `begin` gives it a subject. It returns to NOBODY with a verdict, with a round that clears the
+    last suspect, or with the end of its term.
     """
 
     def __init__(self) -> None:
+        self.subject = Subject.NOBODY
         self._term = self._leader = 0
         """The term and the leader with which the survey began."""
         self._suspects: set[int] = set()
         self._rounds_left = 0
+        """This round and those after it. Like `_round_ends`, it means nothing without a subject."""
         self._round_ends = 0.0
         self._waits: dict[int, dict[float, float | None]] = defaultdict(dict)
         """By peer and time of sending: the round trip plus the disk's time, once it is known."""
@@ -80,12 +91,12 @@ class Survey:
 
     def begin(self, raft: Raft, now: float) -> None:
         """Begin to measure the leader, or as the leader its followers, unless that is under way."""
-        if self._suspects and self._term == raft.term:
+        if self.subject is not Subject.NOBODY and self._term == raft.term:
             return
         if raft.role is Role.LEADER:
-            self._suspects = set(raft.configuration.voters - {raft.id})
+            self._suspect(Subject.FOLLOWERS, set(raft.configuration.voters - {raft.id}))
         elif raft.leader and not self._is_pausing(raft, now):
-            self._suspects = {raft.leader}
+            self._suspect(Subject.LEADER, {raft.leader})
         else:
             return
         self._term, self._leader, self._rounds_left = raft.term, raft.leader, ROUNDS
@@ -102,20 +113,35 @@ class Survey:
 
     def tick(self, raft: Raft, now: float, disk_seconds: float) -> list[Message]:
         """Return the probes or the verdicts to send."""
-        if self._suspects and self._term != raft.term:
-            self._suspects.clear()
-        if self._suspects and now >= self._round_ends:
-            self._suspects &= self._slow_peers(raft, now, disk_seconds)
+        self._assert_invariants(raft)
+        if self._term != raft.term:
+            self._suspect(Subject.NOBODY, set())
+        if self.subject is not Subject.NOBODY and now >= self._round_ends:
+            self._suspect(self.subject, self._suspects & self._slow_peers(raft, now, disk_seconds))
             self._rounds_left -= 1
             if not self._rounds_left:
                 return self._conclude(raft, now)
             self._begin_round(now)
-        if not self._suspects:
+        if self.subject is Subject.NOBODY:
             return []
         peers = sorted(raft.configuration.voters - {raft.id})
         for peer in peers:
             self._waits[peer][now] = None
         return [Probe(raft.id, peer, raft.term, now) for peer in peers]
+
+    def _suspect(self, subject: Subject, suspects: set[int]) -> None:
+        self.subject, self._suspects = subject if suspects else Subject.NOBODY, suspects
+
+    def _assert_invariants(self, raft: Raft) -> None:
+        if self.subject is Subject.NOBODY:
+            assert not self._suspects
+            return
+        assert 0 < self._rounds_left <= ROUNDS
+        if self.subject is Subject.LEADER:
+            assert self._suspects == {self._leader}
+        else:
+            assert self._suspects
+            assert raft.id not in self._suspects
 
     def _begin_round(self, now: float) -> None:
         self._round_ends = now + ROUND_SECONDS
@@ -123,7 +149,8 @@ class Survey:
         self._heard.clear()
 
     def _conclude(self, raft: Raft, now: float) -> list[Message]:
-        slow, self._suspects = sorted(self._suspects), set()
+        slow = sorted(self._suspects)
+        self._suspect(Subject.NOBODY, set())
         if self._leader in slow and (not self._verdicts or self._verdicts[-1][0] != raft.term):
             self._verdicts.append((raft.term, now))
         return [YouAreSlow(raft.id, peer, raft.term) for peer in slow]

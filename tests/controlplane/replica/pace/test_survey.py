@@ -1,9 +1,12 @@
 """When members are measured, and what is concluded from their responses."""
 
+from operator import methodcaller
+from random import Random
+
 import pytest
 
 from podling.controlplane.raft.messages import Heartbeat, Probe, ProbeResponse, YouAreSlow
-from podling.controlplane.replica.pace.survey import Doubt, Survey
+from podling.controlplane.replica.pace.survey import Doubt, Subject, Survey
 from tests.controlplane.raft.nodes import THREE, leader, member, voters
 
 TICK = 0.25
@@ -96,3 +99,30 @@ def test_a_leader_needs_recent_verdicts_of_a_majority():
         for sender, now in [(2, 0), (2, 1), (3, 8), (2, 9)]
     ]
     assert found == [set(), set(), set(), {2, 3}]
+
+
+def random_calls(rng, steps):
+    """Yield calls of a survey by a member whose role and term change at any moment."""
+    rafts = [follower().raft, leader(THREE).raft, member(THREE).raft, leader(voters(1)).raft]
+    raft, now = rng.choice(rafts), 0.0
+    for _ in range(steps):
+        now += rng.choice([TICK, TICK, 3.0])
+        if rng.random() < 0.05:
+            raft = rng.choice(rafts)
+            raft.term += rng.randrange(2)
+        if rng.random() < 0.3:
+            yield methodcaller("begin", raft, now)
+        yield methodcaller("tick", raft, now, rng.choice([0.0, 0.0, 0.3]))
+        for peer in rng.sample([2, 3], rng.choice([1, 2, 2, 2])):
+            response = ProbeResponse(peer, 1, raft.term, now, rng.choice([0.0, 2.0 * (peer == 2)]))
+            yield methodcaller("answered", response, now, is_punctual=True)
+
+
+def test_no_sequence_of_events_breaks_an_invariant():
+    seen = set()
+    for seed in range(30):
+        survey = Survey()
+        for call in random_calls(Random(seed), 100):
+            call(survey)
+            seen.add(survey.subject)
+    assert seen == set(Subject)
