@@ -6,6 +6,7 @@ and they cannot reset a connection after its last bytes.
 
 import asyncio
 import contextlib
+import enum
 import functools
 import socket
 from select import POLLERR, POLLIN, POLLOUT
@@ -24,6 +25,15 @@ from podling.aiokit.relay.poller import EPOLLET, Poller
 
 READ_BYTES = 256 << 10
 _NOBODY = asyncio.Protocol()
+
+
+class State(enum.Enum):
+    """The states of a `SocketTransport`. It may skip some, but never returns to an earlier one."""
+
+    OPEN = "Bytes flow, and each direction may end by itself."
+    FAILED = "Writes are dropped, and the protocol gets `_rest` as fast as it reads."
+    CLOSING = "The protocol gets nothing, and what was written is being delivered."
+    OVER = "The socket is closed, and `connection_lost` is on its way."
 
 
 class Transports:
@@ -60,13 +70,8 @@ class SocketTransport(asyncio.Transport):
     """A TCP connection that its peer sees reset, even if this process is killed, unless the stream
     to that peer is complete.
 
-        state     marked by     what happens
-        open                    bytes flow; each direction may end by itself
-        failed    `_error`      writes are dropped; the protocol gets `_rest` as fast as it reads
-        closing   `_closing`    the protocol gets nothing; `_delivery` sends what was written
-        over      `_over`       the socket is closed, and `connection_lost` is on its way
-
-    States only advance. `eof_received` always means that the peer's stream was complete.
+    Its `state` is kept in flags, which are faster to test for each read and write.
+    `eof_received` always means that the peer's stream was complete.
     """
 
     # The initial values are class attributes, so that a connection pays only for those it changes.
@@ -100,6 +105,12 @@ class SocketTransport(asyncio.Transport):
             self._fail(ConnectionResetError())
         owner.members.add(self)
         self._watch()
+
+    @property
+    def state(self) -> State:
+        if self._closing:
+            return State.OVER if self._over else State.CLOSING
+        return State.OPEN if self._error is None else State.FAILED
 
     def fail_if_peer_is_lost(self) -> None:
         """Fail within 45 seconds if the peer's machine is lost. This is not for outside clients."""
@@ -168,6 +179,7 @@ class SocketTransport(asyncio.Transport):
         self._close_socket()
         self._owner.members.discard(self)
         self._loop.call_soon(self._report_loss)
+        self._assert_entered(State.OVER)
 
     def drop(self) -> None:
         """Close at once with an end of file, for a protocol that shows by itself what was cut."""
@@ -292,6 +304,7 @@ class SocketTransport(asyncio.Transport):
             self._unsent.clear()
             self._close_socket()
             self._loop.call_soon(self._ready, 0)
+            self._assert_entered(State.FAILED)
 
     def _pass_on_rest(self) -> None:
         self._resume_if_sent()  # Many clients read only when they have finished writing.
@@ -321,6 +334,19 @@ class SocketTransport(asyncio.Transport):
         self._poller.forget(self._socket.fileno())
         self._delivery = Delivery(self._socket, bytes(self._unsent), ending, self.abort)
         self._unsent.clear()
+        self._assert_entered(State.CLOSING)
+
+    def _assert_entered(self, state: State) -> None:
+        assert self.state is state, self.state
+        assert not self._is_polled()
+        if state is State.CLOSING:  # The delivery owns the socket, and nothing is left to pass on.
+            assert self._error is None
+            assert not self._rest
+        else:
+            assert self._socket.fileno() < 0
+        if state is not State.OVER:
+            assert not self._unsent
+            assert (self._delivery is not None) == (state is State.CLOSING)
 
     def _close_socket(self) -> None:
         self._lost_peers.forget(self._socket)

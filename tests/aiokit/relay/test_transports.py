@@ -4,13 +4,15 @@ import asyncio
 import socket
 import ssl
 from contextlib import ExitStack, closing
+from functools import partial
+from random import Random
 
 import pytest
 
 from podling.aiokit.addresses import listen
 from podling.aiokit.relay import tcp, transports
 from podling.aiokit.relay.tls_transport import Tls, open_tls
-from podling.aiokit.relay.transports import Transports
+from podling.aiokit.relay.transports import State, Transports
 from podling.proxy.http_core import tls_contexts
 from tests.aiokit.relay import endings
 from tests.aiokit.relay.cut_streams import abort
@@ -193,3 +195,34 @@ async def test_a_complete_stream_is_not_left_to_a_kernel_that_would_give_up_on_i
         assert own.fileno() >= 0
         assert await read_all(peer) == sent
     assert await noting.story() == ["end", "closed"]
+
+
+async def act_at_random(rng, ends):
+    """Call anything on two connected transports, and return the states that each was in."""
+    states = [[each.state] for each in ends]
+    for _ in range(12):
+        end = rng.choice(ends)
+        writes = [partial(end.write, bytes(size)) for size in (1, 1 << 20)]
+        usual = [*writes, end.pause_reading, end.resume_reading]
+        rng.choice([*usual, *usual, end.write_eof, end.close, end.reset, end.abort, end.drop])()
+        for _ in range(rng.choice([0, 0, 3])):
+            await asyncio.sleep(0)
+        for each, seen in zip(ends, states, strict=True):
+            seen.append(each.state)
+    return states
+
+
+@pytest.mark.parametrize("has_tls", [False, True])
+async def test_states_only_advance_whatever_both_sides_do(owner, has_tls):
+    failures = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: failures.append(context))
+    for seed in range(60):
+        if has_tls:
+            ends = (await tls_pair(owner, strict=bool(seed % 2)))[:2]
+        else:
+            ends = [owner.open(each, Noting()) for each in await endings.directly()]
+        for states in await act_at_random(Random(seed), ends):
+            assert states == sorted(states, key=list(State).index), seed
+        for each in ends:
+            each.abort()
+        assert not failures, seed
