@@ -43,7 +43,7 @@ def with_all(given: Access, servers: Sequence[str], tls_name: str = "") -> Acces
                 "only REST. For a cluster that runs an earlier release, name its directory"
             ) from None
         log.warning("cannot ask %s for the other replicas: %s", servers[0], details)
-        # Health checks would be refused too, and calls would then hide that behind UNAVAILABLE.
+        # An earlier release refuses health checks too, and calls would then be UNAVAILABLE.
         is_accepted = error.code() != grpc.StatusCode.UNAUTHENTICATED
         return replace(known if len(servers) > 1 else given, checks_health=is_accepted)
     found = addresses_in(status, seeds, has_token=given.token is not None)

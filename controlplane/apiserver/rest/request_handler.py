@@ -189,6 +189,15 @@ class RequestHandler:
             if record:
                 record.end(response)
 
+    def record_refusal(self, request: ApiRequest, refusal: ApiError) -> None:
+        """Audit and count a request whose credentials a frontend refuses without `handle`."""
+        route = routes.parse(request.method, request.path, request.query)
+        audit_id = self._responses.audit_id(request)
+        if record := self._auditor and self._auditor.begin(request, route, audit_id):
+            record.received(None)
+            record.end(error_response(refusal))
+        self._responses.observe(request, route, False, refusal.code, 0.0, accounting.Account())
+
     async def _answer(
         self,
         request: ApiRequest,

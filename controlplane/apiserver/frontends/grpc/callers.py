@@ -14,6 +14,7 @@ from podling.controlplane.apiserver.authentication.authenticators import Authent
 from podling.controlplane.apiserver.authorization import impersonation
 from podling.controlplane.apiserver.frontends.http2_relay import RelayedConnection
 from podling.controlplane.apiserver.users import ANONYMOUS_USER, User
+from podling.kube.objects import errors
 from podling.kube.objects.errors import ApiError
 
 
@@ -34,7 +35,7 @@ current_caller: ContextVar[Caller] = ContextVar("current_caller")
 
 
 class Callers:
-    """Authenticates calls. Both methods raise ApiError if the call's metadata is malformed."""
+    """Authenticates calls. It raises ApiError if the call's metadata is malformed."""
 
     def __init__(
         self, authenticators: Authenticators, allows: Callable[[str], bool] | None
@@ -62,6 +63,18 @@ class Callers:
         except ApiError as error:
             return _caller(ANONYMOUS_USER, connection.source, metadata)._replace(refusal=error)
         return _caller(user, connection.source, metadata)
+
+    async def for_health_watch(self, refused: Caller) -> Caller:
+        """Return the anonymous caller as whom a refused one watches the health. Raises ApiError.
+
+        A client that checks health takes a refusal for an outage, and never makes the call that
+        would tell it about its credentials. Only UNIMPLEMENTED lets it go on without the checks.
+        """
+        try:
+            return Caller(await self._authenticators.request(None, ""), refused.source)
+        except errors.Unauthorized:
+            text = "health can be watched only with valid credentials on the channel"
+            raise ApiError(text, code=501, reason="NotImplemented") from None
 
 
 def _caller(user: User, source: str, metadata: Any) -> Caller:

@@ -28,6 +28,8 @@ REST handler would refuse more writes of one user.
 """
 HTTP2_STREAMS_MAX = OPEN_STREAMS_MAX + RUNNING_CALLS_MAX
 """Clients hold back the calls beyond this number, so open streams alone must never reach it."""
+HEALTH_WATCH = "/grpc.health.v1.Health/Watch"
+"""The call with which gRPC's libraries check a connection before they use it."""
 
 _Serve = Callable[[], Awaitable[Any]]
 
@@ -82,8 +84,10 @@ class Gate(grpc.aio.ServerInterceptor):
             caller = await self._callers.relayed(context, connection)
             current_caller.set(caller)
             if caller.refusal is not None:
-                # The handler raises the refusal, after it has audited and counted it.
-                await rest_calls.send(self._core, rest_calls.request("POST", method))
+                self._core.handler.record_refusal(rest_calls.as_received(method), caller.refusal)
+                if method != HEALTH_WATCH or not isinstance(caller.refusal, errors.Unauthorized):
+                    raise caller.refusal
+                current_caller.set(await self._callers.for_health_watch(caller))
             if caller.user.name != ANONYMOUS:
                 connection.authenticated()
             return await serve()

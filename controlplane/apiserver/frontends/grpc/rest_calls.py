@@ -37,6 +37,11 @@ def request(
     )
 
 
+def as_received(method: str) -> ApiRequest:
+    """Return the HTTP/2 request in which the current caller has called a gRPC method."""
+    return request("POST", method)
+
+
 async def send(core: ApiCore, sent: ApiRequest) -> ApiResponse:
     """Pass a request to the REST handler, and return its response. Raises ApiError."""
     response = await core.handler.handle(sent)

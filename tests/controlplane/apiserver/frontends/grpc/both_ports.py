@@ -35,7 +35,7 @@ class BothPorts:
     shared_port: int
 
     @contextlib.asynccontextmanager
-    async def client(self, token="", certificate="", port=0):
+    async def client(self, token="", certificate="", port=0, options=()):
         """Yield a client with a connection of its own, by default to the REST port."""
         names = ["ca.crt", *([f"{certificate}.key", f"{certificate}.crt"] if certificate else [])]
         files = (self.certificates.path(name).read_bytes() for name in names)
@@ -44,7 +44,7 @@ class BothPorts:
             bearer = grpc.access_token_call_credentials(token)
             credentials = grpc.composite_channel_credentials(credentials, bearer)
         target = f"{HOST}:{port or self.http.port}"
-        options = [("grpc.use_local_subchannel_pool", 1)]
+        options = [("grpc.use_local_subchannel_pool", 1), *options]
         async with grpc.aio.secure_channel(target, credentials, options) as channel:
             yield Client(channel)
 

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import json
+import re
 from dataclasses import replace
 
 import grpc
@@ -12,6 +13,7 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 
 from podling.aiokit.acceptor import PeerTimeouts
 from podling.aiokit.anonymous_peers import AnonymousLimits
+from podling.connect.access import HEALTH_CHECKED
 from podling.controlplane.apiserver.audit.audit_log import AuditConfig
 from podling.controlplane.apiserver.audit.log_file import LogFileConfig
 from podling.controlplane.apiserver.frontends import http2_relay
@@ -27,6 +29,7 @@ from tests.waiting import until
 
 LIST = pb.ListRequest(kind=CONFIG_MAP, namespace="default")
 WATCH = pb.WatchRequest(kind=CONFIG_MAP, field_selector="metadata.name=a")
+HEALTH_CHECKS = [("grpc.service_config", HEALTH_CHECKED)]
 REVIEW = pb.CreateRequest(
     kind=pb.Kind(api_version="authentication.k8s.io/v1", kind="SelfSubjectReview"), object=b"{}"
 )
@@ -90,19 +93,45 @@ async def test_a_token_counts_only_for_its_own_call():
             assert "system:anonymous" in status["message"]
 
 
-async def test_a_wrong_token_is_refused_and_audited(tmp_path):
+async def test_a_wrong_token_is_refused_counted_and_audited(tmp_path):
     log = Log(tmp_path / "audit.log")
     core = replace(CONFIG, audit=AuditConfig(file=LogFileConfig(log.path)))
     async with both_ports(core) as ports, ports.client("wrong") as client:
         assert (await refused(client.objects.List(LIST)))[0] == StatusCode.UNAUTHENTICATED
-    (event,) = log.events()
+        metrics = (await ports.api.get("/metrics")).body.decode()
+    assert re.search(r'(?m)^apiserver_request_total{.*code="401".*} 1', metrics)
+    (event,) = (each for each in log.events() if each["requestURI"] != "/metrics")
     assert event["requestURI"] == "/podling.cluster.v1.Objects/List"
     assert (event["sourceIPs"], event["responseStatus"]["code"]) == ([HOST], 401)
 
 
-async def test_without_anonymous_access_even_a_health_check_needs_credentials():
-    async with both_ports(anonymous=False) as ports, ports.client() as client:
-        assert (await refused(watch_health(client).read()))[0] == StatusCode.UNAUTHENTICATED
+@pytest.mark.parametrize("anonymous", [True, False])
+async def test_a_wrong_token_is_unauthenticated_behind_health_checks(anonymous):
+    async with (
+        both_ports(anonymous=anonymous) as ports,
+        ports.client("wrong", options=HEALTH_CHECKS) as client,
+    ):
+        assert await client.objects.List(LIST).code() == StatusCode.UNAUTHENTICATED
+
+
+async def test_a_token_in_metadata_passes_health_checks_without_anonymous_access():
+    async with both_ports(anonymous=False) as ports, ports.client(options=HEALTH_CHECKS) as client:
+        await client.objects.List(LIST, metadata=[("authorization", "Bearer admin")])
+        assert await client.objects.List(LIST).code() == StatusCode.UNAUTHENTICATED
+
+
+async def test_a_wrong_token_may_watch_the_health_that_anyone_may():
+    async with both_ports() as ports, ports.client("wrong") as client:
+        assert (await watch_health(client).read()).status == health_pb2.HealthCheckResponse.SERVING
+        assert all(each.is_anonymous for each in ports.relay._connections.values())
+
+
+@pytest.mark.parametrize("token", ["", "wrong"])
+async def test_without_anonymous_access_the_health_is_told_only_with_credentials(token):
+    async with both_ports(anonymous=False) as ports, ports.client(token) as client:
+        assert (await refused(watch_health(client).read()))[0] == StatusCode.UNIMPLEMENTED
+        check = health_pb2_grpc.HealthStub(client.channel).Check(health_pb2.HealthCheckRequest())
+        assert (await refused(check))[0] == StatusCode.UNAUTHENTICATED
 
 
 async def test_a_first_call_may_have_a_large_token_and_a_large_object():
