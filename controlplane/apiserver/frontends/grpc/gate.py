@@ -9,6 +9,7 @@ from typing import Any
 
 import grpc
 import grpc.aio
+from google.protobuf.message import DecodeError
 
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.frontends.grpc import rest_calls, status_codes
@@ -68,7 +69,7 @@ class Gate(grpc.aio.ServerInterceptor):
                 return response
             return handler.response_serializer(response)
 
-        codecs = handler.request_deserializer, serialize
+        codecs = partial(_parse, handler, handler_call_details.method), serialize
         if handler.response_streaming:
             return grpc.stream_stream_rpc_method_handler(answer, *codecs)
         return grpc.stream_unary_rpc_method_handler(answer, *codecs)
@@ -105,3 +106,12 @@ class Gate(grpc.aio.ServerInterceptor):
             )
         async with self._streams.slot(peer):
             await handler.stream_stream(messages, context)
+
+
+def _parse(handler: Any, method: str, data: bytes) -> Any:
+    """Return a request. Raises ApiError, with the code that gRPC's libraries give for bad bytes."""
+    try:
+        return handler.request_deserializer(data)
+    except DecodeError:
+        text = f"the request is not a valid message for {method}"
+        raise ApiError(text, code=500, reason="InternalError") from None

@@ -10,7 +10,6 @@ from contextlib import aclosing, closing
 from typing import Any
 
 import orjson
-from google.protobuf.message import DecodeError
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.api_core import ApiCore
@@ -111,7 +110,7 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
     ) -> ApiError | None:
         """Pass on the input. If it is refused, end the command and return the reason."""
         try:
-            while (request := await _next(requests)) is not None:
+            async for request in requests:
                 self._check_certificate()
                 if request.WhichOneof("content") != "stdin":
                     raise errors.BadRequest("each request after the first must have `stdin`")
@@ -176,19 +175,11 @@ def _log_options(request: Any) -> _Query:
     return query
 
 
-async def _next(requests: AsyncIterator[Any]) -> Any:
-    """Return the next request, or None at their end. Raises errors.BadRequest."""
-    try:
-        return await anext(requests, None)
-    except DecodeError:
-        raise errors.BadRequest("a request is not a valid ExecRequest") from None
-
-
 async def _start(requests: AsyncIterator[Any]) -> Any:
     """Read the first request of Exec, and return its ExecStart. Raises ApiError."""
     try:
         async with asyncio.timeout(START_SECONDS):
-            first = await _next(requests)
+            first = await anext(requests, None)
     except TimeoutError:
         text = f"the first request did not arrive within {START_SECONDS:g} s"
         raise ApiError(text, code=408, reason="Timeout") from None

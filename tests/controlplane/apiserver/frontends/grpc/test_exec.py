@@ -165,7 +165,7 @@ async def test_a_second_start_ends_the_call_and_kills_the_command(rig):
 async def test_a_request_that_cannot_be_decoded_ends_the_call(rig):
     call = rig.channel.stream_stream("/podling.cluster.v1.Pods/Exec")
     for before in [], [start("cat").SerializeToString()]:
-        assert (await refused(call(iter([*before, b"\xff"])).read()))[0] == Code.INVALID_ARGUMENT
+        assert (await refused(call(iter([*before, b"\xff"])).read()))[0] == Code.INTERNAL
     await nothing_is_left(rig.node)
 
 

@@ -99,3 +99,18 @@ def test_a_refusal_says_when_to_retry_and_has_the_causes_without_a_field():
     info = unpacked(status, error_details_pb2.ErrorInfo)
     assert info.reason == "UNKNOWN"
     assert info.metadata == {"httpStatus": "429", "name": "a", "failedDocument": "3"}
+
+
+@pytest.mark.parametrize(
+    "method",
+    [
+        "/podling.cluster.v1.Objects/Get",
+        "/podling.cluster.v1.Objects/Watch",
+        "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+    ],
+)
+async def test_a_request_that_cannot_be_parsed_is_internal(method):
+    async with both_ports() as ports, ports.client("admin") as client:
+        call = client.channel.unary_stream(method)(b"\xff")
+        assert (await call.code()).name == "INTERNAL"
+        assert await call.details() == f"the request is not a valid message for {method}"
