@@ -25,7 +25,11 @@ from podling.controlplane.apiserver.frontends.grpc.open_calls import send_first
 from podling.controlplane.apiserver.frontends.grpc.remote_command import STDOUT, RemoteCommand
 from podling.controlplane.apiserver.frontends.pipe import Pipe
 from podling.controlplane.apiserver.request.messages import ApiResponse
-from podling.controlplane.apiserver.rest.handlers.logs import CONTAINER_LISTS, DEFAULT_CONTAINER
+from podling.controlplane.apiserver.rest.handlers.logs import (
+    CONTAINER_LISTS,
+    DEFAULT_CONTAINER,
+    why_unreachable,
+)
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
 from podling.kube.kinds import POD
 from podling.kube.objects import errors, meta
@@ -140,7 +144,12 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
             query = [("container", container), *query]
         path = POD.path(target.namespace, target.name, subresource)
         sent = rest_calls.request(method, path, query, headers=headers)
-        return await rest_calls.send(self._core, sent)
+        try:
+            return await rest_calls.send(self._core, sent)
+        except ApiError as error:
+            if text := why_unreachable(error):  # gRPC's clients retry only UNAVAILABLE.
+                raise errors.ServiceUnavailable(text) from None
+            raise
 
     async def _default_container(self, target: Any) -> str:
         """Choose as kubectl does, from the pod as the caller gets it. For a caller who may not get

@@ -27,6 +27,9 @@ DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 _NUMBERS = {"tailLines": 0, "sinceSeconds": 1, "limitBytes": 1}
 """The minimum value of each numeric parameter."""
 _FLAGS = ("follow", "previous", "timestamps")
+_UNREACHABLE = re.compile(
+    r"Internal error occurred: (the kubelet of node \S+ at \S+ cannot be reached: .*)", re.DOTALL
+)
 _HOST = re.compile(r"[A-Za-z0-9._-]+|[0-9A-Fa-f:.]+")
 
 
@@ -230,3 +233,12 @@ def unreachable(address: NodeAddress, error: BaseException) -> errors.ApiError:
         f"the kubelet of node {address.node} at {address.host}:{address.port} cannot be reached: "
         f"{str(error) or type(error).__name__}"
     )
+
+
+def why_unreachable(error: errors.ApiError) -> str | None:
+    """Return the text of an error that `unreachable` has made, or None for any other.
+
+    Only its text tells it apart, since Kubernetes gives it the status of every internal error.
+    """
+    found = _UNREACHABLE.match(error.message) if error.code == 500 else None
+    return found[1] if found else None

@@ -188,6 +188,11 @@ async def test_a_message_that_is_too_large_does_not_look_like_the_end_of_the_inp
     assert rig.node.processes[0].returncode == -signal.SIGKILL
 
 
+async def test_a_command_whose_node_is_down_is_unavailable(rig):
+    await rig.node.kubelet.stop()
+    assert (await refused(rig.pods.Exec(iter([start("true")])).read()))[0] == Code.UNAVAILABLE
+
+
 async def test_a_command_whose_node_goes_away_is_unavailable(rig):
     call = await started(rig, "exec sleep 600")
     await rig.node.runtime.stop()

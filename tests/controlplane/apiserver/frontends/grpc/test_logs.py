@@ -118,6 +118,16 @@ async def test_a_log_that_is_cut_off_is_unavailable(rig):
     assert (await refused(call.read()))[0] == Code.UNAVAILABLE
 
 
+async def test_a_node_that_is_down_is_unavailable_although_rest_says_500(rig):
+    await rig.node.kubelet.stop()
+    code, status = await refused(rig.pods.Logs(LogsRequest(**WEB)).read())
+    assert code == Code.UNAVAILABLE
+    assert status["message"].startswith("the kubelet of node node-1 ")
+    assert (
+        await rig.api.get("/api/v1/namespaces/default/pods/web/log?container=app")
+    ).status == 500
+
+
 async def test_a_revoked_certificate_loses_its_log(tmp_path):
     revoked = set()
     core = replace(CONFIG, authentication=replace(CONFIG.authentication, revoked_groups=revoked))
