@@ -4,6 +4,7 @@ The library has only `v1alpha`. `v1` has the same messages in another package.
 """
 
 from collections.abc import Iterable
+from typing import Any
 
 import grpc
 import grpc.aio
@@ -13,9 +14,26 @@ from grpc_reflection.v1alpha import reflection, reflection_pb2
 NAMES = ("grpc.reflection.v1.ServerReflection", reflection.SERVICE_NAME)
 
 
+class _Symbols:
+    """The default pool of descriptors, in which a method is a symbol too, as reflection demands."""
+
+    def __init__(self) -> None:
+        self._pool = descriptor_pool.Default()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._pool, name)
+
+    def FindFileContainingSymbol(self, symbol: str) -> Any:
+        """Raises KeyError."""
+        try:
+            return self._pool.FindFileContainingSymbol(symbol)
+        except KeyError:
+            return self._pool.FindMethodByName(symbol).containing_service.file
+
+
 def add_to_server(services: Iterable[str], server: grpc.aio.Server) -> None:
     _define_v1()
-    servicer = reflection.aio.ReflectionServicer([*services, *NAMES])
+    servicer = reflection.aio.ReflectionServicer([*services, *NAMES], _Symbols())
     methods = {
         "ServerReflectionInfo": grpc.stream_stream_rpc_method_handler(
             servicer.ServerReflectionInfo,

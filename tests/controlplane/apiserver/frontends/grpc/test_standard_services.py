@@ -2,17 +2,19 @@
 
 import pytest
 from google.protobuf import descriptor_pb2
+from grpc import StatusCode
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2
 
 from podling.controlplane.apiserver.storage.interface import Unavailable
 from tests.controlplane.apiserver.frontends.grpc.both_ports import both_ports
 
+NOT_FOUND = StatusCode.NOT_FOUND.value[0]
 OWN = {f"podling.cluster.v1.{name}" for name in ("Cluster", "Objects", "Pods")}
 
 
 @pytest.mark.parametrize("version", ["v1", "v1alpha"])
-async def test_reflection_defines_every_service_that_it_lists(version):
+async def test_reflection_defines_every_service_that_it_lists_and_finds_methods(version):
     own = f"grpc.reflection.{version}.ServerReflection"
     async with both_ports() as ports, ports.client("admin") as client:
         call = client.channel.stream_stream(f"/{own}/ServerReflectionInfo")()
@@ -31,6 +33,12 @@ async def test_reflection_defines_every_service_that_it_lists(version):
             assert name in {
                 f"{file.package}.{each.name}" for each in (*file.service, *file.message_type)
             }
+        for name in "podling.cluster.v1.Objects.Apply", f"{own}.ServerReflectionInfo":
+            found = await ask(file_containing_symbol=name)
+            service = await ask(file_containing_symbol=name.rpartition(".")[0])
+            assert found.file_descriptor_response == service.file_descriptor_response
+        for name in "podling.cluster.v1.Objects.Missing", "Apply", "":
+            assert (await ask(file_containing_symbol=name)).error_response.error_code == NOT_FOUND
         call.cancel()
 
 
