@@ -25,6 +25,7 @@ from podling.controlplane.apiserver.request.field_validation import Source
 from podling.controlplane.apiserver.request.messages import (
     ApiRequest,
     ApiResponse,
+    Stream,
     json_response,
 )
 from podling.controlplane.apiserver.request.negotiation import PatchType
@@ -187,7 +188,7 @@ class RestObjects:
             self._access.note(routes.attributes(request.http.user, listing))
         form = rendering.watch_format(request.form)
         waits = request.resource.waits
-        stream = await self._watches.open(
+        stream: Stream = await self._watches.open(
             request.resource,
             request.namespace,
             list_options(query),

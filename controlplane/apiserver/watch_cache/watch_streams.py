@@ -19,7 +19,7 @@ from typing import Protocol
 
 from podling.controlplane.apiserver.heavy_work import Turn
 from podling.controlplane.apiserver.hook import Hook
-from podling.controlplane.apiserver.request.messages import Sink, Stream
+from podling.controlplane.apiserver.request.messages import Sink
 from podling.controlplane.apiserver.request.options import ListOptions, check_watch
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage.encoded import Encoded
@@ -95,7 +95,7 @@ class WatchStreams:
         options: ListOptions,
         form: WatchFormat,
         caller: Caller | None = None,
-    ) -> Stream:
+    ) -> "WatchStream":
         """Validate a watch request, wait for the cache if necessary, and return its stream."""
         check_watch(options)
         selection = await self._lists.select(resource, namespace, options)
@@ -104,13 +104,13 @@ class WatchStreams:
             await self._lists.catch_up_for(version)
         self._cache.require_current()
         await self._cache.encoded(resource)
-        stream = _WatchStream(self, resource, selection, options, form)
+        stream = WatchStream(self, resource, selection, options, form)
         stream.caller = caller
         if self._disturb.attached is not None and caller is not None:
             stream.disturbance = await self._disturb.attached(caller, options)
-        return stream.run
+        return stream
 
-    def begin(self, stream: "_WatchStream", sink: Sink) -> _Beginning | None:
+    def begin(self, stream: "WatchStream", sink: Sink) -> _Beginning | None:
         """Register the watcher, and return its initial state or changes, atomically.
 
         Returns None if the kind was redefined. Raises TooOld, or NotLoaded if the cache was lost
@@ -174,8 +174,8 @@ class WatchStreams:
         return self._cache.revision
 
 
-class _WatchStream:
-    """Writes the events of one watch to its client."""
+class WatchStream:
+    """The `Stream` that writes the events of one watch to its client."""
 
     def __init__(
         self,
@@ -192,8 +192,15 @@ class _WatchStream:
         self.caller: Caller | None = None
         self.disturbance: Disturbance | None = None
         self._streams = streams
+        self._watcher: Watcher | None = None
 
-    async def run(self, sink: Sink) -> None:
+    @property
+    def was_too_slow(self) -> bool:
+        """Whether the watch was broken off because its client fell behind."""
+        watcher = self._watcher
+        return watcher is not None and (watcher.is_cut_off or watcher.ended is End.SLOW)
+
+    async def __call__(self, sink: Sink) -> None:
         """Write events until the watch ends. It is canceled when the client disconnects."""
         loop = asyncio.get_running_loop()
         ends_at = loop.time() + self._streams.lifetime(self.options)
@@ -204,6 +211,7 @@ class _WatchStream:
             return
         if beginning is None:
             return
+        self._watcher = beginning.watcher
         try:
             await self._serve(beginning, sink, ends_at)
         finally:
@@ -218,7 +226,7 @@ class _WatchStream:
             reason = beginning.watcher.ended
             beginning.watcher.end(End.STOPPING)  # A tap must not write to a finished response.
         self._finish(beginning, reason, sink)
-        if reason is not End.SLOW:
+        if reason not in (End.SLOW, End.DROPPED):
             with contextlib.suppress(ConnectionError):
                 await _drain(sink)  # The last events count against the budget until they are sent.
 
@@ -270,7 +278,7 @@ class _WatchStream:
 
     def _finish(self, beginning: _Beginning, reason: End | None, sink: Sink) -> None:
         match reason:
-            case End.SLOW:
+            case End.SLOW | End.DROPPED:
                 sink.abort()
             case End.EXPIRED:
                 beginning.watcher.write_error(

@@ -34,6 +34,7 @@ counted instead of seconds, so that a pause of the server is not blamed on its c
 class End(Enum):
     """The reason why a watch ends before its timeout."""
 
+    DROPPED = "a fault has broken the connection"
     EXPIRED = "the cache was reloaded, events may have been missed"
     REDEFINED = "the CRD has changed"
     SLOW = "the client reads too slowly"

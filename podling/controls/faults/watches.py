@@ -19,7 +19,7 @@ from podling.kube.objects import errors
 
 HELD_BYTES_MAX = 16 << 20
 """Bytes of events that are held back for one watch. Beyond them, it is dropped as too slow."""
-_ENDS = {"drop-watch": End.SLOW, "expire": End.EXPIRED}
+_ENDS = {"drop-watch": End.DROPPED, "expire": End.EXPIRED}
 _HOLDS = ("stale", "delay-events")
 TIMER_SLACK = 0.002
 """Seconds by which a timer may fire too early."""
@@ -50,7 +50,7 @@ class FaultyWatch:
         for entry in self._ledger.active():
             rule = entry.rule
             if rule.action == "cut-off" and entry.fired and rule.matches_client(self._call):
-                self._end = End.SLOW
+                self._end = End.DROPPED
             if self._end or entry.id in self._counted or rule.action not in (*_ENDS, *_HOLDS):
                 continue
             self._counted.add(entry.id)

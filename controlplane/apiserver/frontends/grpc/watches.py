@@ -14,6 +14,7 @@ from podling.controlplane.apiserver.frontends.pipe import HIGH_WATER, Pipe
 from podling.controlplane.apiserver.heavy_work import weigh
 from podling.controlplane.apiserver.request.options import NOT_OLDER_THAN, ListOptions
 from podling.controlplane.apiserver.rest.converted_watch import Judge, judge_for
+from podling.controlplane.apiserver.watch_cache.watch_streams import WatchStream
 from podling.controlplane.apiserver.watch_cache.watchers import WatchFormat
 from podling.controlplane.clusterpb import cluster_pb2
 from podling.kube.encoding.watch_frames import WatchEvent
@@ -67,8 +68,13 @@ async def watch(
                 del event
                 yield message
     if sink.broken:
-        text = "the watch was cut off: its client read too slowly, or the server failed"
-        raise errors.TooManyRequests(text)
+        raise _why_broken(stream)
+
+
+def _why_broken(stream: WatchStream) -> ApiError:
+    if stream.was_too_slow:
+        return errors.TooManyRequests("the watch was cut off, because its client read too slowly")
+    return errors.ServiceUnavailable("the watch was dropped; resume it from its last event")
 
 
 def _options(request: cluster_pb2.WatchRequest) -> ListOptions:

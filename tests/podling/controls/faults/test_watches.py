@@ -1,5 +1,6 @@
 import asyncio
 
+from podling.controlplane.apiserver.watch_cache.watchers import End
 from tests.controlplane.apiserver.api import config_map
 from tests.podling.controls.controlled import MAPS
 
@@ -26,6 +27,14 @@ async def test_open_and_new_watches_are_dropped(cluster):
         assert watch.sink.aborted
     assert await (await cluster.client.watch(MAPS)).brief(1) == ["ADDED a"]
     assert (await cluster.fired(rule), others.task.done()) == (2, False)
+
+
+async def test_a_dropped_watch_does_not_count_as_a_slow_reader(cluster):
+    watch = await opened(cluster)
+    (watcher,) = (each for each in cluster.client.core.cache.watchers() if each.caller)
+    await cluster.rule("drop-watch")
+    await watch.ended()
+    assert watcher.ended is End.DROPPED
 
 
 async def test_lists_and_open_and_new_watches_expire(cluster):
