@@ -44,7 +44,9 @@ class ClusterService(cluster_pb2_grpc.ClusterServicer):
         self._report = report
         self._version = podling_version
 
-    async def Status(self, request: Any, context: Any) -> cluster_pb2.StatusResponse:
+    async def Status(
+        self, request: cluster_pb2.StatusRequest, context: Any
+    ) -> cluster_pb2.StatusResponse:
         rest_calls.require_authenticated("read the status")
         report = await self._report()
         return cluster_pb2.StatusResponse(

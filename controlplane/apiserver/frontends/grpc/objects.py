@@ -28,6 +28,13 @@ from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors
 
+_ForObject = (
+    cluster_pb2.GetRequest
+    | cluster_pb2.CreateRequest
+    | cluster_pb2.UpdateRequest
+    | cluster_pb2.PatchRequest
+    | cluster_pb2.DeleteRequest
+)
 _PATCH_TYPES = {
     cluster_pb2.PatchRequest.MERGE: PatchType.MERGE,
     cluster_pb2.PatchRequest.STRATEGIC_MERGE: PatchType.STRATEGIC_MERGE,
@@ -47,11 +54,15 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         self._core = core
         self._turns = turns or lists.Turns()
 
-    async def Get(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
+    async def Get(
+        self, request: cluster_pb2.GetRequest, context: Any
+    ) -> cluster_pb2.ObjectResponse:
         path = await self._object_path(request, request.subresource)
         return await self._send(rest_calls.request("GET", path), as_text=request.as_text)
 
-    async def Create(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
+    async def Create(
+        self, request: cluster_pb2.CreateRequest, context: Any
+    ) -> cluster_pb2.ObjectResponse:
         if request.subresource:
             path = await self._object_path(request, request.subresource)
         else:
@@ -60,12 +71,16 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         query = _dry_run(request.dry_run)
         return await self._send(rest_calls.request("POST", path, query, request.object))
 
-    async def Update(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
+    async def Update(
+        self, request: cluster_pb2.UpdateRequest, context: Any
+    ) -> cluster_pb2.ObjectResponse:
         path = await self._object_path(request, request.subresource)
         query = _dry_run(request.dry_run)
         return await self._send(rest_calls.request("PUT", path, query, request.object))
 
-    async def Patch(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
+    async def Patch(
+        self, request: cluster_pb2.PatchRequest, context: Any
+    ) -> cluster_pb2.ObjectResponse:
         path = await self._object_path(request, request.subresource)
         patch_type = _PATCH_TYPES.get(request.type)
         if patch_type is None:
@@ -74,7 +89,9 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         query = _dry_run(request.dry_run)
         return await self._send(rest_calls.request("PATCH", path, query, request.patch, headers))
 
-    async def Delete(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
+    async def Delete(
+        self, request: cluster_pb2.DeleteRequest, context: Any
+    ) -> cluster_pb2.ObjectResponse:
         path = await self._object_path(request)
         options: dict[str, Any] = {"dryRun": ["All"]} if request.dry_run else {}
         if request.HasField("grace_period_seconds"):
@@ -85,18 +102,22 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             options["preconditions"] = {"uid": request.uid}
         return await self._send(rest_calls.request("DELETE", path, body=orjson.dumps(options)))
 
-    async def List(self, request: Any, context: Any) -> Any:
+    async def List(self, request: cluster_pb2.ListRequest, context: Any) -> Any:
         return await lists.list_objects(self._core, request, context, self._turns)
 
-    async def Watch(self, request: Any, context: Any) -> AsyncIterator[Any]:
+    async def Watch(self, request: cluster_pb2.WatchRequest, context: Any) -> AsyncIterator[Any]:
         async with aclosing(watches.watch(self._core, request, context)) as events:
             async for event in events:
                 yield event
 
-    async def Apply(self, request: Any, context: Any) -> cluster_pb2.ApplyResponse:
+    async def Apply(
+        self, request: cluster_pb2.ApplyRequest, context: Any
+    ) -> cluster_pb2.ApplyResponse:
         return await apply.apply(self._core, request)
 
-    async def Kinds(self, request: Any, context: Any) -> cluster_pb2.KindsResponse:
+    async def Kinds(
+        self, request: cluster_pb2.KindsRequest, context: Any
+    ) -> cluster_pb2.KindsResponse:
         return await served_kinds.served_kinds(self._core)
 
     async def _send(
@@ -107,10 +128,10 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             return cluster_pb2.ObjectResponse(text=body.decode(errors="replace"), warnings=warnings)
         return cluster_pb2.ObjectResponse(object=body, warnings=warnings)
 
-    async def _target(self, request: Any) -> targets.Target:
+    async def _target(self, request: _ForObject) -> targets.Target:
         return await targets.find(self._core, request.kind.api_version, request.kind.kind)
 
-    async def _object_path(self, request: Any, subresource: str = "") -> str:
+    async def _object_path(self, request: _ForObject, subresource: str = "") -> str:
         """Return the REST path of one object. Raises ApiError if it has no name, since the path
         would then address the whole collection.
         """
@@ -120,10 +141,10 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         return target.path(_namespace(target.kind, request), request.name, subresource)
 
 
-def _namespace(kind: Kind, request: Any) -> str:
+def _namespace(kind: Kind, request: _ForObject) -> str:
     """Return the namespace of a request, or else of its object. Raises ApiError without one."""
     if request.namespace or not kind.namespaced:
-        return str(request.namespace)
+        return request.namespace
     if not (namespace := object_metadata.read(getattr(request, "object", b"")).namespace):
         raise errors.BadRequest(
             f"namespace is required, because the kind {kind.kind} is namespaced"

@@ -44,6 +44,8 @@ COMMAND_MAX = 64 << 10
 """The most bytes in that request. Percent-encoded, they must fit into a kubelet's request line."""
 
 _Query = list[tuple[str, str]]
+_Target = cluster_pb2.LogsRequest | cluster_pb2.ExecStart
+_ExecRequests = AsyncIterator[cluster_pb2.ExecRequest]
 
 
 class PodsService(cluster_pb2_grpc.PodsServicer):
@@ -54,7 +56,9 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
         self._starting = KeyedSlots(READERS_OF_USER)
         """Bounds the memory for first requests, which are read before a call is authorized."""
 
-    async def Logs(self, request: Any, context: Any) -> AsyncIterator[cluster_pb2.LogsResponse]:
+    async def Logs(
+        self, request: cluster_pb2.LogsRequest, context: Any
+    ) -> AsyncIterator[cluster_pb2.LogsResponse]:
         response = await self._open("GET", request, "log", _log_options(request))
         assert response.stream is not None
         # A piece may end within a character.
@@ -78,7 +82,7 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
             yield cluster_pb2.LogsResponse(text=rest)
 
     async def Exec(
-        self, requests: AsyncIterator[Any], context: Any
+        self, requests: _ExecRequests, context: Any
     ) -> AsyncIterator[cluster_pb2.ExecResponse]:
         rest_calls.require_authenticated("run commands in pods")
         async with self._starting.slot(current_caller.get().user.name):
@@ -107,7 +111,7 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
 
     async def _type(
         self,
-        requests: AsyncIterator[Any],
+        requests: _ExecRequests,
         context: Any,
         command: RemoteCommand,
         tunnel: asyncio.Task[None],
@@ -132,7 +136,7 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
     async def _open(
         self,
         method: str,
-        target: Any,
+        target: _Target,
         subresource: str,
         query: _Query,
         headers: dict[str, str] | None = None,
@@ -151,7 +155,7 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
                 raise errors.ServiceUnavailable(text) from None
             raise
 
-    async def _default_container(self, target: Any) -> str:
+    async def _default_container(self, target: _Target) -> str:
         """Choose as kubectl does, from the pod as the caller gets it. For a caller who may not get
         it, return nothing, which leaves the choice to the REST handler.
         """
@@ -172,7 +176,7 @@ def _default_container(pod: Object) -> str:
     return annotated if annotated in names else names[0]
 
 
-def _log_options(request: Any) -> _Query:
+def _log_options(request: cluster_pb2.LogsRequest) -> _Query:
     flags = ("follow", "previous", "timestamps")
     query = [(name, "true") for name in flags if getattr(request, name)]
     for name in ("tail_lines", "since_seconds", "limit_bytes"):
@@ -184,7 +188,7 @@ def _log_options(request: Any) -> _Query:
     return query
 
 
-async def _start(requests: AsyncIterator[Any]) -> Any:
+async def _start(requests: _ExecRequests) -> cluster_pb2.ExecStart:
     """Read the first request of Exec, and return its ExecStart. Raises ApiError."""
     try:
         async with asyncio.timeout(START_SECONDS):
