@@ -146,11 +146,15 @@ def render_list(form: Form, page: Page) -> Iterator[bytes]:
     return _FILLED[form.accepted.media_type](*list_parts(form, page))
 
 
+def listed_values(resource: Resource, page: Page) -> Iterator[bytes]:
+    """Return the stored objects of a page, as a list shows them."""
+    values = map(attrgetter("value"), page.entries)
+    return map(read_service, values) if resource.kind == kinds.SERVICE else values
+
+
 def list_parts(form: Form, page: Page) -> tuple[Object, Iterator[bytes]]:
     """Return a list without its items, and those in pieces of comma-joined JSON objects."""
-    values = map(attrgetter("value"), page.entries)
-    if form.resource.kind == kinds.SERVICE:
-        values = map(read_service, values)
+    values = listed_values(form.resource, page)
     metadata: Object = {"resourceVersion": str(page.revision)}
     if page.continue_token:
         metadata["continue"] = page.continue_token

@@ -25,7 +25,7 @@ from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.rest import rendering
 from podling.controlplane.clusterpb import cluster_pb2
 from podling.kube.encoding import protobuf_wire, strict_json
-from podling.kube.kinds import SERVICE, Kind
+from podling.kube.kinds import Kind
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 
@@ -177,10 +177,9 @@ async def _from_cache(
         # A client that sets no limit never reads the continue token, so it gets everything.
         bytes_max = PAGE_BYTES if options.limit else 0
         page = await core.lists.page(resource, request.namespace, options, bytes_max=bytes_max)
-    values = [one.value for one in page.entries]
-    await turn(sum(map(len, values)))  # So far, the values are only references into the cache.
-    if resource.kind == SERVICE:
-        values = list(map(rendering.read_service, values))
+    # So far, the page has only references into the cache.
+    await turn(sum(len(one.value) for one in page.entries))
+    values = list(rendering.listed_values(resource, page))
     objects = await cached_reads.converted(core, resource, values)
     return _Page(objects, str(page.revision), page.continue_token)
 
