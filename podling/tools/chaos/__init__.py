@@ -1,9 +1,14 @@
 """`podling chaos run`: faults under a workload, and a verdict on what its clients and pods saw."""
 
+import os
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from pathlib import Path
+from typing import TYPE_CHECKING, Self
 
+from podling.aiokit import ids
+from podling.cluster.layout import Layout
 from podling.launcher.chaos.injector import Injector
+from podling.launcher.local_cluster import LocalCluster
 
 if TYPE_CHECKING:
     from podling.tools.chaos.verdict import Verdict
@@ -11,6 +16,12 @@ if TYPE_CHECKING:
 
 class Chaos(Injector):
     """The commands of `podling chaos`: single faults, and runs of many with a verdict."""
+
+    @classmethod
+    def at(cls, directory: str | os.PathLike[str]) -> Self:
+        """Return the commands for the cluster in a directory, such as `~/.podling`."""
+        rng = ids.system_rng()
+        return cls(LocalCluster(Layout.at(Path(directory)), rng, lambda _: None), rng)
 
     def run(
         self,
