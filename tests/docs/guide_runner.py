@@ -9,7 +9,9 @@
 """
 
 import re
+import shlex
 import subprocess
+import sys
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -38,6 +40,7 @@ VARYING = {
 }
 KEEP_VARIABLES = ". ./.variables; trap 'export -p >.variables' EXIT; set -a"
 PATIENCE_SECONDS = 120
+SCRIPTS_UP = Path(__file__).resolve().parents[2] / "scripts/up"
 
 
 @dataclass(frozen=True)
@@ -101,6 +104,12 @@ class Reader:
         self._directory = directory
         self._environment = environment
         (directory / ".variables").touch()
+
+    def run_scripts_up(self) -> None:
+        """Start the default cluster with the guestbook, as most readers have before any guide."""
+        command = shlex.join(("env", f"PODLING_VENV={sys.prefix}", str(SCRIPTS_UP)))
+        problem = self._attempt(Command(command, "The guestbook answers at ..."))
+        assert not problem, problem
 
     def follow(self, markdown: str, *, repeat_queries: bool = True) -> None:
         for step in steps(markdown):

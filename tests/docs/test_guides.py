@@ -21,8 +21,8 @@ PATH = os.pathsep.join((str(Path(sys.executable).parent), os.environ["PATH"]))
 
 
 @pytest.fixture
-def reader(tmp_path):
-    """Has an empty home directory, where the guides put their cluster."""
+def newcomer(tmp_path):
+    """A reader with an empty home directory, where the guides put their cluster."""
     own = ("KUBE", "PODLING_DIR", "PYTEST_", "HELM_", "XDG_CONFIG", "XDG_DATA")
     inherited = {name: value for name, value in os.environ.items() if not name.startswith(own)}
     # The real cache records which networks the clusters of other tests have taken.
@@ -31,7 +31,15 @@ def reader(tmp_path):
     if not shutil.which("curl", path=PATH):
         changed["PATH"] += os.pathsep + str(install_small_curl(tmp_path / ".bin"))
     yield Reader(tmp_path, inherited | changed)
-    Shell(tmp_path / ".podling")("down", "--purge")
+    for cluster in tmp_path.glob(".podling*"):
+        Shell(cluster)("down", "--purge")
+
+
+@pytest.fixture
+def reader(newcomer):
+    """A reader who has run `scripts/up`, so that the default cluster runs the guestbook."""
+    newcomer.run_scripts_up()
+    return newcomer
 
 
 def install_small_curl(folder):
@@ -60,8 +68,8 @@ def test_getting_started(reader):
 
 @pytest.mark.ci
 @needs("helm", "Helm 3 or 4, for example conda-forge's package kubernetes-helm")
-def test_a_helm_release_is_installed_upgraded_rolled_back_and_removed(reader):
-    reader.follow(guide("helm-and-operators", "Install a chart"))
+def test_a_helm_release_is_installed_upgraded_rolled_back_and_removed(newcomer):
+    newcomer.follow(guide("helm-and-operators", "Install a chart"))
 
 
 @pytest.mark.ci
@@ -84,8 +92,8 @@ def test_an_operator_runs_as_a_deployment(reader):
 
 
 @pytest.mark.ci_root
-def test_testing_an_operator(reader):
-    reader.follow(guide("testing"))
+def test_testing_an_operator(newcomer):
+    newcomer.follow(guide("testing"))
 
 
 @pytest.mark.release
@@ -96,9 +104,9 @@ def test_previewing_a_change(reader):
 
 @pytest.mark.release
 @pytest.mark.timeout(600)
-def test_exploring(reader, tmp_path):
+def test_exploring(newcomer, tmp_path):
     shutil.copytree(GUIDES.parents[1] / "examples/buggy-operator", tmp_path, dirs_exist_ok=True)
-    reader.follow(guide("explore"))
+    newcomer.follow(guide("explore"))  # It uses only clusters of its own.
 
 
 @pytest.mark.release
@@ -116,7 +124,8 @@ def test_the_readme_s_service_survives_the_loss_of_a_node_and_the_leader(reader,
     podling = Shell(tmp_path / ".podling")
 
     def nodes():
-        return podling("kubectl", "get", "pods", "-o", "jsonpath={..spec.nodeName}").split()
+        get = "kubectl", "get", "pods", "-l", "app=hello"
+        return podling(*get, "-o", "jsonpath={..spec.nodeName}").split()
 
     eventually(
         lambda: len(used := nodes()) == 3 and len(set(used)) < 3,
@@ -128,7 +137,7 @@ def test_the_readme_s_service_survives_the_loss_of_a_node_and_the_leader(reader,
 
 @pytest.mark.ci_root
 @needs("redis-server", "Redis")
-def test_the_readme_s_redis_loses_data_unless_it_is_recreated(reader, tmp_path):
+def test_the_readme_s_redis_loses_data_unless_it_is_recreated(newcomer, tmp_path):
     (tmp_path / "examples").mkdir()
     example = Path(
         shutil.copy(GUIDES.parents[1] / "examples/lossy-redis.yaml", tmp_path / "examples")
@@ -136,11 +145,13 @@ def test_the_readme_s_redis_loses_data_unless_it_is_recreated(reader, tmp_path):
     section = guide("../../README", "Break an application")
     # Behind a proxy that refuses connections, the stand-in runs in place of the image.
     up = "https_proxy=http://127.0.0.1:1 no_proxy= NO_PROXY= podling up"
-    reader.follow(f"```console\n$ {up}\n```\n{section}")
+    newcomer.follow(f"```console\n$ {up}\n```\n")
+    newcomer.run_scripts_up()
+    newcomer.follow(section)
 
     example.write_text(example.read_text().replace("RollingUpdate", "Recreate"))
     commands = section.partition("\nFinding 1:")[0]
-    reader.follow(f"{commands} --ignore recreate\nNo findings. ... Lost values: 0 of ...\n```")
+    newcomer.follow(f"{commands} --ignore recreate\nNo findings. ... Lost values: 0 of ...\n```")
 
 
 @pytest.mark.ci_root

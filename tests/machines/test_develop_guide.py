@@ -54,6 +54,7 @@ def test_an_app_is_edited_debugged_and_then_run_as_an_image(lan):
         os.chown(path, lan.user, lan.user)
     developing, shipping = GUIDE.read_text().split("## Run the built image")
 
+    reader.run_scripts_up()
     reader.follow(developing)
     assert machine.call(evaluate_at_return, project, "GREETING") == "'Debugging'"
     build_image(project, machine.home / "shop.tar")
