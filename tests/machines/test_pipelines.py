@@ -66,6 +66,7 @@ class Project:
         prefix = [*machine.enter(), *user, "env", "-C", f"{HOME}/flows"]
         self._reader = Reader(self._directory, ENVIRONMENT, prefix, SECONDS)
         subprocess.check_call(["chown", "-R", f"{USER}:{USER}", self._directory])
+        self._reader.run_scripts_up()
         self._reader.follow(START)
         (self._section,) = (each for each in SECTIONS if each.startswith(tool))
 
