@@ -68,8 +68,8 @@ def test_getting_started(reader):
 
 @pytest.mark.ci
 @needs("helm", "Helm 3 or 4, for example conda-forge's package kubernetes-helm")
-def test_a_helm_release_is_installed_upgraded_rolled_back_and_removed(newcomer):
-    newcomer.follow(guide("helm-and-operators", "Install a chart"))
+def test_a_helm_release_is_installed_upgraded_rolled_back_and_removed(reader):
+    reader.follow(guide("helm-and-operators", "Install a chart"))
 
 
 @pytest.mark.ci
@@ -92,8 +92,8 @@ def test_an_operator_runs_as_a_deployment(reader):
 
 
 @pytest.mark.ci_root
-def test_testing_an_operator(newcomer):
-    newcomer.follow(guide("testing"))
+def test_testing_an_operator(reader):
+    reader.follow(guide("testing"))
 
 
 @pytest.mark.release
