@@ -9,6 +9,7 @@ from typing import Any
 
 import grpc
 import grpc.aio
+from google.protobuf.message import DecodeError
 
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.frontends.grpc import rest_calls, status_codes
@@ -28,6 +29,8 @@ REST handler would refuse more writes of one user.
 """
 HTTP2_STREAMS_MAX = OPEN_STREAMS_MAX + RUNNING_CALLS_MAX
 """Clients hold back the calls beyond this number, so open streams alone must never reach it."""
+HEALTH_WATCH = "/grpc.health.v1.Health/Watch"
+"""The call with which gRPC's libraries check a connection before they use it."""
 
 _Serve = Callable[[], Awaitable[Any]]
 
@@ -66,7 +69,7 @@ class Gate(grpc.aio.ServerInterceptor):
                 return response
             return handler.response_serializer(response)
 
-        codecs = handler.request_deserializer, serialize
+        codecs = partial(_parse, handler, handler_call_details.method), serialize
         if handler.response_streaming:
             return grpc.stream_stream_rpc_method_handler(answer, *codecs)
         return grpc.stream_unary_rpc_method_handler(answer, *codecs)
@@ -82,8 +85,10 @@ class Gate(grpc.aio.ServerInterceptor):
             caller = await self._callers.relayed(context, connection)
             current_caller.set(caller)
             if caller.refusal is not None:
-                # The handler raises the refusal, after it has audited and counted it.
-                await rest_calls.send(self._core, rest_calls.request("POST", method))
+                self._core.handler.record_refusal(rest_calls.as_received(method), caller.refusal)
+                if method != HEALTH_WATCH or not isinstance(caller.refusal, errors.Unauthorized):
+                    raise caller.refusal
+                current_caller.set(await self._callers.for_health_watch(caller))
             if caller.user.name != ANONYMOUS:
                 connection.authenticated()
             return await serve()
@@ -101,3 +106,12 @@ class Gate(grpc.aio.ServerInterceptor):
             )
         async with self._streams.slot(peer):
             await handler.stream_stream(messages, context)
+
+
+def _parse(handler: Any, method: str, data: bytes) -> Any:
+    """Return a request. Raises ApiError, with the code that gRPC's libraries give for bad bytes."""
+    try:
+        return handler.request_deserializer(data)
+    except DecodeError:
+        text = f"the request is not a valid message for {method}"
+        raise ApiError(text, code=500, reason="InternalError") from None

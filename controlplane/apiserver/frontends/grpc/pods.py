@@ -10,7 +10,6 @@ from contextlib import aclosing, closing
 from typing import Any
 
 import orjson
-from google.protobuf.message import DecodeError
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.api_core import ApiCore
@@ -26,7 +25,11 @@ from podling.controlplane.apiserver.frontends.grpc.open_calls import send_first
 from podling.controlplane.apiserver.frontends.grpc.remote_command import STDOUT, RemoteCommand
 from podling.controlplane.apiserver.frontends.pipe import Pipe
 from podling.controlplane.apiserver.request.messages import ApiResponse
-from podling.controlplane.apiserver.rest.handlers.logs import CONTAINER_LISTS, DEFAULT_CONTAINER
+from podling.controlplane.apiserver.rest.handlers.logs import (
+    CONTAINER_LISTS,
+    DEFAULT_CONTAINER,
+    why_unreachable,
+)
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
 from podling.kube.kinds import POD
 from podling.kube.objects import errors, meta
@@ -41,6 +44,8 @@ COMMAND_MAX = 64 << 10
 """The most bytes in that request. Percent-encoded, they must fit into a kubelet's request line."""
 
 _Query = list[tuple[str, str]]
+_Target = cluster_pb2.LogsRequest | cluster_pb2.ExecStart
+_ExecRequests = AsyncIterator[cluster_pb2.ExecRequest]
 
 
 class PodsService(cluster_pb2_grpc.PodsServicer):
@@ -51,7 +56,9 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
         self._starting = KeyedSlots(READERS_OF_USER)
         """Bounds the memory for first requests, which are read before a call is authorized."""
 
-    async def Logs(self, request: Any, context: Any) -> AsyncIterator[cluster_pb2.LogsResponse]:
+    async def Logs(
+        self, request: cluster_pb2.LogsRequest, context: Any
+    ) -> AsyncIterator[cluster_pb2.LogsResponse]:
         response = await self._open("GET", request, "log", _log_options(request))
         assert response.stream is not None
         # A piece may end within a character.
@@ -75,7 +82,7 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
             yield cluster_pb2.LogsResponse(text=rest)
 
     async def Exec(
-        self, requests: AsyncIterator[Any], context: Any
+        self, requests: _ExecRequests, context: Any
     ) -> AsyncIterator[cluster_pb2.ExecResponse]:
         rest_calls.require_authenticated("run commands in pods")
         async with self._starting.slot(current_caller.get().user.name):
@@ -104,14 +111,14 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
 
     async def _type(
         self,
-        requests: AsyncIterator[Any],
+        requests: _ExecRequests,
         context: Any,
         command: RemoteCommand,
         tunnel: asyncio.Task[None],
     ) -> ApiError | None:
         """Pass on the input. If it is refused, end the command and return the reason."""
         try:
-            while (request := await _next(requests)) is not None:
+            async for request in requests:
                 self._check_certificate()
                 if request.WhichOneof("content") != "stdin":
                     raise errors.BadRequest("each request after the first must have `stdin`")
@@ -129,7 +136,7 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
     async def _open(
         self,
         method: str,
-        target: Any,
+        target: _Target,
         subresource: str,
         query: _Query,
         headers: dict[str, str] | None = None,
@@ -141,9 +148,14 @@ class PodsService(cluster_pb2_grpc.PodsServicer):
             query = [("container", container), *query]
         path = POD.path(target.namespace, target.name, subresource)
         sent = rest_calls.request(method, path, query, headers=headers)
-        return await rest_calls.send(self._core, sent)
+        try:
+            return await rest_calls.send(self._core, sent)
+        except ApiError as error:
+            if text := why_unreachable(error):  # gRPC's clients retry only UNAVAILABLE.
+                raise errors.ServiceUnavailable(text) from None
+            raise
 
-    async def _default_container(self, target: Any) -> str:
+    async def _default_container(self, target: _Target) -> str:
         """Choose as kubectl does, from the pod as the caller gets it. For a caller who may not get
         it, return nothing, which leaves the choice to the REST handler.
         """
@@ -164,7 +176,7 @@ def _default_container(pod: Object) -> str:
     return annotated if annotated in names else names[0]
 
 
-def _log_options(request: Any) -> _Query:
+def _log_options(request: cluster_pb2.LogsRequest) -> _Query:
     flags = ("follow", "previous", "timestamps")
     query = [(name, "true") for name in flags if getattr(request, name)]
     for name in ("tail_lines", "since_seconds", "limit_bytes"):
@@ -176,19 +188,11 @@ def _log_options(request: Any) -> _Query:
     return query
 
 
-async def _next(requests: AsyncIterator[Any]) -> Any:
-    """Return the next request, or None at their end. Raises errors.BadRequest."""
-    try:
-        return await anext(requests, None)
-    except DecodeError:
-        raise errors.BadRequest("a request is not a valid ExecRequest") from None
-
-
-async def _start(requests: AsyncIterator[Any]) -> Any:
+async def _start(requests: _ExecRequests) -> cluster_pb2.ExecStart:
     """Read the first request of Exec, and return its ExecStart. Raises ApiError."""
     try:
         async with asyncio.timeout(START_SECONDS):
-            first = await _next(requests)
+            first = await anext(requests, None)
     except TimeoutError:
         text = f"the first request did not arrive within {START_SECONDS:g} s"
         raise ApiError(text, code=408, reason="Timeout") from None

@@ -165,7 +165,7 @@ async def test_a_second_start_ends_the_call_and_kills_the_command(rig):
 async def test_a_request_that_cannot_be_decoded_ends_the_call(rig):
     call = rig.channel.stream_stream("/podling.cluster.v1.Pods/Exec")
     for before in [], [start("cat").SerializeToString()]:
-        assert (await refused(call(iter([*before, b"\xff"])).read()))[0] == Code.INVALID_ARGUMENT
+        assert (await refused(call(iter([*before, b"\xff"])).read()))[0] == Code.INTERNAL
     await nothing_is_left(rig.node)
 
 
@@ -186,6 +186,11 @@ async def test_a_message_that_is_too_large_does_not_look_like_the_end_of_the_inp
     assert await call.code() == Code.RESOURCE_EXHAUSTED
     await nothing_is_left(rig.node)
     assert rig.node.processes[0].returncode == -signal.SIGKILL
+
+
+async def test_a_command_whose_node_is_down_is_unavailable(rig):
+    await rig.node.kubelet.stop()
+    assert (await refused(rig.pods.Exec(iter([start("true")])).read()))[0] == Code.UNAVAILABLE
 
 
 async def test_a_command_whose_node_goes_away_is_unavailable(rig):
