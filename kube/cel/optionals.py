@@ -3,6 +3,7 @@
 The CEL library cannot convert an optional for Python, and calls the function with a null pointer
 in its place, which ends the process. So each operand that may hold one is tested before the call.
 Such operands are found by following the values, because `dyn` can give an optional any type.
+The same happens to a timestamp outside the years 1 to 9999, which only a literal can make.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -15,6 +16,8 @@ from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr
 from podling.kube.cel.functions.function import Function
 
 _REFUSE: Final = "@refuse_optional"
+_TIMESTAMP: Final = "google.protobuf.Timestamp"
+_DURATION: Final = "google.protobuf.Duration"
 _MAKING: Final = ("optional.of", "optional.ofNonZeroValue", "optional.none")
 _SELECTING: Final = ("_?._", "_[?_]", "first", "last")
 _PLAIN: Final = frozenset(
@@ -48,6 +51,7 @@ FUNCTIONS: Final = (Function(_REFUSE, (), "bool", _refuse),)
 
 def guard(running: CheckedExpr, in_python: Collection[str]) -> None:
     """Rewrite the calls of the functions `in_python` to which an optional may be passed."""
+    _check_timestamps(running, in_python)
     flow, scope = _Flow(in_python), dict[str, _Holds]()
     variables, expression = composition.decompose(running)
     for name, value in variables.items():
@@ -62,6 +66,17 @@ def guard(running: CheckedExpr, in_python: Collection[str]) -> None:
         else:
             for operand in operands:
                 operand.CopyFrom(_tested(new, operand))
+
+
+def _check_timestamps(running: CheckedExpr, in_python: Collection[str]) -> None:
+    """Add zero to each `Timestamp{}` that Python may get. The sum fails if it is out of range."""
+    nodes = list(syntax.walk(running.expr))
+    literals = [each for each in nodes if each.struct_expr.message_name.endswith(_TIMESTAMP)]
+    if literals and any(each.call_expr.function in in_python for each in nodes):
+        new = syntax.Builder(running)
+        for literal in reversed(literals):  # Inner ones come first, because copies are taken.
+            no_time = new.node(struct_expr=Expr.CreateStruct(message_name=_DURATION))
+            literal.CopyFrom(new.call("_+_", literal, no_time))
 
 
 class _Flow:

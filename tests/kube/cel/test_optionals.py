@@ -32,6 +32,7 @@ schema = {"type": "object", "properties": {"names": names}, RULES: rules}
 assert validation_rules(schema).check({"names": ["a"]}, None)
 """
 REFUSED = "no such overload: an optional value"
+OVERFLOW = "timestamp overflow"
 CASES = {
     "[optional.of(1)].indexOf(optional.of(1))": 0,
     "[object.?a, object.?b, object.?c].indexOf(optional.none())": 1,
@@ -49,6 +50,10 @@ CASES = {
     "[object.?a].map(x, {'k': x}).all(x, dyn(x).isInteger())": REFUSED,
     "dyn([{'k': object.?a}]).max()": REFUSED,
     "int(dyn(object.?a)) == 1 || true": True,
+    "[timestamp(0)].indexOf(google.protobuf.Timestamp{seconds: 999999999999})": OVERFLOW,
+    "[timestamp(0)].indexOf(.google.protobuf.Timestamp{seconds: -99999999999})": OVERFLOW,
+    "[timestamp(0), timestamp(9)].indexOf(google.protobuf.Timestamp{seconds: 9})": 1,
+    "google.protobuf.Timestamp{seconds: 999999999999} > timestamp(0)": True,
     # These operands are tested, but hold no optional.
     "object.m.transformMap(k, v, [v.?name][0].value())": {"x": "n"},
     "variables.both.unwrapOpt().indexOf(1)": 0,
