@@ -68,6 +68,7 @@ _SUBSTITUTES: WeakKeyDictionary[pytest.Config, dict[str, bool]] = WeakKeyDiction
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
+    import_hook.install()  # Each further run in one process puts pytest's hook ahead again.
     text = "Directory in which each failed test leaves its cluster's timeline (default: none)."
     parser.getgroup("podling").addoption("--podling-timeline", metavar="DIR", help=text)
     parser.addini("podling_timeline", text)

@@ -76,3 +76,20 @@ def test_a_module_with_old_names_keeps_its_own_loader(name):
     module = importlib.import_module(name)
     assert module.__loader__ is module.__spec__.loader
     assert not type(module.__loader__).__module__.startswith("podling.")
+
+
+@pytest.mark.ci
+def test_old_names_resolve_in_a_second_run_of_pytest_in_one_process(tmp_path):
+    (tmp_path / "test_nothing.py").write_text("def test_nothing(): pass")
+    (tmp_path / "test_old_names.py").write_text(
+        # pytest does this by itself for every package of a plugin that is installed from a wheel.
+        f"import pytest; pytest.register_assert_rewrite('podling'){ASKING_FOR_OLD_NAMES}"
+        "def test_nothing(): pass"
+    )
+    run_python(
+        "import os, sys, pytest\n"
+        f"os.chdir({str(tmp_path)!r})\n"
+        "sys.dont_write_bytecode, sys.stdout = True, sys.stderr\n"
+        "assert pytest.main(['test_nothing.py']) == 0\n"
+        "assert pytest.main(['test_old_names.py']) == 0"
+    )
