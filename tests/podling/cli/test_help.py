@@ -86,7 +86,8 @@ def listed_options(*arguments):
     result = CliRunner().invoke(main, arguments)
     assert result.exit_code == 0
     options = result.output.partition("options:")[2]
-    return set(re.findall(r"^  (--[\w-]+)", options, re.MULTILINE))
+    # click keeps the help option of a command's first context, which may not have had `-h`.
+    return set(re.findall(r"^  (--[\w-]+)", options, re.MULTILINE)) - {"--help"}
 
 
 def test_up_shows_a_dozen_options_and_all_on_request():
