@@ -17,9 +17,8 @@ RESTORE_SECONDS = 300.0
 def snapshot() -> None:
     """Save the objects of a test cluster, and return to them.
 
-    A snapshot has objects, but not the contents of volumes. It works in memory and on one machine,
-    and only in the cluster that saved it. To protect objects, use `podling backup`. Neither saves
-    the data in volumes, so copy that separately.
+    The cluster must be in memory or on one machine, and can use only its own snapshots. To protect
+    objects, use `podling backup`. Neither saves the data in volumes, so copy that separately.
     """
 
 

@@ -146,7 +146,7 @@ def _mismatch(service: Service, behind: list[PortEndpoints]) -> str:
             port = f'the port "{one.port}"' if one.port else "the port"
             return (
                 f"{port} is {wanted} in the Service but {one.protocol} in one of its "
-                "EndpointSlices, so the endpoints of that slice get no traffic: "
+                "EndpointSlices, so that slice gets no traffic for this port: "
                 f"set `protocol: {wanted}` in the slice"
             )
     return ""

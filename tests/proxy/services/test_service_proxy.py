@@ -193,8 +193,8 @@ async def test_a_written_slice_with_another_protocol_than_its_service_is_reporte
         put("later", "127.23.0.23", "UDP")
         await until(lambda: len(proxy.sockets.held) == 3)
     text = (
-        'the port "dns" is UDP in the Service but TCP in one of its EndpointSlices, so the '
-        "endpoints of that slice get no traffic: set `protocol: UDP` in the slice"
+        'the port "dns" is UDP in the Service but TCP in one of its EndpointSlices, so that '
+        "slice gets no traffic for this port: set `protocol: UDP` in the slice"
     )
     assert proxy.events == [("default/wrong", "Warning", "ProtocolMismatch", text)]
 
