@@ -88,14 +88,14 @@ def test_a_process_that_only_has_the_holders_pid_is_not_signaled(held, bystander
     "command",
     ["up", "down", "down --purge", "chaos kill node-1", "chaos slow-disk replica-1", "chaos run",
      "chaos drill", "upgrade", "upgrade --plan --certificates", "supervise", "node node-1",
-     "up --restore {root}/cluster.yaml"],
+     "up --restore {root}/cluster.yaml", "join 127.0.0.1 --token none"],
 )  # fmt: skip
 def test_a_command_says_where_the_cluster_runs_and_changes_nothing(held, bystander, command):
     record(held)
     before = files(held)
     words = command.format(root=held.root).split()
     done = CliRunner().invoke(main, ["--dir", str(held.root), *words])
-    assert (done.exit_code, WHERE in done.output) == (1, True), done.output
+    assert (done.exit_code, f"{WHERE}: run podling there" in done.output) == (1, True), done.output
     assert files(held) == before
     assert is_unharmed(bystander)
 

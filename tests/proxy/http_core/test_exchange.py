@@ -390,3 +390,11 @@ async def test_a_refusal_is_reported_as_hidden_only_if_another_endpoint_has_acce
     rig.serve()
     await statuses(rig, 2)
     assert len(hidden) == count
+
+
+async def test_a_refusal_is_not_reported_as_hidden_if_the_rule_asks_for_retries(rig):
+    rig.refusing()
+    await rig.endpoint()
+    rig.serve(rule(retry=Retry(1)))
+    assert await statuses(rig, 2) == {200: 2}
+    assert not rig.forwarding.failover._failures

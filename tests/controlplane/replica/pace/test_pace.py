@@ -7,13 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from podling.controlplane.raft.messages import Probe, ProbeResponse
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.errors import ReplicaError
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.replica import Replica
 from podling.tools.simulate.event_loop import VirtualTime
 from podling.tools.simulate.store.disk import MemoryDisk
-from podling.tools.simulate.store.network import Delay, MemoryNetwork
+from podling.tools.simulate.store.network import Delay, MemoryNetwork, MemoryTransport
 from tests.controlplane.replica.ledger import Ledger
 
 RATE = 5
@@ -34,6 +35,18 @@ class LossyNetwork(MemoryNetwork):
         return super()._draw(way) + stall
 
 
+class TappedTransport(MemoryTransport):
+    """Keeps the responses to probes that its member sends."""
+
+    def __init__(self, network, number):
+        super().__init__(network, number)
+        self.responses = []
+
+    def send(self, messages):
+        self.responses += [each for each in messages if isinstance(each, ProbeResponse)]
+        super().send(messages)
+
+
 class Cluster:
     """Each member has an event loop of its own, and a client that writes."""
 
@@ -44,6 +57,7 @@ class Cluster:
         self.outside = self.time.new_loop("outside")
         self.members = {n: Member(f"m{n}", (f"http://{n}",)) for n in range(1, size + 1)}
         self.loops = {n: self.time.new_loop(f"m{n}") for n in self.members}
+        self.transports = {n: TappedTransport(self.network, n) for n in self.members}
         self.disks = {
             n: MemoryDisk(random.Random(n), latency=Delay(0.001, 0.004)) for n in self.members
         }
@@ -61,7 +75,7 @@ class Cluster:
             config,
             Ledger(),
             disk=self.disks[number],
-            transport=self.network.transport(number),
+            transport=self.transports[number],
             rng=random.Random(number),
             fatal=lambda *error: self.errors.append(error),
         )
@@ -235,6 +249,17 @@ def test_short_pauses_of_a_busy_leader_are_not_taken_for_lost_packets(cluster):
         cluster.pause(cluster.leader, 0.3, after=1.03 * turn)
     cluster.run(45)
     assert (cluster.reign, cluster.found_slow) == (reign, set())
+
+
+def test_a_member_remembers_for_a_while_that_its_timers_were_late(cluster):
+    """A real event loop may run the late tick before it reads the probe that has waited."""
+    (term, asker), busy = cluster.reign, cluster.followers[0]
+    cluster.pause(busy, 0.5, after=1)
+    for after in 0.5, 2, 5:
+        probe = Probe(asker, busy, term, cluster.time.now + after)
+        cluster.loops[asker].call_later(after, cluster.transports[asker].send, [probe])
+    cluster.run(6)
+    assert [each.is_punctual for each in cluster.transports[busy].responses] == [True, False, True]
 
 
 def test_single_pauses_make_nobody_slow(cluster):

@@ -92,6 +92,14 @@ def test_after_three_slow_leaders_in_a_row_a_follower_keeps_silent_for_a_while()
     assert found == [[2], [2], [2], [], [], [2]]
 
 
+def test_the_third_slow_leader_is_told_again_if_it_has_not_handed_over():
+    node, survey, found = follower(), Survey(), []
+    for term, now in (1, 0), (2, 10), (3, 20), (3, 30):
+        node.step(Heartbeat(2, 1, term, 0))
+        found.append(verdicts(node.raft, lambda peer, _: peer == 2, survey=survey, begin=now))
+    assert found == [[2]] * 4
+
+
 def test_a_leader_needs_recent_verdicts_of_a_majority():
     raft, doubt = leader().raft, Doubt()
     found = [

@@ -64,6 +64,7 @@ def test_the_first_format_of_the_label_is_read():
         ({"platform": "linux/mips"}, "it was packed on linux/mips"),
         ({"python": python("python3.1")}, "needs python3.1, which is neither at /gone/python3.1"),
         ({"environments": [".venv", "../.."]}, "not made by `podling image pack`"),
+        ({"python": python("../sh")}, "not made by `podling image pack`"),
         ({"environments": [".venv", "missing"]}, "no directory /app/missing"),
         ({"pinned": False}, "has not reached this machine"),
     ],

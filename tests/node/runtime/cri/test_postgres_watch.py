@@ -2,7 +2,10 @@
 
 import asyncio
 import os
+import socket
 import struct
+import subprocess
+from dataclasses import replace
 
 import pytest
 
@@ -22,6 +25,19 @@ from tests.waiting import until
 POD = "127.1.64.9"
 WELCOME, ASKS = (b"R" + struct.pack("!II", 8, method) for method in (0, 3))
 STARTING, NO_RULE = (b"E\0\0\0\x13SFATAL\0C%b\0\0" % code for code in (b"57P03", b"28000"))
+
+
+def database(tmp_path, argv, env, pid):
+    """Return a table with a running container of the official image, and its record."""
+    image = ContainerImage("id", (), env, "", "", User(0))
+    config = cri.ContainerConfig(image={"image": "postgres"}, metadata={"name": "main"})
+    record = ContainerRecord("c", "s", config, 0, argv.split(), "", image=image)
+    of_pod = cri.PodSandboxConfig(metadata={"name": "db", "namespace": "shop"})
+    table = PodTable(RecordFiles(tmp_path, None), EventStream(), system_wall_clock)
+    table.add_sandbox(SandboxRecord("s", of_pod, 0, (POD,), socket_address=POD))
+    table.add_container(record)
+    table.set_process(ProcessRecord("c", pid, 0, "", 1))
+    return table, record
 
 
 @pytest.mark.parametrize(
@@ -49,19 +65,36 @@ async def test_only_a_database_that_trusts_just_localhost_is_noted(
     async with await asyncio.start_server(serve, POD, 0) as server:
         port = server.sockets[0].getsockname()[1]
         env = {"POSTGRES_USER": "app", "PGPORT": "1" if "{}" in argv else str(port)}
-        image = ContainerImage("id", (), env, "", "", User(0))
-        config = cri.ContainerConfig(image={"image": "postgres"}, metadata={"name": "main"})
-        record = ContainerRecord("c", "s", config, 0, argv.format(port).split(), "", image=image)
-        of_pod = cri.PodSandboxConfig(metadata={"name": "db", "namespace": "shop"})
-        table = PodTable(RecordFiles(tmp_path, None), EventStream(), system_wall_clock)
-        table.add_sandbox(SandboxRecord("s", of_pod, 0, (POD,), socket_address=POD))
-        table.add_container(record)
-        table.set_process(ProcessRecord("c", os.getpid(), 0, "", 1))
+        table, record = database(tmp_path, argv.format(port), env, os.getpid())
         tasks = TaskSet("test")
         postgres_watch.PostgresWatch(table, tasks).add(record)
         await until(lambda: not len(tasks), "the end of the trial")
         await tasks.close()
-    text = config.annotations.get(container_notes.OPEN_DATABASE, "")
+    text = record.config.annotations.get(container_notes.OPEN_DATABASE, "")
     assert ("kubectl exec -n shop db -c main -- " in text, left) == (is_open, [])
     assert calls[0] == ("127.0.0.1", b"\0\0\0\x24\0\3\0\0user\0app\0database\0postgres\0\0")
     assert (calls[-1][0] == "127.1.253.2") == (WELCOME in answers)
+
+
+@pytest.fixture
+def backup():
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
+        yield process
+
+
+async def test_a_server_that_is_not_the_containers_own_is_never_called(
+    tmp_path, monkeypatch, backup
+):
+    monkeypatch.setattr(postgres_watch, "FIRST_PAUSE", 0.001)
+    monkeypatch.setattr(postgres_watch, "ANSWER_SECONDS", 0.5)
+    with socket.create_server((POD, 0)) as server:
+        env = {"PGPORT": str(server.getsockname()[1])}
+        table, record = database(tmp_path, "pg_dumpall", env, backup.pid)
+        async with TaskSet("test") as tasks:
+            postgres_watch.PostgresWatch(table, tasks).add(record)
+            await asyncio.sleep(0)  # The first trial begins.
+            table.set_process(replace(table.process("c"), finished_at=2))
+            await until(lambda: not len(tasks), "the end of the trial")
+        server.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            server.accept()

@@ -31,7 +31,7 @@ from podling.cluster.machines.roster import Machine, Roster
 from podling.cluster.network.addresses import AGENT_PORT
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import AGENT, MachineEntry
-from podling.node.images import layers, references
+from podling.node.images import layers, packed_names, references
 from podling.node.images.image_policy import ImagePolicy, Rule, key_id
 from podling.node.images.origins import Origin
 from podling.node.images.shared_store import SharedStore
@@ -206,6 +206,22 @@ async def test_a_machine_that_prefers_stand_ins_keeps_them(hosts):
         assert "--stand-ins first" in await a.publish(put(a.store, "postgres:16", b"real"))
 
 
+async def test_only_root_takes_an_official_image_that_switches_users(both, monkeypatch):
+    a, b = both
+    name = put(a.store, "postgres:16", b"real")
+    with monkeypatch.context() as ordinary:
+        ordinary.setattr(os, "geteuid", lambda: 1000)
+        assert "it runs the stand-in" in await a.publish(name)
+        assert b.content(name) is None
+
+
+async def test_a_packed_name_is_not_given_to_other_content(both):
+    a, b = both
+    name = packed_names.name("shop", "sha256:" + "0" * 64)
+    assert "not that of its content" in await a.publish(put(a.store, name, b"code"))
+    assert not b.store.held()
+
+
 async def test_a_loaded_image_of_another_platform_is_not_copied(both):
     a, _ = both
     assert "is for linux/s390x" in await a.publish(put(a.store, WEB, b"", architecture="s390x"))
@@ -247,24 +263,36 @@ async def test_a_machine_of_an_earlier_release_is_named(hosts):
         await earlier.stop()
 
 
-async def test_a_cut_transfer_leaves_nothing(hosts):
-    a, b = hosts
-    manifest = a.store.find(put(a.store, WEB, b"code")).manifest
+async def fetch(a, b, manifest, status, body):
+    """Let b fetch an image from a server at a's address that gives this response."""
 
-    async def send_a_part(reader, writer):
+    async def respond(reader, writer):
         await reader.readuntil(b"\r\n\r\n")
-        writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n{" % manifest.size)
+        writer.write(b"HTTP/1.1 %b\r\nContent-Length: %d\r\n\r\n%b" % (status, manifest.size, body))
         writer.close()
 
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(a.layout.certificate(AGENT), a.layout.key(AGENT))
     transfer = Transfer(b.store, tls.client_context(b.layout, AGENT), threading.Event())
-    async with await asyncio.start_server(send_a_part, a.machine.address, AGENT_PORT, ssl=context):
-        with pytest.raises(OSError, match="a: the transfer was cut"):
-            await asyncio.get_running_loop().run_in_executor(
-                None, transfer.fetch, WEB, manifest, [a.machine]
-            )
+    async with await asyncio.start_server(respond, a.machine.address, AGENT_PORT, ssl=context):
+        await asyncio.get_running_loop().run_in_executor(
+            None, transfer.fetch, WEB, manifest, [a.machine]
+        )
+
+
+async def test_a_cut_transfer_leaves_nothing(hosts):
+    a, b = hosts
+    manifest = a.store.find(put(a.store, WEB, b"code")).manifest
+    with pytest.raises(OSError, match="a: the transfer was cut"):
+        await fetch(a, b, manifest, b"200 OK", b"{")
     assert not b.store.held() and not [*b.store.folder.glob("blobs/sha256/*")]
+
+
+async def test_an_error_is_not_taken_for_a_blob_of_the_same_size(hosts):
+    a, b = hosts
+    manifest = a.store.find(put(a.store, WEB, b"code")).manifest
+    with pytest.raises(OSError, match="a: it does not have it"):
+        await fetch(a, b, manifest, b"404 Not Found", bytes(manifest.size))
 
 
 async def test_only_machines_get_blobs_and_only_those_of_shared_images(both):

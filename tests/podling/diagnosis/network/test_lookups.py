@@ -20,6 +20,7 @@ def looked_up(name, *, first=60, last=2, answers=None, **web):
         ("db.shpo", "db.shop"),
         ("db.default.svc", "db.shop.svc"),
         ("db-service", "db"),
+        ("db-service.shop.svc", "db.shop.svc"),
         ("cache", "cache.data"),
     ],
 )

@@ -1,6 +1,8 @@
 import json
 import shlex
 
+import pytest
+
 from podling.kube.objects.observations import CLUSTER_DNS, DENIED, INGRESS_PROXY
 from tests.podling.diagnosis.cluster_picture import made
 from tests.podling.diagnosis.network.shop import app, failed, found, ingress, service
@@ -43,6 +45,19 @@ def test_both_ends_may_need_a_policy():
 def test_blocked_dns_is_named():
     (finding,) = denied(POLICY, target=CLUSTER_DNS, directions=("egress",))
     assert "cannot look up names" in finding.summary
+
+
+@pytest.mark.parametrize(
+    ("target", "rule"),
+    [("shop/db-0", "shop/db on port 5432."), (CLUSTER_DNS, " on port 53, UDP and TCP.")],
+)
+def test_a_caller_without_labels_gets_no_policy_that_would_select_every_pod(target, rule):
+    failures = {"bare": [failed(DENIED, target, "TCP", 5432, ("egress shop/closed",), last=20)]}
+    _, of_web = app("web", ready=False)
+    bare = made("Pod", "bare", spec=of_web["spec"], status=of_web["status"])
+    (finding,) = found(bare, app("db"), POLICY, failures=failures)
+    assert finding.remedy.startswith("If that is intended, add an egress rule for ")
+    assert finding.remedy.endswith(rule)
 
 
 def test_a_call_to_the_outside_does_not_hide_a_crash():

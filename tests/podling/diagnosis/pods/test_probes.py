@@ -31,6 +31,20 @@ def test_an_unready_pod_shows_the_answer_of_its_probe():
     assert found.is_symptom
 
 
+@pytest.mark.parametrize(
+    ("probe", "asks"),
+    [
+        ({"exec": {"command": ["pg_isready", "-q"]}}, "pg_isready -q"),
+        ({"tcpSocket": {"port": 5432}}, "port 5432"),
+        ({"grpc": {"port": 9000}}, "port 9000"),
+    ],
+)
+def test_each_kind_of_probe_says_what_it_asks(probe, asks):
+    web = owner(containers=[MAIN | {"readinessProbe": probe}])
+    found = only(web, pod(web, status(running(70))))
+    assert found.evidence == (f"probe ({asks}): its answer is not recorded",)
+
+
 def test_a_slow_starter_gets_the_time_that_its_probes_allow():
     web = probed("readiness", initialDelaySeconds=60)
     assert causes(web, pod(web, status(running(85)))) == []

@@ -119,6 +119,20 @@ def test_a_service_can_be_scaled_to_nothing(shop):
     assert compose(shop, "image: i, scale: 0")["Deployment/web"]["spec"]["replicas"] == 0
 
 
+def test_zero_replicas_or_an_empty_value_are_not_taken_for_the_default(shop):
+    found = compose(shop, "image: i, deploy: {replicas: 0}")
+
+    assert found["Deployment/web"]["spec"]["replicas"] == 0
+    with pytest.raises(ProjectError, match="deploy: "):
+        compose(shop, "image: i, deploy: {replicas: ''}")
+
+
+def test_replicas_spread_only_over_the_nodes_that_can_take_them(shop):
+    [spread] = pod(compose(shop, "image: i, scale: 2"))["topologySpreadConstraints"]
+
+    assert spread["nodeTaintsPolicy"] == "Honor"
+
+
 def test_a_file_is_mounted_by_itself(shop):
     (shop / "a.conf").write_text("a")
 
@@ -192,6 +206,15 @@ def test_a_link_out_of_the_project_is_not_mounted(shop):
 
     with pytest.raises(ProjectError, match="leads out of the project"):
         compose(shop, "image: i, volumes: ['./conf:/conf:ro']")
+
+
+def test_the_option_names_a_project_or_else_the_variable_or_else_the_compose_file(shop):
+    (shop / "compose.yaml").write_text("name: My_Store\nservices: {web: {image: i}}")
+    variables = {"COMPOSE_PROJECT_NAME": "staging"}
+
+    assert Folder(shop, variables).name("given") == "given"
+    assert Folder(shop, variables).name() == "staging"
+    assert Folder(shop, {}).name() == "my-store"
 
 
 def test_an_override_file_is_not_passed_over(shop):

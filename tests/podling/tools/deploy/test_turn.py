@@ -54,8 +54,10 @@ async def test_a_deploy_gives_up_waiting_and_another_project_does_not_wait():
         async with (blog := Deploy(api, "blog")).taken():
             assert not blog.said
         with pytest.raises(NoTurn, match=r"of shop \(process \d+ on .*\) is still running"):
-            async with Deploy(api).taken(1):
+            async with (second := Deploy(api)).taken(1):
                 pass
+        (said,) = second.said
+        assert said.startswith("waiting for another deploy of shop")
         await first.turn.confirm()
 
 

@@ -90,6 +90,11 @@ def test_the_client_stays_behind_the_strict_proxy_unless_that_dies(reach, kind, 
     assert reach.client_node(kind, hit, NODES) == node
 
 
+def test_each_node_has_the_address_of_its_own_machine():
+    assert [REACH.address(each) for each in NODES] == ["10.0.0.2", "10.0.0.1", ""]
+    assert ONE_MACHINE.address("node-a") == ""
+
+
 def test_the_client_does_not_move_to_a_lenient_proxy_if_this_node_is_down():
     with pytest.raises(DrillError, match="no node is Ready"):
         REACH.client_node("rollout", "", ["node-b"])
@@ -134,6 +139,14 @@ def test_a_gentle_drill_needs_a_caller_here(kind, is_called_here, is_front_elsew
         record.traffic.append(Sighting(12, sightings.CONNECTED, "ip-a", "client:9"))
     assert (not evidence.why_inconclusive(record)) == is_judged
     assert evidence.is_dependency(record) == (is_front_elsewhere and not is_called_here)
+
+
+def test_a_failed_request_counts_even_if_all_callers_are_elsewhere():
+    front = life("front", workload="deployment/front", is_elsewhere=True)
+    record = round_of("evict", life("a", deleted=11), front)
+    record.called = {WEB}
+    request(record, 12, "refused", at="front")
+    assert not evidence.why_inconclusive(record)
 
 
 def test_a_client_without_a_journal_relies_on_what_it_reached_before():

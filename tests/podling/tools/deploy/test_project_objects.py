@@ -1,0 +1,31 @@
+"""How a deploy replaces the objects of a project."""
+
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.ids import random_uuid
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.tools.deploy import manifests
+from podling.tools.deploy.model import Port, Project, Service
+from podling.tools.deploy.project_objects import ProjectObjects
+from podling.tools.deploy.turn import Turn
+from tests.lean_api import LeanApiServer
+from tests.virtual_time import in_virtual_time
+
+
+@in_virtual_time
+async def test_a_service_has_an_address_only_with_a_port_and_keeps_it_when_that_changes():
+    async def address(*ports):
+        project = Project("shop", [Service("db", "app", ports=[Port(n, "TCP") for n in ports])])
+        made = manifests.objects(project, manifests.Context(b"salt"))
+        await objects.put(next(each for each in made if each["kind"] == "Service"))
+        return (await client.get(kinds.SERVICE, "db", "shop"))["spec"]["clusterIP"]
+
+    async with LeanApiServer(system_wall_clock, random_uuid) as api:
+        client = Client(api, user_agent="test")
+        await client.create(kinds.NAMESPACE, {"metadata": {"name": "shop"}})
+        turn = Turn(client, "shop", system_wall_clock)
+        objects = ProjectObjects(client, "shop", turn, print)
+        async with turn.taken(60, print):
+            assert await address() == "None"
+            assert await address(80) == await address(81) != "None"
+            assert await address() == "None"
