@@ -16,6 +16,7 @@ from prometheus_client import CollectorRegistry
 
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.cluster_clock import ClusterClock
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
@@ -107,6 +108,11 @@ class World:
 
     def _begin(self) -> "asyncio.Task[None]":
         return self._tasks.spawn(self._manager.lead(), name="lead")
+
+    async def until_all_controllers_run(self) -> None:
+        """They start one after another, and the world is usable before the last one has."""
+        roles = self._manager._context.time.activity.roles
+        await until(lambda: roles[self._manager.name], "all controllers run")
 
     async def end_term(self) -> None:
         """The controllers lead no longer."""
@@ -238,7 +244,8 @@ async def controlling(
         client = Client(transport, user_agent="controllers")
         informers = InformerFactory(client, rng)
         recorder = EventRecorder(client, "controllers", system_wall_clock)
-        context = ControllerContext(client, informers, recorder, system_wall_clock, rng)
+        clock = ClusterClock(system_wall_clock)
+        context = ControllerContext(client, informers, recorder, clock, rng)
         manager = ControllerManager(config, context, provider)
         for component in (manager, informers, recorder):
             await component.start()

@@ -98,6 +98,7 @@ async def test_a_deleted_definition_is_freed_without_the_cycle_collector():
         )
 
     async with running() as world:
+        await world.until_all_controllers_run()
         await come_and_go(world, widget(10, 1000))
         gc.collect()
         gc.disable()
