@@ -239,7 +239,7 @@ class OsDisk:
                 yield chunk
 
     def forget_cached(self, path: Path, size: int) -> None:
-        if sys.platform == "linux":
+        if sys.platform == "linux" and portable.IS_LINUX:  # The first is for the type checker.
             with path.open("rb") as file:
                 os.posix_fadvise(file.fileno(), 0, size, os.POSIX_FADV_DONTNEED)
 
