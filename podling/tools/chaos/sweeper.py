@@ -95,7 +95,8 @@ class Sweeper:
         name = canaries.new_name("change")
 
         def check() -> Problem:
-            canaries.change(name)
+            if witnesses.site.nodes:  # Otherwise the canaries' objects do not exist.
+                canaries.change(name)
             late = [
                 f"a {what} change did not reach {node}"
                 for node in canaries.names
