@@ -44,7 +44,7 @@ class SharedStore(ImageStore):
         with self._editing_index() as entries:
             for entry in entries:
                 name, found = entry["annotations"][NAME], _held(entry)
-                is_own = found.mark != COPY or packed_names.is_packed(name)
+                is_own = found.mark != COPY or packed_names.is_reserved(name)
                 if name in names and found.is_pinned and is_own:
                     entry["annotations"][MARK] = OFFERED
 
@@ -84,6 +84,6 @@ class SharedStore(ImageStore):
 def _held(entry: dict[str, Any]) -> Held:
     annotations = entry["annotations"]
     is_pinned = PINNED in annotations
-    is_packed = is_pinned and packed_names.is_packed(annotations[NAME])
-    mark = annotations.get(MARK, OFFERED if is_packed else "")
+    is_code = is_pinned and packed_names.is_reserved(annotations[NAME])
+    mark = annotations.get(MARK, OFFERED if is_code else "")
     return Held(descriptors.descriptor(entry), mark, is_pinned)

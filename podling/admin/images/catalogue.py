@@ -74,7 +74,7 @@ class Catalogue:
         """Return the catalogue after a complete listing has found the digests in `named`."""
         images, expired = dict(self.images), set[str]()
         for name, entry in self.images.items():
-            if not packed_names.is_packed(name):
+            if not packed_names.is_reserved(name):
                 continue
             if entry.manifest.digest in named:
                 images[name] = replace(entry, expires=0)

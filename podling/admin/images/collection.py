@@ -33,7 +33,9 @@ SOURCES: Final = (*((kind, "") for kind in KINDS), (kinds.CONFIG_MAP, RELEASE))
 """The kinds whose objects keep an image, each with its label selector."""
 PAGE_SIZE: Final = 200
 _NAME: Final = re.compile(
-    rf"{re.escape(packed_names.REGISTRY)}/[\w./:-]{{1,400}}@sha256:[0-9a-f]{{64}}", re.IGNORECASE
+    rf"(?:{re.escape(packed_names.REGISTRY)}|{re.escape(packed_names.BUILT)})"
+    r"/[\w./:-]{1,400}@sha256:[0-9a-f]{64}",
+    re.IGNORECASE,
 )
 
 
@@ -45,7 +47,7 @@ def names_in(content: object) -> set[str]:
 async def collect(client: Client, clock: WallClock, *, may_remove: bool) -> None:
     """Update the catalogue. If any listing fails, this raises `stored_catalogue.ERRORS`."""
     before = await stored_catalogue.read(client)
-    if not any(map(packed_names.is_packed, before.images)):
+    if not any(map(packed_names.is_reserved, before.images)):
         return
     named = set[str]()
     for kind, selector in SOURCES:

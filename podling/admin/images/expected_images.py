@@ -19,7 +19,9 @@ def find(client: AdminClient) -> set[str]:
     with contextlib.suppress(NotFound):
         stored = client.request("GET", kinds.CONFIG_MAP.path(NAMESPACE, CONFIG_MAP))
         names = {
-            name for name in stored_catalogue.of(stored).images if not packed_names.is_packed(name)
+            name
+            for name in stored_catalogue.of(stored).images
+            if not packed_names.is_reserved(name)
         }
     for kind, selector in collection.SOURCES:
         path = f"{kind.path()}?labelSelector={selector}"

@@ -136,7 +136,7 @@ class ImageKeeper:
         """Return why this machine takes no copy of an image, or ""."""
         if held is not None and held.mark != COPY:
             return "it has its own image of that name"
-        if packed_names.is_packed(name):
+        if packed_names.is_reserved(name):
             is_true = name.endswith(f"@{entry.manifest.digest}")
             return "" if is_true else "the name is not that of its content"
         if entry.platform not in ("", descriptors.own_platform()):

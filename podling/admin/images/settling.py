@@ -32,7 +32,7 @@ async def settle(
     # Before the catalogue is read, so that a name that is offered meanwhile is not dropped.
     held = {name: each for name, each in store.held().items() if each.mark}
     if not machine:
-        held = {name: each for name, each in held.items() if packed_names.is_packed(name)}
+        held = {name: each for name, each in held.items() if packed_names.is_reserved(name)}
     images = await loop.run_in_executor(None, store.images) if held and may_write else []
     platforms = {image.manifest.digest: image.config.platform for image in images}
     intact = {name: each for name, each in held.items() if each.manifest.digest in platforms}
@@ -42,7 +42,7 @@ async def settle(
         refused.clear()
         for name, each in intact.items():
             if _is_to_enter(name, each, catalogue):
-                expires = int(clock()) + FIRST_GRACE if packed_names.is_packed(name) else 0
+                expires = int(clock()) + FIRST_GRACE if packed_names.is_reserved(name) else 0
                 entry = Entry(each.manifest, machine, platforms[each.manifest.digest], expires)
                 try:
                     catalogue = catalogue.adding(name, entry)
@@ -63,9 +63,9 @@ def _is_to_enter(name: str, held: Held, catalogue: Catalogue) -> bool:
     if held.mark == OFFERED:
         return True
     is_forgotten = name not in catalogue.images and not catalogue.was_removed(name)
-    return is_forgotten and (held.mark == ENTERED or packed_names.is_packed(name))
+    return is_forgotten and (held.mark == ENTERED or packed_names.is_reserved(name))
 
 
 def _follows(name: str, held: Held) -> bool:
     """Whether a name goes when the cluster removes it. What a machine has loaded stays there."""
-    return held.mark == COPY or (held.mark == ENTERED and packed_names.is_packed(name))
+    return held.mark == COPY or (held.mark == ENTERED and packed_names.is_reserved(name))

@@ -16,6 +16,7 @@ from podling.aiokit.system import os_errors
 from podling.aiokit.text.terminal_text import one_line
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.cluster.platforms import Platform
 from podling.cluster.state import cluster_file
 from podling.cluster.user_ids import user_namespace
 from podling.launcher import image_loading
@@ -33,16 +34,26 @@ Result = tuple[str, tuple[str, ...]]
 
 def of_project(layout: Layout, name: str, image: MappedImage, files: PackedFiles) -> Result:
     """Raises LauncherError."""
-    complete, notes = _call(layout, partial(_store, name, image, files))
+    complete, notes = _call(layout, partial(_named, name, image, files))
     file = layout.cluster_file
     if file.exists() and not cluster_file.load(file).registries.policy.is_local(complete):
         notes += (f"the image policy has no rule with `local: true` for {packed_names.REGISTRY}",)
     return complete, notes
 
 
-def of_data(layout: Layout, name: str, folder: str) -> Result:
-    """Raises LauncherError."""
-    return _call(layout, partial(_store_data, name, folder))
+def staged_project(
+    store: Path, platform: Platform, name: str, image: MappedImage, files: PackedFiles
+) -> Result:
+    """Raises ValueError and OSError."""
+    return _store(name, image, files, platform.name, ImageStore(store))
+
+
+def staged_data(store: Path, platform: Platform, name: str, folder: str) -> Result:
+    """Raises ValueError and OSError."""
+    notes: list[str] = []
+    entries, to = whole_folders.entries(folder, notes), ImageStore(store)
+    layer = packed_layers.write(to, entries, folder, "copy it into the volume yourself")
+    return _add(to, name, platform.name, {}, [layer]), tuple(notes)
 
 
 def _call(layout: Layout, work: Callable[[ImageStore], Result]) -> Result:
@@ -62,21 +73,22 @@ def _importing(layout: Layout, work: Callable[[ImageStore], Result]) -> Result:
         raise LauncherError(os_errors.describe(error)) from None  # `call` passes on no other kind.
 
 
-def _store_data(name: str, folder: str, store: ImageStore) -> Result:
-    notes: list[str] = []
-    entries = whole_folders.entries(folder, notes)
-    layer = packed_layers.write(store, entries, folder, "copy it into the volume yourself")
-    return _name(store, name, {}, [layer]), tuple(notes)
-
-
-def _name(store: ImageStore, name: str, settings: object, layers: Sequence[Layer]) -> str:
-    manifest = _manifest(store, settings, layers)
-    complete = packed_names.name(name, store.add_blob(manifest))
+def _named(name: str, image: MappedImage, files: PackedFiles, store: ImageStore) -> Result:
+    complete, notes = _store(name, image, files, descriptors.own_platform(), store)
+    manifest = store.blob(complete.rpartition("@")[2]).read_bytes()
     store.name(references.parse(complete), descriptors.describe(manifest), pinned=True)
-    return complete
+    return complete, notes
 
 
-def _store(name: str, image: MappedImage, files: PackedFiles, store: ImageStore) -> Result:
+def _add(
+    store: ImageStore, name: str, platform: str, settings: object, layers: Sequence[Layer]
+) -> str:
+    return packed_names.name(name, store.add_blob(_manifest(store, platform, settings, layers)))
+
+
+def _store(
+    name: str, image: MappedImage, files: PackedFiles, platform: str, store: ImageStore
+) -> Result:
     venv = PackedVenv(image.venv, files) if image.venv else None
     python = venv.python() if venv else None
     layers = [packed_layers.write(store, _with_programs(image, files), "the project")]
@@ -95,7 +107,7 @@ def _store(name: str, image: MappedImage, files: PackedFiles, store: ImageStore)
             0, packed_layers.write_if_changed(store, environments, "the environment", key)
         )
     label = Label(
-        descriptors.own_platform(),
+        platform,
         sorted(place.removeprefix(f"{APP}/") for place in files.environments.values()),
         {path: [_placed(word, files) for word in words] for path, words in image.paths.items()},
         python,
@@ -108,7 +120,7 @@ def _store(name: str, image: MappedImage, files: PackedFiles, store: ImageStore)
         "WorkingDir": APP,
         "Labels": {packed_label.NAME: label.text()},
     }
-    complete = _name(store, name, settings, layers)
+    complete = _add(store, name, platform, settings, layers)
     notes = [*files.notes(), *(venv.notes() if venv else ())]
     if venv and not Path(image.venv).is_relative_to(image.project):
         notes.append(f"packed the virtual environment {one_line(image.venv)} as .venv")
@@ -137,8 +149,8 @@ def _placed(word: str, files: PackedFiles) -> str:
     return "".join(files.place(part) or part for part in parts)
 
 
-def _manifest(store: ImageStore, settings: object, layers: Sequence[Layer]) -> bytes:
-    system, architecture = descriptors.own_platform().split("/")
+def _manifest(store: ImageStore, platform: str, settings: object, layers: Sequence[Layer]) -> bytes:
+    system, architecture = platform.split("/")
     rootfs = {"type": "layers", "diff_ids": [layer.diff_id for layer in layers]}
     config = _json(
         {"architecture": architecture, "os": system, "config": settings, "rootfs": rootfs}

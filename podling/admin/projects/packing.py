@@ -14,6 +14,7 @@ from podling.admin.projects.packed_files import PackedFiles
 from podling.aiokit.system import os_errors
 from podling.aiokit.text.terminal_text import one_line
 from podling.cluster.layout import Layout
+from podling.cluster.platforms import Platform
 from podling.launcher.mapping import project_venv
 from podling.node.images.mapped_images import MappedImage
 
@@ -27,6 +28,17 @@ class Packed:
     """The complete name, for a container's `image`."""
     notes: tuple[str, ...]
     """What was left out, and what may keep it from running."""
+
+
+@dataclass(frozen=True, slots=True)
+class Destination:
+    """An image store that gets the blobs of an image, which is neither unpacked nor named there."""
+
+    store: Path
+    platform: Platform
+    """That of the cluster which is to run the image."""
+    layout: Layout | None = None
+    """The cluster of this machine whose store it is, unless it is only a cache for uploads."""
 
 
 def pack(
@@ -46,6 +58,50 @@ def pack(
     directory `top` down apply. Raises LauncherError and ValueError.
     """
     from podling.admin.projects import packed_images
+
+    files = _files(layout, name, image, include, secrets, ignore_file, top)
+    return Packed(*packed_images.of_project(layout, name, image, files))
+
+
+def stage(
+    to: Destination,
+    name: str,
+    image: MappedImage,
+    include: Sequence[Path] = (),
+    secrets: Sequence[str] = (),
+    ignore_file: str = "",
+    top: str = "",
+) -> Packed:
+    """Like `pack`, but only write the blobs. The caller must keep the store from being swept."""
+    from podling.admin.projects import packed_images
+
+    files = _files(to.layout, name, image, include, secrets, ignore_file, top)
+    return Packed(*packed_images.staged_project(to.store, to.platform, name, image, files))
+
+
+def stage_whole(to: Destination, name: str, directory: str) -> Packed:
+    """Like `stage`, for all of a folder of data, with its modes and times, for an image volume."""
+    from podling.admin.projects import packed_images
+
+    _check_name(name)
+    folder = Path(os.path.realpath(directory))
+    own = (to.layout.root if to.layout else to.store).resolve()
+    if not os.path.isdir(folder):
+        raise ValueError(f"{one_line(directory)} is not a directory")
+    if own.is_relative_to(folder) or folder.is_relative_to(own):
+        raise ValueError(f"{one_line(directory)} cannot be copied: it has files of the cluster")
+    return Packed(*packed_images.staged_data(to.store, to.platform, name, str(folder)))
+
+
+def _files(
+    layout: Layout | None,
+    name: str,
+    image: MappedImage,
+    include: Sequence[Path],
+    secrets: Sequence[str],
+    ignore_file: str,
+    top: str,
+) -> PackedFiles:
     from podling.launcher.mapping import mapping_checks
 
     _check_name(name)
@@ -53,26 +109,11 @@ def pack(
         raise ValueError("only a project can be packed; name it with --project")
     if image.venv and Path(image.project).is_relative_to(image.venv):
         raise ValueError("the project cannot be packed, because it is in its virtual environment")
-    mapping_checks.check_directories(image, layout)
+    if layout:
+        mapping_checks.check_directories(image, layout)
     included = [_included(image.project, path) for path in include]
-    files = PackedFiles(image.project, image.venv, layout.root, included, secrets, ignore_file, top)
-    return Packed(*packed_images.of_project(layout, name, image, files))
-
-
-def pack_whole(layout: Layout, name: str, directory: str) -> Packed:
-    """Pack all of a folder of data, with its modes and times, for an image volume.
-
-    Raises LauncherError and ValueError.
-    """
-    from podling.admin.projects import packed_images
-
-    _check_name(name)
-    folder, cluster = Path(os.path.realpath(directory)), layout.root.resolve()
-    if not os.path.isdir(folder):
-        raise ValueError(f"{one_line(directory)} is not a directory")
-    if cluster.is_relative_to(folder) or folder.is_relative_to(cluster):
-        raise ValueError(f"{one_line(directory)} cannot be copied: it has files of the cluster")
-    return Packed(*packed_images.of_data(layout, name, str(folder)))
+    cluster = layout.root if layout else None
+    return PackedFiles(image.project, image.venv, cluster, included, secrets, ignore_file, top)
 
 
 def would_pack(

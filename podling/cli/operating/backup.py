@@ -250,7 +250,7 @@ def name_missing_data(layout: Layout) -> None:
     except (Unreachable, ApiError, CatalogueError) as error:
         say(f"warning: cannot check the packed and shared images ({error})")
     absent = sorted(name for name in wanted if store.find(name) is None)
-    if packed := [name for name in absent if packed_names.is_packed(name)]:
+    if packed := [name for name in absent if packed_names.is_reserved(name)]:
         say(
             "warning: the backup lacks packed projects, and these are missing: "
             f"{', '.join(packed)}. Their pods wait until you pack or deploy them again"

@@ -45,7 +45,7 @@ class PackedImages:
     def _has_any(self) -> bool:
         with contextlib.suppress(OSError):
             index = (self._layout.image_store / "index.json").read_bytes()
-            return packed_names.REGISTRY.encode() in index
+            return any(it.encode() in index for it in (packed_names.REGISTRY, packed_names.BUILT))
         return False
 
     async def _collect(self, *, may_remove: bool) -> None:

@@ -2,19 +2,20 @@
 
 import contextlib
 import os
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from functools import cached_property
-from pathlib import Path
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from functools import cached_property, partial
 
 from podling.admin.images import sharing
 from podling.admin.projects import packing
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster import images as mappings
+from podling.cluster import platforms
 from podling.cluster.config import optional_parts
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.state import clock_file, cluster_file
 from podling.cluster.state.cluster_file import Cluster
+from podling.cluster.user_ids import user_namespace
 from podling.diagnosis.findings import Diagnosis
 from podling.kube import kinds
 from podling.kube.client import kubeconfig
@@ -23,16 +24,15 @@ from podling.kube.client.transport import TransportError
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
-from podling.launcher import host_ports, image_volumes
+from podling.launcher import host_ports, image_loading, image_volumes
 from podling.launcher.checks import applications
 from podling.launcher.machine_ports import MachinePorts
-from podling.launcher.mapping import new_mapping
 from podling.node import real_images
-from podling.node.images import packed_names
-from podling.node.images.mapped_images import MappedImage
+from podling.node.images import descriptors, packed_names, references
+from podling.node.images.image_store import ImageStore
 from podling.node.runtime.cri.images import ImageTable
-from podling.tools.deploy import addresses, model, own_objects, python_use
-from podling.tools.deploy.model import Project, ProjectError, Service
+from podling.tools.deploy import addresses, own_objects
+from podling.tools.deploy.model import Project, Service
 
 HOST_PORT_SECONDS = 3.0
 
@@ -64,57 +64,22 @@ class LocalTarget:
         finally:
             await transport.close()
 
-    def pack(self, project: Project, include: Sequence[Path]) -> Mapping[str, str]:
-        directories = model.directories(project.services)
-        for path in include:
-            if not any(map(path.is_relative_to, directories)):
-                raise ProjectError(f"--include {path} is in no directory that is packed")
-        images = {}
-        secrets = [path for each in project.services for path in each.secret_files]
-        for directory in directories:
-            self._say(f"packing {directory}")
-            try:
-                image = new_mapping.resolve(
-                    (), project=directory, venv=None, env={}, user="", paths={}, writable=False
-                )
-                if image.venv and not python_use.needs(directory, project.services, image.venv):
-                    self._say(
-                        f"note: left out the active environment {image.venv}, because the project "
-                        "shows no sign of Python, such as a requirements.txt"
-                    )
-                    image = MappedImage(project=image.project)
-                own = [each for each in include if each.is_relative_to(directory)]
-                ignored = (it.ignore_file for it in project.services if it.build == directory)
-                copied = (
-                    service.ignore_file
-                    for service in project.services
-                    if any(
-                        it.directory == directory and it.part != "." for it in service.packed_mounts
-                    )
-                )
-                ignore_file = next(filter(None, (*ignored, *copied)), "")
-                packed = packing.pack(
-                    self._layout, project.name, image, own, secrets, ignore_file, project.root
-                )
-            except ValueError as error:
-                raise ProjectError(str(error)) from None
-            images[directory] = packed.name
-            for note in packed.notes:
-                self._say(f"note: {note}")
-        return images
-
-    def pack_data(self, name: str, directory: str) -> str:
-        self._say(f"packing the data of {directory}")
-        try:
-            return packing.pack_whole(self._layout, name, directory).name
-        except ValueError as error:
-            raise ProjectError(str(error)) from None
+    @contextlib.contextmanager
+    def destination(self) -> Iterator[packing.Destination]:
+        image_loading.prepare_store(self._layout)
+        with ImageStore(self._layout.image_store).fetching():
+            yield packing.Destination(self._layout.image_store, platforms.own(), self._layout)
 
     def volumes_of(self, image: str) -> list[str] | None:
         return image_volumes.declared(self._layout, image)
 
     def share(self, images: Sequence[str], seconds: float) -> None:
-        if images and (why := sharing.publish(self._layout, images, seconds)):
+        user_namespace.call(self._layout, partial(_name, self._layout, images))
+        if (
+            images
+            and self._layout.cluster_file.exists()
+            and (why := sharing.publish(self._layout, images, seconds))
+        ):
             self._say(f"warning: {why}")
 
     def salt(self) -> bytes:
@@ -179,3 +144,10 @@ class LocalTarget:
             host = "localhost" if address in ("127.0.0.1", "0.0.0.0") else address
             lines += [f"{service.name}: {scheme}://{host}:{number}"] * (number not in problems)
         return lines
+
+
+def _name(layout: Layout, images: Sequence[str]) -> None:
+    store = ImageStore(layout.image_store)
+    for each in images:
+        blob = store.blob(each.rpartition("@")[2])
+        store.name(references.parse(each), descriptors.describe(blob.read_bytes()), pinned=True)

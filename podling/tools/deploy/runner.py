@@ -16,9 +16,10 @@ from podling.kube.control.informer import InformerFactory
 from podling.kube.encoding import yaml_writer
 from podling.kube.objects import meta
 from podling.tools.deploy import manifests, model, own_objects
-from podling.tools.deploy.live import CLAIM, Live, key
+from podling.tools.deploy.live import CLAIM, Live
 from podling.tools.deploy.model import Project, ProjectError
-from podling.tools.deploy.own_objects import SEED, VOLUME
+from podling.tools.deploy.own_objects import VOLUME
+from podling.tools.deploy.project_code import Code
 from podling.tools.deploy.reading.checkout import Checkout
 from podling.tools.deploy.reading.folder import Folder, Past
 from podling.tools.deploy.releaser import Releaser
@@ -102,7 +103,6 @@ class Runner:
             "", "", "", checkout.origin(folder.kind), checkout.commit, checkout.is_modified()
         )
         images = self._pack(project, request, live)
-        self._target.share(sorted({*images.values()}), min(self._timeout, SHARE_SECONDS_MAX))
 
         def draft(drafts: Drafts) -> Draft:
             latest, current = project, drafts.history.current
@@ -153,18 +153,10 @@ class Runner:
         return project
 
     def _pack(self, project: Project, request: Request, live: Live) -> dict[str, str]:
-        """A volume that is in use keeps its seed, or its lack of one, whatever the folder has."""
-        current = History(live).current
-        used = [it for it in (current.objects if current else ()) if key(it)[0] == CLAIM]
-        known = {meta.name(it): meta.annotations(it).get(SEED, "") for it in used}
-        seeds = {}
-        for claim in (one for each in project.services for one in each.claims if one.is_written):
-            if claim.name in known.keys() & live.own(CLAIM).keys():
-                seeds[model.seed_key(claim)] = known[claim.name]
-            elif claim.seed and model.seed_key(claim) not in seeds:
-                seeds[model.seed_key(claim)] = self._target.pack_data(project.name, claim.seed)
-        images = {**self._target.pack(project, request.folder.include), **seeds}
-        return {name: each for name, each in images.items() if each}
+        with self._target.destination() as to:
+            images = Code(to, self._say).stage(project, request.folder.include, live)
+            self._target.share(sorted({*images.values()}), min(self._timeout, SHARE_SECONDS_MAX))
+        return images
 
 
 def _check_origin(name: str, current: Release | None, checkout: Checkout, kind: str) -> None:

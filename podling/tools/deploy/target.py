@@ -1,10 +1,10 @@
 """The one interface through which a project's commands reach a cluster."""
 
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager
-from pathlib import Path
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Protocol
 
+from podling.admin.projects.packing import Destination
 from podling.diagnosis.findings import Diagnosis
 from podling.kube.client.client import Client
 from podling.tools.deploy.model import Project
@@ -19,14 +19,11 @@ class Target(Protocol):
     def volumes_of(self, image: str) -> Collection[str] | None:
         """Return the paths that an image declares as volumes, or None if they cannot be known."""
 
-    def pack(self, project: Project, include: Sequence[Path]) -> Mapping[str, str]:
-        """Store the project's code, and return the image of each directory."""
-
-    def pack_data(self, name: str, directory: str) -> str:
-        """Store all of a directory, and return its image."""
+    def destination(self) -> AbstractContextManager[Destination]:
+        """Yield a store whose blobs stay until the block is left."""
 
     def share(self, images: Sequence[str], seconds: float) -> None:
-        """Make packed images available to all nodes."""
+        """Make images from the destination available to all nodes."""
 
     def salt(self) -> bytes:
         """Return what viewers of the namespace do not know. It is only the key of an HMAC."""

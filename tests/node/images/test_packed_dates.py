@@ -2,12 +2,11 @@
 
 import os
 
-from podling.admin.projects import packing
 from podling.cluster.layout import Layout
 from podling.node.images.image_policy import OPEN
 from podling.node.images.image_store import ImageStore
 from podling.node.runtime.cri.packed_images import PackedImages
-from tests.podling.admin.projects.made_projects import SITE, pack, shop, write
+from tests.podling.admin.projects.made_projects import SITE, pack, pack_whole, shop, write
 
 
 async def test_an_edit_and_a_rollback_are_newer_and_nothing_else_changes(tmp_path):
@@ -36,6 +35,6 @@ async def test_an_edit_and_a_rollback_are_newer_and_nothing_else_changes(tmp_pat
     assert dates(new) == edited
 
     os.utime(write(tmp_path / "data", {"a": ""}) / "a", (5, 5))
-    data = packing.pack_whole(layout, "shop", str(tmp_path / "data")).name
+    data = pack_whole(layout, "shop", str(tmp_path / "data")).name
     await PackedImages(store, OPEN, "").renew_dates([data])
     assert (store.find(data).layers[0] / "app/a").stat().st_mtime == 5

@@ -8,7 +8,9 @@ from pathlib import Path
 import pytest
 
 from podling.admin.projects import packing
+from podling.cluster import platforms
 from podling.cluster.layout import Layout
+from podling.node.images import descriptors, references
 from podling.node.images.image_store import ImageStore
 from podling.node.images.mapped_images import MappedImage
 
@@ -76,3 +78,14 @@ def stored(cluster, packed):
 def files(cluster, packed):
     top = stored(cluster, packed).layers[0] / "app"
     return {str(path.relative_to(top)) for path in top.rglob("*") if not path.is_dir()}
+
+
+def pack_whole(layout, name, directory):
+    """Stage a folder of data, and name it as a cluster would after an upload."""
+    store = ImageStore(layout.image_store)
+    with store.fetching():
+        to = packing.Destination(layout.image_store, platforms.own(), layout)
+        packed = packing.stage_whole(to, name, directory)
+        manifest = descriptors.describe(store.blob(packed.name.rpartition("@")[2]).read_bytes())
+        store.name(references.parse(packed.name), manifest, pinned=True)
+    return packed

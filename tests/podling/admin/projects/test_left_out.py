@@ -17,6 +17,7 @@ from tests.podling.admin.projects.made_projects import (
     files,
     needs_git,
     pack,
+    pack_whole,
     plain,
     shop,
     stored,
@@ -148,7 +149,7 @@ def test_a_data_file_that_cannot_be_read_is_named(layout, tmp_path):
     if os.access(tmp_path / "data/closed", os.R_OK):
         return  # Root reads everything.
     with pytest.raises(LauncherError, match="data/closed"):
-        packing.pack_whole(layout, "data", str(tmp_path / "data"))
+        pack_whole(layout, "data", str(tmp_path / "data"))
 
 
 def test_a_data_folder_is_packed_as_it_is(layout, tmp_path):
@@ -163,12 +164,12 @@ def test_a_data_folder_is_packed_as_it_is(layout, tmp_path):
         found = {path.relative_to(top): path.lstat() for path in (top, *top.rglob("*"))}
         return {path: (status.st_mode, int(status.st_mtime)) for path, status in found.items()}
 
-    packed = packing.pack_whole(layout, "data", str(data))
+    packed = pack_whole(layout, "data", str(data))
     (layer,) = stored(layout.root, packed).layers
     assert facts(layer / "app") == facts(data)
     assert (layer / "app/link").readlink() == Path("/nowhere")
     write(data, {".wh.a": ""})
-    with pytest.raises(LauncherError, match=r"\.wh\.a cannot be copied"):
-        packing.pack_whole(layout, "data", str(data))
+    with pytest.raises(ValueError, match=r"\.wh\.a cannot be copied"):
+        pack_whole(layout, "data", str(data))
     with pytest.raises(ValueError, match="files of the cluster"):
-        packing.pack_whole(layout, "data", str(tmp_path))
+        pack_whole(layout, "data", str(tmp_path))
