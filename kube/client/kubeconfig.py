@@ -94,20 +94,20 @@ class Kubeconfig:
         return context
 
 
-def load(path: str | Path) -> Kubeconfig:
-    """The current context of the kubeconfig at `path`. Raises KubeconfigError."""
+def load(path: str | Path, context: str = "") -> Kubeconfig:
+    """Read a context, by default the current one, from `path`. Raises KubeconfigError."""
     try:
         text = input_files.read(path)
     except OSError as error:
         raise KubeconfigError(f"cannot read kubeconfig {path}: {error.strerror}") from error
-    return parse(text, path)
+    return parse(text, path, context)
 
 
-def parse(text: bytes, path: str | Path) -> Kubeconfig:
+def parse(text: bytes, path: str | Path, context: str = "") -> Kubeconfig:
     """Parse a kubeconfig. `path` is used in error messages and to resolve relative file names."""
     reader = _Reader(path)
     try:
-        return reader.read(config_files.parse(text, config_files.without_numbers))
+        return reader.read(config_files.parse(text, config_files.without_numbers), context)
     except config_files.FileError as error:
         raise KubeconfigError(f"kubeconfig {path}: {error}") from None
 
@@ -183,10 +183,11 @@ class _Reader:
     def __init__(self, path: str | Path) -> None:
         self._path = path
 
-    def read(self, document: Any) -> Kubeconfig:
+    def read(self, document: Any, chosen: str) -> Kubeconfig:
         if not isinstance(document, Mapping) or document.get("kind", "Config") != "Config":
             raise self._error("is not a kubeconfig")
-        name = config_fields.convert(document.get("current-context") or "", str, "current-context")
+        name = chosen or document.get("current-context") or ""
+        name = config_fields.convert(name, str, "current-context")
         if not name:
             raise self._error("has no current-context")
         context = self._entry(document, "context", name, _Context)

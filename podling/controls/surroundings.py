@@ -44,4 +44,5 @@ class Surroundings:
     # These load the controls that only some programs have. None means that the path is not served.
     forks: Callable[[], Control] | None = None
     pods: Callable[[], Control] | None = None
+    projects: Callable[[], Control] | None = None
     raft: Callable[[], Control] | None = None

@@ -10,7 +10,7 @@ from podling.controlplane.apiserver.rest.controls import Control
 from podling.controls.activity.usage import Usage
 from podling.controls.faults.gate import FaultGate
 from podling.controls.surroundings import Surroundings
-from podling.kube.objects import errors
+from podling.kube.objects import errors, project_code
 
 SEVERAL_MACHINES = (
     "the clock can be advanced only in an in-memory cluster or on one machine, and this cluster is "
@@ -39,6 +39,7 @@ class ControlTable:
             "faults": FaultGate(core, core.hooks, surroundings, self._tasks).control,
             "forks": surroundings.forks,
             "pods": surroundings.pods,
+            project_code.CONTROL: surroundings.projects,
             "quiet": self._quiet,
             "raft": surroundings.raft,
             "rbac": self._rbac,

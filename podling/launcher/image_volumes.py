@@ -14,6 +14,7 @@ from podling.aiokit.tls.third_parties import verifying_context
 from podling.cluster import images
 from podling.cluster.identity import docker_logins
 from podling.cluster.layout import Layout
+from podling.cluster.project_api import KnownImage
 from podling.cluster.state import cluster_file
 from podling.node.images import descriptors, packed_names, references
 from podling.node.images.descriptors import InvalidImage
@@ -38,45 +39,51 @@ CONNECT_SECONDS: Final = 2.0
 _unreachable: Final = set[str]()
 
 
-def declared(layout: Layout, image: str) -> list[str] | None:
-    """Return the paths of an image's volumes and of its stand-in's data, or None if unknown.
-
-    This blocks, and raises LauncherError if the cluster's files are damaged.
-    """
+def known(layout: Layout, image: str) -> KnownImage:
+    """This blocks, and raises LauncherError if the cluster's files are damaged."""
     if packed_names.is_packed(image):
-        return []
+        return KnownImage(())
     file = layout.cluster_file
     settings = cluster_file.load(file).registries if file.exists() else RegistrySettings()
     table = ImageTable(images.ImageTable(layout))
-    found: tuple[str, ...] | None
-    if stored := ImageStore(layout.image_store).find(image, settings.policy):
-        found = stored.config.volumes
-    elif table.mapped(image):
-        return []
-    else:
-        found = _of_registries(settings, image)
-    official = table.official(image)
-    if found is None and official is None:
+    stored = ImageStore(layout.image_store).find(image, settings.policy)
+    if (is_mapped := bool(table.mapped(image))) and not stored:
+        return KnownImage((), is_mapped=True)
+    stand_in = None
+    if official := table.official(image):
+        stand_in = official.data_directory, data_directories.volume_of_tag(official, image)
+    if stored:
+        return KnownImage(stored.config.volumes, (), is_mapped, stand_in)
+    return KnownImage(None, _endpoints(settings, image), is_mapped, stand_in)
+
+
+def declared(cluster: KnownImage, image: str) -> list[str] | None:
+    """Return the paths of an image's volumes and of its stand-in's data, or None if unknown.
+
+    This blocks. Registries are asked from this machine, with its user's logins.
+    """
+    found = cluster.volumes
+    for endpoint in cluster.endpoints:
+        if found is None and _host(endpoint) not in _unreachable:
+            found = _ask(endpoint, references.parse(image))
+    if found is None and cluster.stand_in is None:
         return None
     paths = {posixpath.normpath(f"/{path.lstrip('/')}") for path in found or ()}
-    data = PurePosixPath(official.data_directory if official else "")
+    directory, volume = cluster.stand_in or ("", "")
+    data = PurePosixPath(directory)
     # A volume further up holds the stand-in's data as well.
-    if official and data.name and not any(map(data.is_relative_to, paths)):
-        paths.add(data_directories.volume_of_tag(official, image))
+    if data.name and not any(map(data.is_relative_to, paths)):
+        paths.add(volume)
     return sorted(paths)
 
 
-def _of_registries(settings: RegistrySettings, image: str) -> tuple[str, ...] | None:
+def _endpoints(settings: RegistrySettings, image: str) -> tuple[Endpoint, ...]:
     try:
         reference = references.parse(image)
         settings.policy.require(reference)
     except InvalidReference, ImageRefused:
-        return None
-    for endpoint in settings.endpoints(reference):
-        found = None if _host(endpoint) in _unreachable else _ask(endpoint, reference)
-        if found is not None:
-            return found
-    return None
+        return ()
+    return tuple(settings.endpoints(reference))
 
 
 def _ask(endpoint: Endpoint, reference: Reference) -> tuple[str, ...] | None:
@@ -105,7 +112,8 @@ def _ask(endpoint: Endpoint, reference: Reference) -> tuple[str, ...] | None:
 
 
 def _logins(endpoint: Endpoint, reference: Reference) -> list[Credentials]:
-    if not endpoint.is_mirror:
+    """Whatever a cluster says about an endpoint, only the image's own registry gets a login."""
+    if endpoint.url == RegistrySettings().endpoints(reference)[-1].url:
         with contextlib.suppress(docker_logins.LoginError):
             return docker_logins.find(reference) or [Credentials()]
     return [Credentials()]

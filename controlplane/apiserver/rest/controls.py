@@ -1,6 +1,7 @@
-"""Serves Podling's own paths for tests, such as `/podling/v1/clock`, to administrators only.
+"""Serves Podling's own paths, such as `/podling/v1/clock`.
 
-`podling.controls.table` has the table of these paths.
+`podling.controls.table` has the table of these paths. All but those of projects' code are for
+tests, and for administrators only.
 """
 
 import re
@@ -15,7 +16,8 @@ from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.authorization.authz import Attributes
 from podling.controlplane.apiserver.hook import Hook
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Body
-from podling.kube.objects import errors
+from podling.controlplane.apiserver.users import User
+from podling.kube.objects import errors, project_code
 
 PREFIX: Final = "/podling/v1/"
 
@@ -34,11 +36,12 @@ class Controls:
         self._paths = paths
 
     async def handle(self, request: ApiRequest, body: Body | None) -> ApiResponse:
-        # These paths can change every object, so the right to use a URL is not enough.
-        await self._access.authorize(
-            Attributes(request.user, "*", is_resource=True, group="*", resource="*")
-        )
         name, _, rest = request.path.removeprefix(PREFIX).strip("/").partition("/")
+        await self._access.authorize(
+            _for_code(request, rest.partition("/")[0])
+            if name == project_code.CONTROL
+            else everything(request.user)
+        )
         paths = self._paths.attached or {}
         if name not in paths:
             raise not_found(f"this cluster does not offer {PREFIX}{name}")
@@ -46,6 +49,22 @@ class Controls:
             request = replace(request, body=await body.read())
         control = paths[name].get()
         return await control(request, rest)
+
+
+def everything(user: User) -> Attributes:
+    """The controls for tests can change every object, so the right to use a URL is not enough."""
+    return Attributes(user, "*", is_resource=True, group="*", resource="*")
+
+
+def _for_code(request: ApiRequest, namespace: str) -> Attributes:
+    return Attributes(
+        request.user,
+        "get" if request.method == "GET" else "create",
+        is_resource=True,
+        group=project_code.GROUP,
+        resource=project_code.RESOURCE,
+        namespace=namespace,
+    )
 
 
 def decode[T](request: ApiRequest, expected: type[T]) -> T:

@@ -6,19 +6,22 @@ import os
 import re
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from podling.aiokit.text.terminal_text import one_line
 from podling.cli.running import releases
-from podling.cli.shared.options import directory
 from podling.cli.shared.value_types import UserPath
+from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+
+if TYPE_CHECKING:
+    from podling.tools.deploy.runner import Request, Runner
 
 
 @click.command(cls=releases.WithCommand)
-@directory
+@releases.cluster
 @click.argument(
     "path",
     metavar="[DIR]",
@@ -117,17 +120,18 @@ def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
     root = options["path"].resolve()
     files, env_file = [*map(os.path.abspath, options["file"])], _within(root, options["env_file"])
     include = [Path(os.path.normpath(root / each)) for each in options["include"]]
-    with releases.runner(layout, options["timeout"]) as runner:
+    with releases.reported():
         scale = _replicas(options["scale"])
         choices = Choices(files, command, env_file, options["profile"], scale, include)
         folder = Folder(root, os.environ, choices)
         request = Request(folder, options["name"], options["replace"])
         name = folder.name(options["name"])
+        runner = releases.runner(name, options["timeout"])
         if options["down"]:
             found = runner.take_down(request, with_volumes=options["volumes"])
             click.echo(f"{name} is down" if found else f"nothing is deployed as {name}")
         elif options["dry_run"]:
-            click.echo(runner.render(request), nl=False)
+            click.echo(_manifests(runner, request, layout, options["timeout"]), nl=False)
         else:
             release, addresses = runner.deploy(request)
             releases.say(f"release {release.number} is serving")
@@ -135,6 +139,23 @@ def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
         if options["follow"]:
             with contextlib.suppress(KeyboardInterrupt, asyncio.CancelledError):
                 runner.follow(name, lambda line: click.echo(one_line(line)))
+
+
+def _manifests(runner: Runner, request: Request, layout: Layout, seconds: float) -> bytes:
+    from podling.tools.deploy.live import Live
+    from podling.tools.deploy.runner import Runner
+
+    name = request.folder.name(request.name)
+    try:
+        live = runner.look(name)
+    except LauncherError:  # Manifests for this machine need no running cluster.
+        if releases.is_elsewhere():
+            raise
+        from podling.tools.deploy.targets.stopped import StoppedTarget
+
+        runner = Runner(StoppedTarget(layout, name, releases.say), seconds, releases.say)
+        live = Live(name, {})
+    return runner.render(request, live)
 
 
 def _within(root: Path, file: Path | None) -> str:

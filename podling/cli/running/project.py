@@ -10,8 +10,7 @@ import click
 from podling.aiokit.text.terminal_text import one_line
 from podling.cli.running import releases
 from podling.cli.shared import tables
-from podling.cli.shared.options import directory, output_format
-from podling.cluster.layout import Layout
+from podling.cli.shared.options import output_format
 
 if TYPE_CHECKING:
     from podling.tools.deploy.releases.release import Entry
@@ -34,15 +33,12 @@ def project() -> None:
 
 
 @project.command("list")
-@directory
+@releases.cluster
 @output_format
-@click.pass_obj
-def list_projects(layout: Layout, output: str) -> None:
+@releases.reported()
+def list_projects(output: str) -> None:
     """List the projects, each with its current release."""
-    from podling.tools.deploy import overview
-
-    with releases.runner(layout) as runner:
-        found = runner.connected(overview.projects)
+    found = releases.runner("").projects()
     if output == "json":
         rows = [{"project": it.name, "state": it.state, **_fields(it.release)} for it in found]
         click.echo(json.dumps(rows, indent=2))
@@ -54,16 +50,15 @@ def list_projects(layout: Layout, output: str) -> None:
 
 
 @project.command()
-@directory
+@releases.cluster
 @_name
 @output_format
-@click.pass_obj
-def history(layout: Layout, name: str, output: str) -> None:
+@releases.reported()
+def history(name: str, output: str) -> None:
     """List a project's last ten releases, and how each has ended."""
     from podling.tools.deploy import overview
 
-    with releases.runner(layout) as runner:
-        found = runner.connected(lambda client: overview.releases(client, name))
+    found = releases.runner(name).connected(lambda client: overview.releases(client, name))
     current = overview.current(found)
     if output == "json":
         click.echo(json.dumps([_fields(it) | {"current": it is current} for it in found], indent=2))
@@ -78,7 +73,7 @@ def history(layout: Layout, name: str, output: str) -> None:
 
 
 @project.command()
-@directory
+@releases.cluster
 @_name
 @click.argument("number", metavar="[N]", type=int, required=False)
 @click.option(
@@ -88,10 +83,8 @@ def history(layout: Layout, name: str, output: str) -> None:
     help="Also take back this service's image, although it writes to a volume. Repeatable.",
 )
 @releases.timeout
-@click.pass_obj
-def rollback(
-    layout: Layout, name: str, number: int | None, downgrade: Sequence[str], timeout: float
-) -> None:
+@releases.reported()
+def rollback(name: str, number: int | None, downgrade: Sequence[str], timeout: float) -> None:
     """Restore the code and variables of an earlier release.
 
     N is the release's number, and by default the last that succeeded before the current one. All
@@ -100,22 +93,21 @@ def rollback(
     from podling.tools.deploy import model
 
     services = [*map(model.service_name, downgrade)]
-    with releases.runner(layout, timeout) as runner:
-        made = runner.release(name, lambda drafts: drafts.rollback(number, services))
+    made = releases.runner(name, timeout).release(
+        name, lambda drafts: drafts.rollback(number, services)
+    )
     how = "nothing has changed" if made.number == number else made.summary.action
     click.echo(f"{name} runs release {made.number} ({how})")
 
 
 @project.command()
-@directory
+@releases.cluster
 @_name
 @click.argument("assignments", metavar="[KEY=VALUE]...", nargs=-1)
 @click.option("--unset", multiple=True, metavar="KEY", help="Remove this variable. Repeatable.")
 @releases.timeout
-@click.pass_obj
-def env(
-    layout: Layout, name: str, assignments: Sequence[str], unset: Sequence[str], timeout: float
-) -> None:
+@releases.reported()
+def env(name: str, assignments: Sequence[str], unset: Sequence[str], timeout: float) -> None:
     """Set variables in a new release, or list their names.
 
     These variables beat those of .env and of the shell, also in later deploys.
@@ -127,22 +119,23 @@ def env(
     values = dict(each.split("=", 1) for each in assignments)
     if both := sorted(values.keys() & set(unset)):
         raise click.UsageError(f"{both[0]} is both set and unset")
-    with releases.runner(layout, timeout) as runner:
-        if values or unset:
-            made = runner.release(name, lambda drafts: drafts.env(values, unset))
-            down = f"{name} is down; its next deploy gets these variables, but a rollback does not"
-            click.echo(f"{name} runs release {made.number}" if made.objects else down)
-        else:
-            sources = History(runner.look(name)).need_current().settings.sources()
-            _print([("NAME", "FROM"), *sorted(sources.items())])
+    runner = releases.runner(name, timeout)
+    if values or unset:
+        made = runner.release(name, lambda drafts: drafts.env(values, unset))
+        down = f"{name} is down; its next deploy gets these variables, but a rollback does not"
+        click.echo(f"{name} runs release {made.number}" if made.objects else down)
+    else:
+        sources = History(runner.look(name)).need_current().settings.sources()
+        _print([("NAME", "FROM"), *sorted(sources.items())])
 
 
 @project.command(cls=releases.WithCommand)
-@directory
+@releases.cluster
 @_name
 @click.argument("service", metavar="[SERVICE]", nargs=-1)
 @releases.timeout
 @click.pass_context
+@releases.reported()
 def run(context: click.Context, name: str, service: Sequence[str], timeout: float) -> None:
     """Run COMMAND in a new pod of a service.
 
@@ -159,11 +152,9 @@ def run(context: click.Context, name: str, service: Sequence[str], timeout: floa
 
     if not (command := context.meta[releases.COMMAND]) or len(service) > 1:
         raise click.UsageError("give the command after --")
-    with releases.runner(context.obj) as runner:
-        workload = overview.service(History(runner.look(name)).need_current(), "".join(service))
-        sys.exit(
-            runner.connected(lambda it: one_off.run(it, workload, command, releases.say, timeout))
-        )
+    runner = releases.runner(name)
+    workload = overview.service(History(runner.look(name)).need_current(), "".join(service))
+    sys.exit(runner.connected(lambda it: one_off.run(it, workload, command, releases.say, timeout)))
 
 
 def _cells(entry: Entry) -> tuple[str, str, str]:

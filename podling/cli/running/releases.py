@@ -2,16 +2,19 @@
 
 import asyncio
 import contextlib
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
+import functools
+import os
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, cast
 
 import click
 
 from podling.aiokit.system import os_errors
 from podling.aiokit.text.terminal_text import one_line
 from podling.cli.shared import findings, progress
-from podling.cli.shared.value_types import Timeout
-from podling.cluster.layout import Layout
+from podling.cli.shared.options import directory
+from podling.cli.shared.value_types import Timeout, UserPath
 
 if TYPE_CHECKING:
     from podling.tools.deploy.rollouts.watch import DeployFailed
@@ -41,16 +44,64 @@ class WithCommand(click.Command):
         return [*super().collect_usage_pieces(ctx), "[-- COMMAND...]"]
 
 
+def cluster[Function: Callable[..., Any]](function: Function) -> Function:
+    """Accept the options that choose a cluster, which `runner` then finds in the context."""
+
+    @functools.wraps(function)
+    def chosen(
+        *arguments: Any, kubeconfig: Path | None, kube_context: str | None, **rest: Any
+    ) -> Any:
+        context = click.get_current_context()
+        # An empty value comes from a variable that is not set, and must not mean this machine.
+        if kube_context == "":
+            raise click.UsageError("--context is empty")
+        typed = click.core.ParameterSource.COMMANDLINE
+        sources = (
+            context.get_parameter_source("dir"),
+            context.find_root().get_parameter_source("directory"),
+        )
+        if (kubeconfig or kube_context) and typed in sources:
+            raise click.UsageError("--dir excludes --kubeconfig and --context")
+        return function(*arguments, **rest)
+
+    with_file = click.option(
+        "--kubeconfig",
+        type=UserPath(exists=True, dir_okay=False, path_type=Path),
+        metavar="FILE",
+        help="Use this kubeconfig's cluster.",
+    )
+    with_context = click.option(
+        "--context", "kube_context", metavar="NAME", help="Use this context's cluster."
+    )
+    return directory(with_file(with_context(cast(Function, chosen))))
+
+
+def is_elsewhere() -> bool:
+    options = click.get_current_context().params
+    return bool(options["kubeconfig"] or options["kube_context"])
+
+
+def runner(project: str, seconds: float = 0.0) -> Runner:
+    """Return a runner for the cluster that the options choose. $KUBECONFIG alone chooses none."""
+    from podling.tools.deploy.runner import Runner
+    from podling.tools.deploy.targets.api_target import ApiTarget
+    from podling.tools.deploy.targets.elsewhere import Elsewhere
+    from podling.tools.deploy.targets.this_machine import ThisMachine
+
+    context = click.get_current_context()
+    file, name = context.params["kubeconfig"], context.params["kube_context"] or ""
+    way = Elsewhere(file, name, os.environ) if is_elsewhere() else ThisMachine(context.obj)
+    return Runner(ApiTarget(way, project, say), seconds, say)
+
+
 @contextlib.contextmanager
-def runner(layout: Layout, seconds: float = 0.0) -> Iterator[Runner]:
-    """Yield a runner for the cluster, and turn its errors into messages."""
-    from podling.tools.deploy.local_target import LocalTarget
+def reported() -> Iterator[None]:
+    """Turn the errors of a project's commands into messages."""
     from podling.tools.deploy.model import ProjectError
     from podling.tools.deploy.rollouts.watch import DeployFailed
-    from podling.tools.deploy.runner import Runner
 
     try:
-        yield Runner(LocalTarget(layout, say), seconds, say)
+        yield
     except ProjectError as error:
         lines = "\n  ".join(map(one_line, error.args))
         start = f"there are {len(error.args)} problems:\n  " if len(error.args) > 1 else ""

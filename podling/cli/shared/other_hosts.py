@@ -11,7 +11,7 @@ from podling.launcher import other_hosts
 
 EXEMPT = {"status", "doctor", "kubelet", "runtime"}
 """The first two say where the cluster runs in their own output, and the others use no cluster."""
-OTHER_CLUSTER = ("kubeconfig", "from_kubeconfig", "inject")
+OTHER_CLUSTER = ("kubeconfig", "kube_context", "from_kubeconfig", "inject")
 """The options with which a command does not use the cluster in its directory."""
 FAULTS = "cut delay drill full-disk kill lag pause restart resume run slow-disk"
 NEED_PIDS = {

@@ -1,6 +1,6 @@
 """An API server on in-memory storage, with all controls for tests, in a process that can fork."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from random import SystemRandom
 from typing import TYPE_CHECKING
@@ -70,6 +70,9 @@ class MemoryServer:
             return forks.handle
 
         self._surroundings = replace(self._surroundings, forks=load)
+
+    def offer_projects(self, load: Callable[[], Control]) -> None:
+        self._surroundings = replace(self._surroundings, projects=load)
 
     async def run(self, others: Sequence[Component]) -> int:
         """Run until a signal or `stop`, which loses all objects, and return the exit code."""

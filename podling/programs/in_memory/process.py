@@ -2,6 +2,7 @@
 
 import os
 from dataclasses import replace
+from functools import partial
 
 from podling.aiokit.concurrency import components
 from podling.aiokit.concurrency.components import Shutdown
@@ -14,7 +15,7 @@ from podling.cluster.private_files import write_private
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
 from podling.controlplane.apiserver.audit.audit_log import AuditConfig
 from podling.programs.in_memory.cluster import MemoryCluster
-from podling.programs.replica import api_settings, manager_settings, type_tables
+from podling.programs.replica import api_settings, controls, manager_settings, type_tables
 
 
 def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
@@ -36,6 +37,7 @@ async def _serve(
     managers = manager_settings.managers_config(layout, cluster)
     whole = MemoryCluster(api, managers, cluster.hollow_node_names, loop)
     whole.server.offer_forks(cluster.api_address, credentials.administrator_access(layout, cluster))
+    whole.server.offer_projects(partial(controls.projects, layout, whole.server.core))
 
     async def report_ready() -> None:
         await whole.nodes.ready.wait()

@@ -34,7 +34,15 @@ def install(layout: Layout, cluster: Cluster, name: str, core: ApiCore) -> list[
         ask_others=Peers(layout, cluster, name).ask,
         allows_faults=cluster.machine is None or cluster.api_faults,
         replica=Replica(layout, cluster, name),
+        projects=partial(projects, layout, core),
         raft=raft_trace,
     )
     listeners = clock_wiring.listeners(layout, cluster, name, core.clock, core.cache.refresh)
     return [*listeners, ControlTable(core, surroundings)]
+
+
+def projects(layout: Layout, core: ApiCore) -> Control:
+    """Load the control through which `podling deploy` uploads code."""
+    from podling.admin.uploads.routes import ProjectRoutes
+
+    return ProjectRoutes(layout, core).handle

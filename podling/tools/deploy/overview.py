@@ -6,6 +6,7 @@ from typing import NamedTuple
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import meta
+from podling.kube.objects.errors import Forbidden
 from podling.kube.objects.meta import Object
 from podling.node.images import packed_names
 from podling.tools.deploy import model, own_objects
@@ -24,11 +25,18 @@ class Overview(NamedTuple):
     state: str
 
 
-async def projects(client: Client) -> list[Overview]:
+async def projects(client: Client, own: str) -> list[Overview]:
+    """Return all projects, or that in the namespace `own` if no others may be seen."""
     selector = f"{own_objects.MANAGED_BY}={own_objects.MANAGER}"
-    made = [
-        it for kind in _SHOWN for it in (await client.list(kind, label_selector=selector)).items
-    ]
+
+    async def listed(namespace: str) -> list[Object]:
+        lists = [await client.list(kind, namespace, label_selector=selector) for kind in _SHOWN]
+        return [it for each in lists for it in each.items]
+
+    try:
+        made = await listed("")
+    except Forbidden:
+        made = await listed(own)
     found = []
     for name in sorted(set(map(meta.namespace, made))):
         live = await look(client, name, _SHOWN)

@@ -15,9 +15,10 @@ from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.encoding import yaml_writer
 from podling.kube.objects import meta
-from podling.tools.deploy import manifests, model, own_objects
+from podling.tools.deploy import manifests, model, overview, own_objects
 from podling.tools.deploy.live import CLAIM, Live
 from podling.tools.deploy.model import Project, ProjectError
+from podling.tools.deploy.overview import Overview
 from podling.tools.deploy.own_objects import VOLUME
 from podling.tools.deploy.project_code import Code
 from podling.tools.deploy.reading.checkout import Checkout
@@ -31,7 +32,6 @@ from podling.tools.deploy.rollouts.project_objects import look
 from podling.tools.deploy.target import Target
 
 EARLIER_LINES = 20
-SHARE_SECONDS_MAX = 120.0
 
 
 class Request(NamedTuple):
@@ -67,16 +67,19 @@ class Runner:
     def look(self, name: str) -> Live:
         return self.connected(lambda client: look(client, name))
 
-    def release(self, name: str, choose: Callable[[Drafts], Draft]) -> Release:
-        return self.connected(lambda client: self._releaser(client, name).release(choose))
+    def projects(self) -> list[Overview]:
+        return self.connected(lambda client: overview.projects(client, self._target.namespace))
 
-    def render(self, request: Request) -> bytes:
-        """Return the manifests. The code is packed, so that they work on this machine."""
-        name = request.folder.name(request.name)
-        try:
-            live = self.look(name)
-        except LauncherError:  # Manifests need no cluster.
-            live = Live(name, {})
+    def release(self, name: str, choose: Callable[[Drafts], Draft]) -> Release:
+        async def run(client: Client) -> Release:
+            self._announce()
+            return await self._releaser(client, name).release(choose)
+
+        return self.connected(run)
+
+    def render(self, request: Request, live: Live) -> bytes:
+        """Return the manifests. The code is uploaded, so that they work on this cluster."""
+        name = live.project
         current = History(live).current
         project = self._read(request, live, current)
         secrets = own_objects.Secrets(name, self._target.salt())
@@ -95,6 +98,7 @@ class Runner:
         except LauncherError:
             folder.project(name)  # A mistake in the folder is told first.
             raise
+        self._announce()
         checkout, seen = Checkout(folder.root), History(live).current
         if not request.replaces:
             _check_origin(name, seen, checkout, folder.kind)
@@ -129,13 +133,18 @@ class Runner:
             if not request.name:
                 _check_origin(name, history.current, Checkout(request.folder.root), "")
 
-        return self.connected(
-            lambda client: self._releaser(client, name).take_down(check, with_volumes=with_volumes)
-        )
+        async def run(client: Client) -> bool:
+            self._announce()
+            return await self._releaser(client, name).take_down(check, with_volumes=with_volumes)
+
+        return self.connected(run)
 
     def follow(self, name: str, write: Callable[[str], None]) -> None:
         """Print the logs of the project's pods until a signal cancels that."""
         self.connected(lambda client: _follow(client, name, write))
+
+    def _announce(self) -> None:
+        self._say(f"changing {self._target.description}")
 
     def _releaser(self, client: Client, name: str) -> Releaser:
         return Releaser(client, self._target, name, self._timeout, self._say)
@@ -148,6 +157,8 @@ class Runner:
 
     def _read(self, request: Request, live: Live, current: Release | None) -> Project:
         project = request.folder.project(request.name, self._past(live, current))
+        for service in project.services:
+            service.secret_files += self._target.credential_files
         for note in project.notes:
             self._say(f"note: {note}")
         return project
@@ -155,7 +166,7 @@ class Runner:
     def _pack(self, project: Project, request: Request, live: Live) -> dict[str, str]:
         with self._target.destination() as to:
             images = Code(to, self._say).stage(project, request.folder.include, live)
-            self._target.share(sorted({*images.values()}), min(self._timeout, SHARE_SECONDS_MAX))
+            self._target.upload(to, sorted({*images.values()}), self._timeout)
         return images
 
 

@@ -13,6 +13,18 @@ from podling.tools.deploy.model import Project
 class Target(Protocol):
     """Methods raise ProjectError, LauncherError and OSError."""
 
+    @property
+    def description(self) -> str:
+        """Such as `the cluster in /home/me/.podling`."""
+
+    @property
+    def namespace(self) -> str:
+        """That of the kubeconfig's context."""
+
+    @property
+    def credential_files(self) -> Sequence[str]:
+        """These must not be packed."""
+
     def connect(self) -> AbstractAsyncContextManager[Client]:
         """Yield a client. The errors of its requests leave the block as LauncherError."""
 
@@ -22,8 +34,8 @@ class Target(Protocol):
     def destination(self) -> AbstractContextManager[Destination]:
         """Yield a store whose blobs stay until the block is left."""
 
-    def share(self, images: Sequence[str], seconds: float) -> None:
-        """Make images from the destination available to all nodes."""
+    def upload(self, to: Destination, images: Sequence[str], seconds: float) -> None:
+        """Make images available to all nodes, waiting `seconds` for a copy on a second machine."""
 
     def salt(self) -> bytes:
         """Return what viewers of the namespace do not know. It is only the key of an HMAC."""

@@ -24,6 +24,10 @@ def made(*volumes):
     )
 
 
+def declared(layout, image):
+    return image_volumes.declared(image_volumes.known(layout, image), image)
+
+
 async def test_a_registry_is_asked_with_the_login_and_for_no_layer(
     registry,  # noqa: F811
     tmp_path,
@@ -35,7 +39,7 @@ async def test_a_registry_is_asked_with_the_login_and_for_no_layer(
     logins = {"auths": {registry.address: {"auth": b64encode(b"me:secret").decode()}}}
     monkeypatch.setenv("DOCKER_CONFIG", str(write(tmp_path, {"config.json": json.dumps(logins)})))
     layout = Layout(tmp_path / "cluster")
-    ask = partial(asyncio.get_running_loop().run_in_executor, None, image_volumes.declared, layout)
+    ask = partial(asyncio.get_running_loop().run_in_executor, None, declared, layout)
     assert await ask(f"{name}0") is None
     assert await ask(name) == ["/a", "/b"]
     assert registry.count("GET", "/blobs/") == 1
@@ -50,7 +54,7 @@ def test_a_stored_image_goes_before_a_mapping_and_is_united_with_its_stand_in(tm
     for name in "ab":
         ImageTable(layout).add(name, ["true"])
     names = [*images, "b", "packed.podling.internal/a@sha256:0"]
-    found = [image_volumes.declared(layout, name) for name in names]
+    found = [declared(layout, name) for name in names]
     assert found == [["/data", "/logs"], ["/var/lib/postgresql"], ["/a"], [], []]
 
 
@@ -69,7 +73,7 @@ async def test_a_registry_that_does_not_answer_is_asked_once(registry, tmp_path,
         await is_over.wait()
 
     registry.intercept = hang
-    ask = partial(asyncio.get_running_loop().run_in_executor, None, image_volumes.declared)
+    ask = partial(asyncio.get_running_loop().run_in_executor, None, declared)
     for name in ("a:1", "b:1"):
         assert await ask(Layout(tmp_path), registry.push(name, made("/a"))) is None
     is_over.set()

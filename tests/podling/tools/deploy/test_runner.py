@@ -6,9 +6,10 @@ import pytest
 
 from podling.cluster.layout import Layout
 from podling.node.images.image_store import ImageStore
-from podling.tools.deploy.local_target import LocalTarget
+from podling.tools.deploy.live import Live
 from podling.tools.deploy.reading.folder import Choices, Folder
 from podling.tools.deploy.runner import Request, Runner
+from podling.tools.deploy.targets.stopped import StoppedTarget
 from tests.podling.admin.projects.made_projects import write
 
 COMPOSE = """
@@ -19,13 +20,18 @@ secrets:
 """
 
 
+def render(layout, folder, said):
+    target = StoppedTarget(layout, "shop", said.append)
+    return Runner(target, 60, said.append).render(Request(folder), Live("shop", {}))
+
+
 def test_the_files_of_secrets_are_not_packed(tmp_path, monkeypatch):
     monkeypatch.delenv("VIRTUAL_ENV", raising=False)
     files = {"compose.yaml": COMPOSE, "app.py": "", "prod.env": "A=1", "keys/key.txt": "k"}
     files["staging.env"] = "B=2"
     folder = Folder(write(tmp_path / "shop", files), {}, Choices(env_file="staging.env"))
     layout, said = Layout(tmp_path / "cluster"), []
-    Runner(LocalTarget(layout, said.append), 60, said.append).render(Request(folder))
+    render(layout, folder, said)
     (image,) = ImageStore(layout.image_store).images()
     packed = {each.name for each in image.layers[0].rglob("*") if each.is_file()}
     assert packed == {"compose.yaml", "app.py"}
@@ -47,7 +53,7 @@ def test_only_a_python_project_gets_the_active_environment(tmp_path, monkeypatch
     monkeypatch.setenv("VIRTUAL_ENV", str(tmp_path / "active"))
     folder = Folder(write(tmp_path / "shop", files), {})
     layout, said = Layout(tmp_path / "cluster"), []
-    Runner(LocalTarget(layout, said.append), 60, said.append).render(Request(folder))
+    render(layout, folder, said)
     (image,) = ImageStore(layout.image_store).images()
     assert any((each / "app/.venv").is_dir() for each in image.layers) == is_packed
     assert any("shows no sign of Python" in each for each in said) != is_packed

@@ -1,0 +1,7 @@
+"""Takes in the code of projects through the API, whose requests `cluster.project_api` describes.
+
+routes    decodes the requests, and keeps their work off the API server's event loop
+depot     answers them from this machine's files
+staging   the blobs that a project is uploading
+naming    the process that checks those, and unpacks the image
+"""

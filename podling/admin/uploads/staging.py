@@ -1,0 +1,76 @@
+"""The blobs that one project is uploading to this machine. All methods block.
+
+They lie beside the downloads of unfinished pulls, and are swept like those a day after the last
+offer. Nothing is synced: a blob enters the store only once its digest has been checked, and the
+client sends what is missing.
+
+    ingest/upload_<project>_<digest>_<size>    as much of a blob as has arrived
+    ingest/upload_<project>_<digest>_0.blobs   the files that the offer of this manifest needs
+"""
+
+import contextlib
+import os
+from collections.abc import Sequence
+from pathlib import Path
+
+from podling.cluster.project_api import BLOBS_MAX, BYTES_MAX, Wanted
+from podling.node.images import layers
+from podling.node.images.descriptors import Descriptor
+from podling.node.images.image_store import INGEST, ImageStore
+
+
+class NotWanted(Exception):
+    """No offer has asked for these bytes, or what came before them is gone."""
+
+
+class Staging:
+    """Methods raise OSError, and InvalidImage for a malformed digest."""
+
+    def __init__(self, store: ImageStore, project: str) -> None:
+        self._store = store
+        self._folder = store.folder / INGEST
+        self._prefix = f"upload_{project}_"
+
+    def file(self, blob: Descriptor) -> Path:
+        return self._folder / f"{self._prefix}{self._store.blob(blob.digest).name}_{blob.size}"
+
+    def expect(self, manifest: Descriptor, blobs: Sequence[Descriptor]) -> list[Wanted]:
+        """Admit parts of these blobs from now on, and return those that are incomplete."""
+        self._folder.mkdir(mode=0o700, exist_ok=True)
+        note, files = self._note(manifest), [*map(self.file, blobs)]
+        self._make_way({note, *files})
+        note.write_text("\n".join(each.name for each in files))
+        wanted = []
+        for blob, file in zip(blobs, files, strict=True):
+            file.touch(0o600)
+            if (size := file.stat().st_size) < blob.size:
+                wanted.append(Wanted(blob, size))
+        layers.check_room(self._folder, sum(each.blob.size - each.offset for each in wanted))
+        return wanted
+
+    def write(self, blob: Descriptor, offset: int, part: bytes) -> None:
+        """A part may come twice, as after a lost answer. Raises NotWanted."""
+        try:
+            with self.file(blob).open("r+b") as file:
+                if not 0 <= offset <= min(os.fstat(file.fileno()).st_size, blob.size - len(part)):
+                    raise NotWanted
+                layers.check_room(self._folder, len(part))
+                file.seek(offset)
+                file.write(part)
+        except FileNotFoundError:
+            raise NotWanted from None
+
+    def forget(self, manifest: Descriptor, blobs: Sequence[Descriptor]) -> None:
+        for path in (self._note(manifest), *map(self.file, blobs)):
+            path.unlink(missing_ok=True)
+
+    def _note(self, manifest: Descriptor) -> Path:
+        return self.file(Descriptor("", manifest.digest, 0)).with_suffix(".blobs")
+
+    def _make_way(self, needed: set[Path]) -> None:
+        """Give up the project's other uploads, if all together would exceed its limits."""
+        others = set(self._folder.glob(f"{self._prefix}*")) - needed
+        sizes = [int(each.stem.rpartition("_")[2]) for each in others | needed]
+        for path in others if sum(sizes) > BYTES_MAX or len(sizes) > BLOBS_MAX else ():
+            with contextlib.suppress(FileNotFoundError):
+                path.unlink()

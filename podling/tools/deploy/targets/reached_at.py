@@ -1,0 +1,77 @@
+"""Says where a deployed project is reached."""
+
+import contextlib
+from collections.abc import Callable
+from typing import Final
+
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.objects import meta
+from podling.kube.objects.errors import Forbidden
+from podling.kube.objects.meta import Object
+from podling.launcher import host_ports
+from podling.tools.deploy import addresses
+from podling.tools.deploy.model import Project, Service
+from podling.tools.deploy.targets.way_in import WayIn
+
+HOST_PORT_SECONDS: Final = 3.0
+
+
+class ReachedAt:
+    """Methods raise ApiError and TransportError."""
+
+    def __init__(self, client: Client, way: WayIn, say: Callable[[str], None]) -> None:
+        self._client = client
+        self._way = way
+        self._say = say
+
+    async def lines(self, project: Project, ingress_port: int) -> list[str]:
+        services = (await self._client.list(kinds.SERVICE, project.name)).items
+        stored = {meta.name(each): each for each in services}
+        lines = []
+        for service in project.services:
+            if any(it.is_published for it in service.ports) and (live := stored.get(service.name)):
+                lines += [*self._direct(service, live), *await self._on_host(service, live)]
+        return lines + (await self._named(project, ingress_port) if ingress_port else [])
+
+    def _direct(self, service: Service, stored: Object) -> list[str]:
+        lines = []
+        for port in (each for each in service.ports if each.is_published):
+            if found := self._way.from_shell(stored["spec"]["clusterIP"], *port[:2]):
+                scheme = "http" if port == addresses.http_port(service) else port.protocol
+                lines.append(f"{service.name}: {scheme.lower()}://{found[0]}:{found[1]}")
+        return lines
+
+    async def _on_host(self, service: Service, stored: Object) -> list[str]:
+        """Only the nodes know whether they serve a port, and a project's user may not ask them."""
+        if not service.host_ports:
+            return []
+        try:
+            await self._client.list(kinds.NODE)
+        except Forbidden:
+            return []
+        problems = await host_ports.host_port_problems(self._client, stored, HOST_PORT_SECONDS)
+        for number, problem in problems.items():
+            self._say(f"warning: {service.name} does not answer at localhost:{number}: {problem}")
+        lines, http = [], addresses.http_port(service)
+        for address, number, port, protocol in service.host_ports:
+            scheme = "http" if http and http[:2] == (port, protocol) else protocol.lower()
+            host = "localhost" if address in ("127.0.0.1", "0.0.0.0") else address
+            line = f"{service.name}: {scheme}://{host}:{number}{self._way.where}"
+            lines += [line] * (number not in problems)
+        return lines
+
+    async def _named(self, project: Project, port: int) -> list[str]:
+        taken = set()
+        with contextlib.suppress(Forbidden):  # Admission refuses such a user the hosts of others.
+            taken = {
+                rule.get("host")
+                for each in (await self._client.list(kinds.INGRESS)).items
+                if meta.namespace(each) != project.name
+                for rule in each["spec"].get("rules") or ()
+            }
+        return [
+            f"{name}: http://{host}:{port}{self._way.where}"
+            for name, host in addresses.hosts(project).items()
+            if host not in taken
+        ]
