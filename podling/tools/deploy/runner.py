@@ -158,7 +158,7 @@ class Runner:
     def _read(self, request: Request, live: Live, current: Release | None) -> Project:
         project = request.folder.project(request.name, self._past(live, current))
         for service in project.services:
-            service.secret_files += self._target.credential_files
+            service.secret_files += self._target.private_paths
         for note in project.notes:
             self._say(f"note: {note}")
         return project

@@ -22,7 +22,7 @@ class Target(Protocol):
         """That of the kubeconfig's context."""
 
     @property
-    def credential_files(self) -> Sequence[str]:
+    def private_paths(self) -> Sequence[str]:
         """These must not be packed."""
 
     def connect(self) -> AbstractAsyncContextManager[Client]:

@@ -19,7 +19,7 @@ from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError, NotFound
 from podling.launcher import image_volumes
-from podling.node import real_images
+from podling.node import real_images, user_home
 from podling.node.images import packed_names
 from podling.node.images.image_store import ImageStore
 from podling.tools.deploy import own_objects
@@ -47,8 +47,9 @@ class ApiTarget:
         return self._way.config.namespace
 
     @property
-    def credential_files(self) -> Sequence[str]:
-        return self._way.credential_files
+    def private_paths(self) -> Sequence[str]:
+        """Some CI systems have a job keep its caches in the checkout."""
+        return [*self._way.credential_files, str(user_home.cache())]
 
     @contextlib.asynccontextmanager
     async def connect(self) -> AsyncIterator[Client]:

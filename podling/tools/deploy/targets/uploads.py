@@ -22,7 +22,7 @@ PATIENCE_SECONDS: Final = 60.0
 """How long failures may follow each other without any progress."""
 PAUSE_SECONDS: Final = 0.5
 REPORT_SECONDS: Final = 5.0
-_PASSING: Final = frozenset({409, 429, 500, 502, 503, 504})
+_PASSING: Final = frozenset({408, 409, 429, 500, 502, 503, 504})
 
 
 class Upload:
