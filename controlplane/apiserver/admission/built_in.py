@@ -62,6 +62,10 @@ from podling.controlplane.apiserver.admission.plugins.pod_resize_validator impor
 from podling.controlplane.apiserver.admission.plugins.pod_security import PodSecurity
 from podling.controlplane.apiserver.admission.plugins.pod_topology_labels import PodTopologyLabels
 from podling.controlplane.apiserver.admission.plugins.priority import Priority
+from podling.controlplane.apiserver.admission.plugins.project_users import (
+    ProjectConnections,
+    ProjectWrites,
+)
 from podling.controlplane.apiserver.admission.plugins.resource_quota import ResourceQuota
 from podling.controlplane.apiserver.admission.plugins.runtime_class import RuntimeClass
 from podling.controlplane.apiserver.admission.plugins.service_account import ServiceAccount
@@ -157,6 +161,13 @@ ORDERED_PLUGINS = (
     Row("ParameterAccess", lambda d: ParameterAccess(d.access, d.dynamic), required=True),
     # Upstream accepts a NetworkPolicy in silence, even if nothing enforces it.
     Row("UnenforcedPolicies", lambda d: UnenforcedPolicies(d.existing(kinds.NODE)), required=True),
+    # Upstream has no users of projects.
+    Row("ProjectWrites", lambda d: ProjectWrites(d.existing, d.access.catch_up), required=True),
+    Row(
+        "ProjectConnections",
+        lambda d: ProjectConnections(d.existing, d.access.catch_up),
+        required=True,
+    ),
     Row("MutatingAdmissionPolicy", lambda d: MutatingAdmissionPolicy(d.dynamic)),
     Row("MutatingAdmissionWebhook", lambda d: MutatingAdmissionWebhook(d.dynamic)),
     Row("ValidatingAdmissionPolicy", lambda d: ValidatingAdmissionPolicy(d.dynamic)),

@@ -18,6 +18,7 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.images import packed_names
 from podling.node.runtime import open_folders
 from podling.node.runtime.cri import (
+    confinement,
     container_process,
     given_paths,
     images,
@@ -161,6 +162,10 @@ class ContainerCalls:
         """Settle a new container's user, files and volumes. Raises CriError and OSError."""
         config, files, loop = record.config, self._table.files, asyncio.get_running_loop()
         security = config.linux.security_context
+        if is_confined := confinement.applies(sandbox):
+            confinement.check_level(sandbox)
+            if project or not self._images.find(config.image.image, sandbox.level):
+                self._given.check_confined(project or config.image.image)
         if security.run_as_username and (
             project
             or not self._images.find(config.image.image, sandbox.level)
@@ -185,8 +190,10 @@ class ContainerCalls:
         if record.image is None and not security.privileged:
             choice = None if project else await self._images.choose(config.image)
             program = choice.match.program if choice and choice.is_other_version else ""
-            grants = self._given.of_image(project or config.image.image, program)
+            grants = self._given.of_image(project or config.image.image, program, is_confined)
             record.grants = given_paths.of_container(grants, record, sandbox, mounts)
+            if is_confined:
+                confinement.check_mounts(config.mounts, grants)
         if filling:
             await loop.run_in_executor(None, filling.run)
         postgres_passwords.require(record, sandbox, own, self._table.containers(sandbox.id))

@@ -3,11 +3,14 @@
 They follow from the node's PATH and from the image, which are the user's own choices. A pod adds
 only its volumes, which admission can judge. Its command, variables and working directory add
 nothing, not even through a `$(NAME)` in the mapped command.
+
+The image of a confined pod is not the user's choice, and adds only one of the node's own Pythons.
 """
 
 import contextlib
 import os
 import re
+import sys
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from os.path import realpath
@@ -17,7 +20,7 @@ from typing import Final
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.mapped_images import MappedImage
 from podling.node.runtime import open_folders
-from podling.node.runtime.cri import linux_capabilities
+from podling.node.runtime.cri import confinement, linux_capabilities
 from podling.node.runtime.cri.images import ImageTable
 from podling.node.runtime.cri.packed_images import PackedImage
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
@@ -40,14 +43,32 @@ class GivenPaths:
         self._search_path = search_path
         self._searches: dict[object, Search] = {}
 
-    def of_image(self, wanted: str | PackedImage, program: str = "") -> Grants:
+    def check_confined(self, wanted: str | PackedImage) -> None:
+        """Raise CriError if an image would bring files of the user's into a confined pod."""
+        if isinstance(wanted, str):
+            if self._mappings.mapped_name(wanted):
+                raise confinement.refusal(f'run the image "{wanted}", which is mapped on this node')
+        elif wanted.settings.paths:
+            raise confinement.refusal("run code that was packed with --path")
+        elif is_among(wanted.interpreter, (*self.homes, "/tmp")):
+            of_node = self._current(None) or self._search_node()
+            if not is_among(wanted.interpreter, {*of_node.paths, realpath(sys.base_prefix)}):
+                text = f"use {wanted.interpreter}, which is not on the PATH of `podling up`"
+                raise confinement.refusal(text)
+
+    def of_image(
+        self, wanted: str | PackedImage, program: str = "", is_confined: bool = False
+    ) -> Grants:
         """Return what every container of a packed image, or of an image name, gets.
 
         `program` is that of a stand-in, if the node's PATH leads to another version.
         """
         image = self._mappings.mapped(wanted) if isinstance(wanted, str) else wanted
         of_node = self._current(None) or self._search_node()
-        if isinstance(image, PackedImage):
+        if isinstance(image, PackedImage) and is_confined:
+            own = self._current(image.interpreter) or self._search_python(image.interpreter)
+            foreign = of_node.editable | own.editable
+        elif isinstance(image, PackedImage):
             own = self._current(image.stored.id) or self._search_packed(image)
             foreign = of_node.editable | own.editable
         else:
@@ -55,6 +76,8 @@ class GivenPaths:
             own = self._current(key) or self._search_mapped(key, image, program)
             foreign = {each for each in of_node.editable if not is_among(each, own.paths)}
         paths = of_node.paths | own.paths
+        if is_confined:  # They are the code of other projects.
+            paths -= of_node.editable | own.editable
         shown = {
             path
             for place in (*self.homes, "/tmp")
@@ -90,6 +113,11 @@ class GivenPaths:
             search.add_environment(image.venv)
         for path in filter(None, (program, *_named(image, image.project))):
             search.add_named(path)
+        return search
+
+    def _search_python(self, interpreter: str) -> Search:
+        search = self._begin(interpreter)
+        search.add_named(interpreter)
         return search
 
     def _search_packed(self, image: PackedImage) -> Search:

@@ -9,10 +9,13 @@ import yaml
 from podling.admin.machines.administration import check_administers
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cli.shared.options import directory
+from podling.cli.shared.value_types import WholeDuration
 from podling.cluster.identity import credentials, kubeconfigs, user_kubeconfig
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.state import cluster_file
+
+DAYS = 90
 
 
 @click.command()
@@ -29,17 +32,71 @@ from podling.cluster.state import cluster_file
     help="Name of the merged context (default: derived from --dir, such as podling for "
     "~/.podling and podling-test for ~/test).",
 )
+@click.option(
+    "--project",
+    metavar="NAME",
+    help="Print a kubeconfig that can only deploy this project, read its logs and run commands in "
+    "it (default: an administrator's).",
+)
+@click.option("--user", metavar="NAME", help="The project's user, such as ci (no default).")
+@click.option(
+    "--ttl",
+    type=WholeDuration(least=600, most=1 << 32),
+    help=f"How long a project's kubeconfig is valid, at least 10m (default: {DAYS}d).",
+)
+@click.option(
+    "--without-isolation",
+    is_flag=True,
+    help="Make it even if pods have no namespaces, so that its user can take the cluster over.",
+)
+@click.option(
+    "--revoke", "action", flag_value="revoke", help="End all kubeconfigs of that project's user."
+)
+@click.option(
+    "--list", "action", flag_value="list", help="List the users of all projects, or of one."
+)
 @click.pass_obj
-def kubeconfig(layout: Layout, merge: bool, name: str | None) -> None:
-    """Print an administrator's kubeconfig, or merge it into yours.
+def kubeconfig(
+    layout: Layout,
+    merge: bool,
+    name: str | None,
+    project: str | None,
+    user: str | None,
+    ttl: int | None,
+    without_isolation: bool,
+    action: str | None,
+) -> None:
+    """Print a kubeconfig for an administrator, or for one project.
 
     The printed kubeconfig contains its credentials and has a context for each replica, so it also
     works on other machines that can reach the replicas.
     """
     if name is not None and not merge:
         raise click.UsageError("--name needs --merge")
+    lists, revoke = action == "list", action == "revoke"
+    has_terms = ttl is not None or without_isolation
+    is_of_user = not lists and (has_terms or revoke or (project, user) != (None, None))
+    if merge and (lists or is_of_user):
+        raise click.UsageError("--merge is only for an administrator's kubeconfig")
+    if lists and (has_terms or user is not None):
+        raise click.UsageError("--list takes only --project")
+    if revoke and has_terms:
+        raise click.UsageError("--revoke takes only --project and --user")
+    if is_of_user and not (project and user):
+        raise click.UsageError("a project's user needs both --project and --user")
     cluster = cluster_file.load(layout.cluster_file)
     check_administers(layout, cluster)
+    if lists or is_of_user:
+        from podling.cli.running import project_users  # The API's client is slow to import.
+
+        if not (project and user):
+            project_users.show(layout, project)
+        elif revoke:
+            project_users.revoke(layout, project, user)
+        else:
+            seconds = ttl or DAYS * 86400
+            project_users.grant(layout, cluster, project, user, seconds, not without_isolation)
+        return
     if merge:
         _merge(layout, cluster.api_url, name or _default_name(layout))
         return

@@ -36,6 +36,10 @@ class Access:
         return cls({"certificate-authority-data": _data(authority)}, user)
 
     @classmethod
+    def with_token(cls, authority: bytes, token: str) -> Self:
+        return cls({"certificate-authority-data": _data(authority)}, {"token": token})
+
+    @classmethod
     def files(cls, authority: Path, certificate: Path, key: Path) -> Self:
         """Refer to files. Relative paths start at the kubeconfig's directory."""
         user = {"client-certificate": str(certificate), "client-key": str(key)}
@@ -54,7 +58,9 @@ def ensure_key(layout: Layout) -> Path:
     return path
 
 
-def content(servers: Mapping[str, str], access: Access) -> dict[str, object]:
+def content(
+    servers: Mapping[str, str], access: Access, user: str = USER, namespace: str = "default"
+) -> dict[str, object]:
     """Return a kubeconfig with a context for each named URL in `servers`; the first is current."""
     return {
         "apiVersion": "v1",
@@ -63,9 +69,9 @@ def content(servers: Mapping[str, str], access: Access) -> dict[str, object]:
             {"name": name, "cluster": {"server": url, **access.cluster}}
             for name, url in servers.items()
         ],
-        "users": [{"name": USER, "user": dict(access.user)}],
+        "users": [{"name": user, "user": dict(access.user)}],
         "contexts": [
-            {"name": name, "context": {"cluster": name, "user": USER} | IN_DEFAULT}
+            {"name": name, "context": {"cluster": name, "user": user, "namespace": namespace}}
             for name in servers
         ],
         "current-context": next(iter(servers)),

@@ -227,6 +227,8 @@ def _mask(path: str) -> None:
         if os.path.isdir(path):
             linux.mount("tmpfs", path, "tmpfs", linux.MS_RDONLY)
         elif os.path.exists(path):
+            if not stat.S_ISCHR(os.stat(os.devnull).st_mode):  # It could lead back to `path`.
+                raise OSError(errno.EINVAL, f"a volume has replaced {os.devnull}")
             linux.bind(os.devnull, path)
     except FileNotFoundError:
         if os.path.exists(path):  # Otherwise it was another cluster's, which has just been purged.

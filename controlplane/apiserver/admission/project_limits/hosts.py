@@ -1,0 +1,39 @@
+"""The limits of the Ingresses that a project's user writes. Pure."""
+
+from collections.abc import Collection, Iterable, Iterator
+
+from podling.controlplane.apiserver.admission.project_limits import breaches
+from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.kube.objects.meta import Object
+
+
+def objection(host: str, project: str, taken: Collection[str]) -> str:
+    """Return why a project may not have a host, or "". `taken` are other namespaces' hosts."""
+    if not host or host.startswith("*"):
+        return "it would get the requests for others' hosts"
+    is_own = f".{host}".endswith(f".{project}.localhost")
+    if f".{host}".endswith(".localhost") and not is_own:
+        return f"it is neither {project}.localhost nor below it"
+    is_covered = not is_own and f"*.{host.partition('.')[2]}" in taken
+    return "another namespace has it" if host in taken or is_covered else ""
+
+
+def of(ingress: Object, project: str, others: Iterable[Object]) -> Iterator[Breach]:
+    """`others` are the Ingresses of other namespaces."""
+    spec, taken = ingress["spec"], {host for each in others for _, host in _hosts(each)}
+    yield from breaches.of_metadata(ingress, ())
+    if spec.get("defaultBackend"):
+        yield Breach("spec.defaultBackend", "have a default backend, which serves others' hosts")
+    for field, host in _hosts(ingress):
+        if why := objection(host, project, taken):
+            # An older Ingress takes a host over when it changes to the class that serves it.
+            of_class = f" in the class {name}" if (name := spec.get("ingressClassName")) else ""
+            yield Breach(field, f'use the host "{host}"{of_class}, because {why}')
+
+
+def _hosts(ingress: Object) -> Iterator[tuple[str, str]]:
+    spec = ingress.get("spec") or {}
+    ruled = [each.get("host") or "" for each in spec.get("rules") or ()]
+    yield from (("spec.rules", each) for each in ruled)
+    for entry in spec.get("tls") or ():
+        yield from (("spec.tls", each.lower()) for each in entry.get("hosts") or ruled or [""])

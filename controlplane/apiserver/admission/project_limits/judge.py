@@ -1,0 +1,127 @@
+"""Applies the limits to the requests of projects' users, with what is stored in the cluster."""
+
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+
+from podling.controlplane.apiserver.admission.attributes import Admission
+from podling.controlplane.apiserver.admission.listers import Existing
+from podling.controlplane.apiserver.admission.plugins.pod_security import TEMPLATES
+from podling.controlplane.apiserver.admission.project_limits import (
+    hosts,
+    pods,
+    services,
+    stored_data,
+)
+from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.controlplane.apiserver.strategies.validation.rules import value_at
+from podling.kube import kinds
+from podling.kube.kinds import Kind
+from podling.kube.objects import errors, meta, project_users, volumes
+from podling.kube.objects.meta import Object
+from podling.kube.objects.project_users import CONFINED
+from podling.kube.objects.service_annotations import HOST_PORTS
+
+_MAY_NOT = "a project's user may not"
+
+
+class Judge:
+    def __init__(
+        self, existing: Callable[[Kind], Existing], catch_up: Callable[[], Awaitable[None]]
+    ) -> None:
+        """`catch_up` waits until the watch cache has reached the store."""
+        self._existing = existing
+        self._catch_up = catch_up
+
+    async def prepare(self, admission: Admission) -> None:
+        """Mark a new pod template for the nodes, and take from a Service what is not free."""
+        obj = admission.obj or {}
+        if admission.kind == kinds.SERVICE and HOST_PORTS in meta.annotations(obj):
+            old, others = await self._old(admission), await self._of_others(admission)
+            admission.warn(services.drop_unavailable_ports(obj, old, others))
+        elif admission.kind in TEMPLATES:
+            template = self._new_template(admission, await self._old(admission))
+            if template:
+                name = admission.user.name.rpartition(":")[2]
+                accounts = self._existing(kinds.SERVICE_ACCOUNT)
+                account = await accounts.find(name, project_users.NAMESPACE) or {}
+                mark = {CONFINED: meta.annotations(account).get(CONFINED, project_users.ALWAYS)}
+                notes = {**meta.annotations(template), **mark}
+                template["metadata"] = {**meta.metadata(template), "annotations": notes}
+
+    async def check_write(self, admission: Admission) -> None:
+        """Raise errors.Invalid, which in a dry run stops a deploy before it changes anything."""
+        if found := await self._breaches(admission, admission.obj or {}):
+            causes = [
+                errors.FieldError.forbidden(it.field, f"{_MAY_NOT} {it.action}") for it in found
+            ]
+            raise errors.Invalid(kind=admission.kind, name=admission.name, errors=causes)
+
+    async def check_connection(self, admission: Admission) -> None:
+        """Keep the user out of the pods to which an administrator may have given more."""
+        # A proxy's name may be `SCHEME:POD:PORT` or `POD:PORT`.
+        parts = admission.name.split(":")
+        name = parts[1 if len(parts) == 3 else 0]
+        await self._catch_up()
+        if not (pod := await self._existing(kinds.POD).find(name, admission.namespace)):
+            raise errors.NotFound(kind=kinds.POD, name=name)
+        if admission.subresource == "proxy":
+            if pod["spec"].get("hostNetwork"):
+                raise admission.forbidden(f"{_MAY_NOT} call a pod in the machine's network")
+        elif CONFINED not in meta.annotations(pod):
+            raise admission.forbidden(
+                f"{_MAY_NOT} run commands in a pod that an administrator has deployed; "
+                "start one of your own with: podling project run"
+            )
+        elif breach := next(pods.of_access(pod), None):
+            raise admission.forbidden(f"{_MAY_NOT} {breach.action}, as this pod does")
+
+    async def _breaches(self, admission: Admission, obj: Object) -> list[Breach]:
+        kind, project, old = admission.kind, admission.namespace, await self._old(admission)
+        if kind == kinds.SECRET:
+            return [*stored_data.of_secret(obj)]
+        if kind == kinds.SERVICE:
+            return _added(services.of, obj, old)
+        if kind == kinds.INGRESS:
+            others = await self._of_others(admission)
+            return _added(lambda it: hosts.of(it, project, others), obj, old)
+        if kind == kinds.PERSISTENT_VOLUME_CLAIM:
+            classes = [*self._existing(kinds.STORAGE_CLASS).all()]
+            default = volumes.default_of(classes, volumes.DEFAULT_MARKS)
+            return _added(lambda it: stored_data.of_claim(it, default), obj, old)
+        if not (template := self._new_template(admission, old)):
+            return []
+        path = TEMPLATES[kind]
+        found = _added(pods.of_metadata, template, value_at(old, path) or {})
+        found += pods.of_spec(template, project)
+        return [Breach(f"{path}.{each.field}", each.action) for each in found]
+
+    async def _old(self, admission: Admission) -> Object:
+        """A deploy tries each object out by creating it in a dry run, also if it exists."""
+        if admission.old is None and admission.dry_run:
+            return (
+                await self._existing(admission.kind).find(admission.name, admission.namespace) or {}
+            )
+        return admission.old or {}
+
+    def _new_template(self, admission: Admission, old: Object) -> Object | None:
+        """Return the pod template, unless the workload has it already, or has a revision of it."""
+        path = TEMPLATES[admission.kind]
+        template: Object | None = value_at(admission.obj, path)
+        if template and old and any(pods.are_same(template, it) for it in self._had(old, path)):
+            return None
+        return template
+
+    def _had(self, workload: Object, path: str) -> Iterator[Object]:
+        yield value_at(workload, path)
+        for each in self._existing(kinds.REPLICA_SET).all(meta.namespace(workload)):
+            if meta.is_controlled_by(each, workload):
+                yield each["spec"]["template"]
+
+    async def _of_others(self, admission: Admission) -> list[Object]:
+        await self._catch_up()
+        listed = self._existing(admission.kind).all()
+        return [each for each in listed if meta.namespace(each) != admission.namespace]
+
+
+def _added(rule: Callable[[Object], Iterable[Breach]], new: Object, old: Object) -> list[Breach]:
+    had = set(rule(old)) if old else set()
+    return [each for each in rule(new) if each not in had]

@@ -1,0 +1,117 @@
+"""The limits of the pod templates that a project's user writes. Pure.
+
+Only a node knows which names are mapped on it and what a packed image contains, so it enforces the
+rest for the pods with the annotation CONFINED.
+"""
+
+import posixpath
+import re
+from collections.abc import Iterator
+
+from podling.controlplane.apiserver.admission.pod_security import policy, standards
+from podling.controlplane.apiserver.admission.pod_security.findings import CONTAINER_LISTS
+from podling.controlplane.apiserver.admission.project_limits import breaches
+from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.kube import pod_templates
+from podling.kube.objects import compose_annotations as compose
+from podling.kube.objects import first_request, meta, project_users
+from podling.kube.objects.meta import Object
+
+_FIELDS = frozenset({
+    "activeDeadlineSeconds", "affinity", "automountServiceAccountToken", "containers", "dnsPolicy",
+    "enableServiceLinks", "hostAliases", "hostname", "imagePullSecrets", "initContainers",
+    "nodeSelector", "os", "restartPolicy", "schedulerName", "securityContext",
+    "shareProcessNamespace", "terminationGracePeriodSeconds", "topologySpreadConstraints",
+    "volumes",
+})  # fmt: skip
+_VOLUMES = frozenset(
+    {"name", "configMap", "downwardAPI", "emptyDir", "image", "persistentVolumeClaim", "secret"}
+)
+_RESOURCES = frozenset({"cpu", "ephemeral-storage", "memory"})
+_KEYS = (
+    *(compose.CODE_AT, compose.CODE_READ_ONLY, compose.FILL_VOLUMES, compose.MAY_COMPLETE),
+    *(compose.SIGNAL_ALL, compose.OWN_NAMES, compose.USER, compose.ULIMITS),
+    *(first_request.ANNOTATION, project_users.CONFINED, "podling.io/await-attach"),
+    *("podling.io/one-off", "podling.io/volumes", "writes.podling.io/", "batch.kubernetes.io/"),
+)
+_IMAGE_ID = re.compile(r"(sha\d+:)?[0-9a-f]{64,}")
+_CODE = re.compile(r"(?:packed|built)\.podling\.internal/([^@]+)@[^@]+")
+_OF_THE_KERNEL = re.compile(r"/+(dev(?!/shm(/|$))|proc|sys)(/.*)?")
+
+
+def are_same(one: Object, other: Object) -> bool:
+    """Whether two templates make the same pods. Either may be a ReplicaSet's."""
+
+    def plain(template: Object) -> Object:
+        labels = dict(meta.labels(template))
+        labels.pop("pod-template-hash", None)
+        metadata = {"labels": labels, "annotations": dict(meta.annotations(template))}
+        return {"metadata": metadata, "spec": template.get("spec") or {}}
+
+    return pod_templates.are_equivalent(plain(one), plain(other))
+
+
+def of_metadata(template: Object) -> Iterator[Breach]:
+    return breaches.of_metadata(template, _KEYS)
+
+
+def of_spec(template: Object, project: str) -> Iterator[Breach]:
+    spec = template["spec"]
+    yield from of_access(template)
+    for field in sorted(spec.keys() - _FIELDS):
+        if spec[field] or field == "hostUsers":
+            yield Breach(f"spec.{field}", "set this field")
+    if spec.get("automountServiceAccountToken") is not False:
+        action = "give a pod a token for the API; set this field to false"
+        yield Breach("spec.automountServiceAccountToken", action)
+    if any(map(_names_namespaces, (spec.get("affinity") or {}).values())):
+        yield Breach("spec.affinity", "select the pods of other namespaces")
+    for at, volume in enumerate(spec.get("volumes") or ()):
+        if action := _of_image((volume.get("image") or {}).get("reference", ""), project):
+            yield Breach(f"spec.volumes[{at}].image", action)
+    for field in CONTAINER_LISTS:
+        for at, container in enumerate(spec.get(field) or ()):
+            for part, action in _of_container(container, project):
+                yield Breach(f"spec.{field}[{at}].{part}", action)
+
+
+def of_access(pod: Object) -> Iterator[Breach]:
+    """Yield what would lead a command in a pod, or in those of a template, out of the project."""
+    for each in standards.violations(pod, policy.Standard(policy.BASELINE)):
+        yield Breach("spec", f"use {each}")
+    for at, volume in enumerate(pod["spec"].get("volumes") or ()):
+        for kind in sorted(volume.keys() - _VOLUMES - {"hostPath"}):  # That is in the baseline.
+            yield Breach(f"spec.volumes[{at}]", f"use a volume of the kind {kind}")
+
+
+def _of_container(container: Object, project: str) -> Iterator[Breach]:
+    if action := _of_image(container.get("image", ""), project):
+        yield Breach("image", action)
+    resources = container.get("resources") or {}
+    wanted = {*(resources.get("limits") or ()), *(resources.get("requests") or ())}
+    for name in sorted(wanted - _RESOURCES):
+        yield Breach("resources", f"use the resource {name}")
+    for mount in container.get("volumeMounts") or ():
+        if _OF_THE_KERNEL.fullmatch(posixpath.normpath(f"/{mount['mountPath']}")):
+            yield Breach("volumeMounts", f"mount a volume at {mount['mountPath']}")
+        if mount.get("mountPropagation") not in (None, "None"):
+            yield Breach("volumeMounts", "use mount propagation")
+
+
+def _of_image(image: str, project: str) -> str:
+    if _IMAGE_ID.fullmatch(image):
+        return "name an image by its ID, which could be that of another project's code"
+    is_own = (found := _CODE.fullmatch(image)) and found[1] == project
+    if ".podling.internal" in image.lower() and not is_own:
+        return f"use {image}, which is not the code of {project}"
+    return ""
+
+
+def _names_namespaces(affinity: Object) -> bool:
+    """A pod's anti-affinity also keeps the pods that it selects away from its node."""
+    terms = (each.get("podAffinityTerm", each) for it in _lists(affinity) for each in it)
+    return any(it.get("namespaces") or it.get("namespaceSelector") is not None for it in terms)
+
+
+def _lists(affinity: Object | None) -> list[list[Object]]:
+    return [each for each in (affinity or {}).values() if isinstance(each, list)]

@@ -1,0 +1,27 @@
+"""The limits of the claims and Secrets that a project's user writes. Pure."""
+
+from collections.abc import Iterator
+
+from podling.controlplane.apiserver.admission.project_limits import breaches
+from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.kube.objects.meta import Object
+
+_CLAIM_FIELDS = frozenset({"accessModes", "resources", "storageClassName", "volumeMode"})
+_CLAIM_KEYS = tuple(f"podling.io/{each}" for each in ("failed-init", "of-image", "seed", "volume"))
+_SECRET_TYPES = ("Opaque", "kubernetes.io/dockerconfigjson", "kubernetes.io/tls")
+
+
+def of_claim(claim: Object, default_class: str | None) -> Iterator[Breach]:
+    """A claim of another class, or of none, could be bound to a directory of a machine."""
+    spec = claim["spec"]
+    yield from breaches.of_metadata(claim, _CLAIM_KEYS)
+    for field in sorted(spec.keys() - _CLAIM_FIELDS):
+        yield Breach(f"spec.{field}", f"choose a claim's volume or its content ({spec[field]})")
+    if not default_class or spec.get("storageClassName") != default_class:
+        yield Breach("spec.storageClassName", "use any but the default StorageClass")
+
+
+def of_secret(secret: Object) -> Iterator[Breach]:
+    """The cluster would write a token that never expires into a Secret of one other type."""
+    if secret["type"] not in _SECRET_TYPES:
+        yield Breach("type", f"write a Secret of the type {secret['type']}")

@@ -1,0 +1,14 @@
+"""How the users of projects are named, and how their pods are marked. Pure.
+
+A user is the ServiceAccount `PROJECT.USER` in NAMESPACE. There, no pod or Secret of the project can
+get its token, and the name alone tells admission whom to limit. This is format 1.
+"""
+
+from typing import Final
+
+NAMESPACE: Final = "podling-users"
+CONFINED: Final = "podling.io/confined"
+"""The annotation of a pod that a project's user has written. Admission copies it from the user."""
+ALWAYS: Final = "always"
+WHERE_POSSIBLE: Final = "where-possible"
+"""The value of CONFINED with which a pod also runs where it gets no namespaces."""

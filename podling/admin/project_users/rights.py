@@ -1,0 +1,138 @@
+"""The objects that make up a project's user, and the rights that a deploy needs. Pure."""
+
+import re
+from collections.abc import Iterable
+from typing import Final, NamedTuple, Self
+
+from podling.cluster import project_api
+from podling.cluster.errors import LauncherError
+from podling.kube import kinds
+from podling.kube.kinds import Kind
+from podling.kube.objects import meta, project_users
+from podling.kube.objects.meta import Object
+from podling.node.isolation_levels import PROCESS
+
+EXPIRES: Final = "podling.io/expires"
+"""The annotation of a user's ServiceAccount with the end of its last token."""
+ISOLATION: Final = "podling.io/isolation"
+_MANAGED_BY, _MANAGER = "app.kubernetes.io/managed-by", "podling-deploy"
+_INSTANCE: Final = "app.kubernetes.io/instance"
+_NAME: Final = re.compile(r"[a-z]([-a-z0-9]{0,48}[a-z0-9])?")
+_READ: Final = "get", "list", "watch"
+_WRITE: Final = *_READ, "create", "update", "patch", "delete"
+_RULES: Final = (
+    ("", "configmaps persistentvolumeclaims secrets services", _WRITE),
+    ("", "pods", (*_READ, "delete")),
+    ("", "pods/attach pods/exec", ("create", "get")),
+    ("", "namespaces pods/log pods/proxy", ("get",)),
+    ("", "events", _READ),
+    ("apps", "deployments", _WRITE),
+    ("apps", "replicasets", (*_READ, "delete")),
+    ("apps", "daemonsets statefulsets", _READ),
+    ("autoscaling", "horizontalpodautoscalers", _READ),
+    ("batch", "cronjobs jobs", _WRITE),
+    ("coordination.k8s.io", "leases", _WRITE),
+    ("discovery.k8s.io", "endpointslices", _READ),
+    ("networking.k8s.io", "ingresses networkpolicies", _WRITE),
+    ("policy", "poddisruptionbudgets", _WRITE),
+    (project_api.GROUP, project_api.RESOURCE, project_api.VERBS),
+)
+"""Admission must judge each kind that is written here and could reach beyond the namespace."""
+
+
+class ProjectUser(NamedTuple):
+    project: str
+    name: str
+
+    @classmethod
+    def of(cls, account: Object) -> Self:
+        project, _, name = meta.name(account).partition(".")
+        return cls(project, name)
+
+    @property
+    def account(self) -> str:
+        """The name of its ServiceAccount."""
+        return f"{self.project}.{self.name}"
+
+    @property
+    def role(self) -> str:
+        """The name of its Role, and of its RoleBinding."""
+        return f"podling-user-{self.name}"
+
+    def check(self) -> None:
+        """Raise LauncherError unless a project and a user can have these names."""
+        for option, name in (("--project", self.project), ("--user", self.name)):
+            if not _NAME.fullmatch(name):
+                raise LauncherError(
+                    f"{option} must be at most 50 lowercase letters, digits and hyphens, starting "
+                    f"with a letter, not {name!r}"
+                )
+        if self.project in ("default", project_users.NAMESPACE) or self.project.startswith("kube-"):
+            raise LauncherError(
+                f"the namespace {self.project} belongs to the cluster; choose another --project"
+            )
+
+
+def namespace(project: str) -> Object:
+    """Return the project's Namespace as `podling deploy` makes it."""
+    return _object(kinds.NAMESPACE, project, labels={_MANAGED_BY: _MANAGER, _INSTANCE: project})
+
+
+def check_namespace(stored: Object) -> None:
+    """Raise LauncherError unless a Namespace is a project's."""
+    name = meta.name(stored)
+    if meta.is_deleting(stored):
+        raise LauncherError(f"the namespace {name} is being deleted; try again when it is gone")
+    if meta.labels(stored).get(_MANAGED_BY) != _MANAGER:
+        raise LauncherError(
+            f"the namespace {name} was not made by `podling deploy`, and its user could read and "
+            "change all that is in it; choose another --project, or make it a project's with: "
+            f"podling kubectl label namespace {name} {_MANAGED_BY}={_MANAGER} --overwrite"
+        )
+
+
+def check_isolation(nodes: Iterable[Object]) -> None:
+    """Raise LauncherError if the pods of a node get no namespaces."""
+    if bare := [meta.name(each) for each in nodes if meta.labels(each).get(ISOLATION) == PROCESS]:
+        raise LauncherError(
+            f"pods on {', '.join(bare)} have no namespaces of their own, so whoever deploys there "
+            "can act as the user who runs the cluster; `podling doctor` says how to change that. "
+            "If you trust this user with the whole cluster, add --without-isolation"
+        )
+
+
+def account(user: ProjectUser, project: Object, *, needs_isolation: bool) -> Object:
+    """The project's Namespace owns it, so that no user outlives their project."""
+    owner = {"apiVersion": "v1", "kind": "Namespace", "name": user.project}
+    mark = project_users.ALWAYS if needs_isolation else project_users.WHERE_POSSIBLE
+    return _object(
+        kinds.SERVICE_ACCOUNT,
+        user.account,
+        namespace=project_users.NAMESPACE,
+        annotations={project_users.CONFINED: mark},
+        ownerReferences=[owner | {"uid": meta.uid(project)}],
+    )
+
+
+def role(user: ProjectUser) -> Object:
+    rules = [
+        {"apiGroups": [group], "resources": resources.split(), "verbs": [*verbs]}
+        for group, resources, verbs in _RULES
+    ]
+    return _object(kinds.ROLE, user.role, namespace=user.project) | {"rules": rules}
+
+
+def binding(user: ProjectUser) -> Object:
+    subject = {"kind": "ServiceAccount", "namespace": project_users.NAMESPACE, "name": user.account}
+    return _object(kinds.ROLE_BINDING, user.role, namespace=user.project) | {
+        "roleRef": {"apiGroup": kinds.ROLE.group, "kind": "Role", "name": user.role},
+        "subjects": [subject],
+    }
+
+
+def _object(kind: Kind, name: str, **metadata: object) -> Object:
+    return {
+        "apiVersion": kind.api_version,
+        "kind": kind.kind,
+        "metadata": {"name": name, **metadata},
+    }

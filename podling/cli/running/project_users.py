@@ -1,0 +1,85 @@
+"""What `podling kubeconfig` does for the users of projects."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+
+import click
+import yaml
+
+from podling.admin.project_users import accounts
+from podling.admin.project_users.rights import ProjectUser
+from podling.aiokit.timing.clock import system_wall_clock
+from podling.cli.shared import tables
+from podling.cluster.errors import LauncherError
+from podling.cluster.identity import kubeconfigs
+from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.cluster.state.cluster_file import Cluster
+from podling.kube.client import kubeconfig
+from podling.kube.client.client import Client
+from podling.kube.client.transport import TransportError
+from podling.kube.objects import timestamps
+from podling.kube.objects.errors import ApiError
+
+
+def grant(
+    layout: Layout, cluster: Cluster, project: str, name: str, seconds: int, needs_isolation: bool
+) -> None:
+    user = ProjectUser(project, name)
+    replicas = map(cluster.reachable, roster.all_replicas(layout, cluster))
+    servers = {each.name: each.api_url for each in replicas}
+    token, expiry = _connected(
+        layout, lambda it: accounts.grant(it, user, seconds, needs_isolation=needs_isolation)
+    )
+    access = kubeconfigs.Access.with_token(layout.certificate("ca").read_bytes(), token)
+    content = kubeconfigs.content(servers, access, user.account, project)
+    click.echo(yaml.safe_dump(content), nl=False)
+    _say(f"{name} can deploy {project} until {expiry}; to end that sooner, add --revoke")
+    if not needs_isolation:
+        _say(f"warning: where pods have no namespaces, {name} can take the cluster over")
+    elif not cluster.has_private_network:
+        _say(
+            f"warning: pods share the machine's network, so those of {name} can call the servers "
+            "on its localhost, and listen at its addresses"
+        )
+    if cluster.machine is None:
+        _say("note: a cluster of one machine is reached only from that machine")
+
+
+def revoke(layout: Layout, project: str, name: str) -> None:
+    _connected(layout, lambda client: accounts.revoke(client, ProjectUser(project, name)))
+    click.echo(f"revoked all kubeconfigs of {name} for {project}; what they deployed keeps running")
+
+
+def show(layout: Layout, project: str | None) -> None:
+    now = timestamps.format_time(system_wall_clock())
+    rows = [
+        (*user, expiry if expiry > now else f"{expiry} (expired)")
+        for user, expiry in sorted(_connected(layout, accounts.expiries).items())
+        if project in (None, user.project)
+    ]
+    if rows:
+        click.echo("\n".join(tables.aligned([("PROJECT", "USER", "EXPIRES"), *rows])))
+    else:
+        _say("there are no users; add one with: podling kubeconfig --project NAME --user NAME")
+
+
+def _say(text: str) -> None:
+    click.echo(text, err=True)
+
+
+def _connected[T](layout: Layout, work: Callable[[Client], Awaitable[T]]) -> T:
+    async def run() -> T:
+        transport = kubeconfig.transport(kubeconfig.load(layout.kubeconfig))
+        try:
+            return await work(Client(transport, user_agent="podling"))
+        finally:
+            await transport.close()
+
+    try:
+        return asyncio.run(run())
+    except (ApiError, kubeconfig.KubeconfigError) as error:
+        raise LauncherError(str(error)) from None
+    except TransportError as error:
+        text = f"the cluster does not respond ({error}); start it with: podling up"
+        raise LauncherError(text) from None
