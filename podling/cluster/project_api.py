@@ -37,7 +37,7 @@ class About:
     machines: dict[str, str]
     """What `Facts.machines` needs."""
     ingress_port: int
-    """The port of the machines at which Ingresses are served, or 0."""
+    """The port for HTTP at the addresses of Ingresses, or 0 if Podling serves none."""
 
 
 @dataclass(frozen=True, slots=True)

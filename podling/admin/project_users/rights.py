@@ -4,11 +4,10 @@ import re
 from collections.abc import Iterable
 from typing import Final, NamedTuple, Self
 
-from podling.cluster import project_api
 from podling.cluster.errors import LauncherError
 from podling.kube import kinds
 from podling.kube.kinds import Kind
-from podling.kube.objects import meta, project_users
+from podling.kube.objects import meta, project_code, project_users
 from podling.kube.objects.meta import Object
 from podling.node.isolation_levels import PROCESS
 
@@ -35,7 +34,7 @@ _RULES: Final = (
     ("discovery.k8s.io", "endpointslices", _READ),
     ("networking.k8s.io", "ingresses networkpolicies", _WRITE),
     ("policy", "poddisruptionbudgets", _WRITE),
-    (project_api.GROUP, project_api.RESOURCE, project_api.VERBS),
+    (project_code.GROUP, project_code.RESOURCE, project_code.VERBS),
 )
 """Admission must judge each kind that is written here and could reach beyond the namespace."""
 

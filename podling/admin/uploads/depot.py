@@ -34,6 +34,7 @@ from podling.launcher.checks import applications
 from podling.node.images import descriptors, packed_names
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.shared_store import SharedStore
+from podling.traffic.ports import low_ports
 
 _DIGEST: Final = re.compile(r"sha256:[0-9a-f]{64}")
 
@@ -57,7 +58,7 @@ class Depot:
             machines = applications.machines(self._layout, cluster)
             is_off = optional_parts.INGRESS in optional_parts.parse(cluster.disable)
             if (cluster.nodes or cluster.machine) and cluster.default_ingress_class and not is_off:
-                port = cluster.local_ingress_ports[0]
+                port = low_ports.listening_port(80)
         return About(platforms.own(), self._clock(), self._salt(), machines, port)
 
     def image(self, name: str) -> KnownImage:

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
+from urllib.parse import urlsplit
 
 import orjson
 
@@ -98,6 +99,10 @@ class Elsewhere:
 
     def from_shell(self, address: str, port: int, protocol: str) -> None:
         """Only the cluster's machines reach the address of a Service."""
+
+    def site(self, host: str, address: str, port: int) -> str:
+        server = address or urlsplit(self.config.server).hostname
+        return f"http://{server}:{port} with the header Host: {host}"
 
 
 def _first(paths: Sequence[Path], context: str) -> tuple[Path, kubeconfig.Kubeconfig]:

@@ -1,12 +1,11 @@
 """Says where a deployed project is reached."""
 
-import contextlib
 from collections.abc import Callable
 from typing import Final
 
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.objects import meta
+from podling.kube.objects import annotation_values, meta
 from podling.kube.objects.errors import Forbidden
 from podling.kube.objects.meta import Object
 from podling.launcher import host_ports
@@ -49,10 +48,13 @@ class ReachedAt:
         try:
             await self._client.list(kinds.NODE)
         except Forbidden:
+            admitted = {each.port for each in annotation_values.host_ports(stored)}
+            for number in sorted({each.number for each in service.host_ports} - admitted):
+                self._warn(service, number, "it is below 1024, or another project has it")
             return []
         problems = await host_ports.host_port_problems(self._client, stored, HOST_PORT_SECONDS)
         for number, problem in problems.items():
-            self._say(f"warning: {service.name} does not answer at localhost:{number}: {problem}")
+            self._warn(service, number, problem)
         lines, http = [], addresses.http_port(service)
         for address, number, port, protocol in service.host_ports:
             scheme = "http" if http and http[:2] == (port, protocol) else protocol.lower()
@@ -61,17 +63,28 @@ class ReachedAt:
             lines += [line] * (number not in problems)
         return lines
 
+    def _warn(self, service: Service, number: int, problem: str) -> None:
+        self._say(f"warning: {service.name} does not answer at localhost:{number}: {problem}")
+
     async def _named(self, project: Project, port: int) -> list[str]:
-        taken = set()
-        with contextlib.suppress(Forbidden):  # Admission refuses such a user the hosts of others.
-            taken = {
-                rule.get("host")
-                for each in (await self._client.list(kinds.INGRESS)).items
-                if meta.namespace(each) != project.name
-                for rule in each["spec"].get("rules") or ()
-            }
+        try:
+            ingresses = (await self._client.list(kinds.INGRESS)).items
+        except Forbidden:  # Admission refuses such a user the hosts of others.
+            ingresses = (await self._client.list(kinds.INGRESS, project.name)).items
+        own = {meta.name(it): it for it in ingresses if meta.namespace(it) == project.name}
+        taken = {
+            rule.get("host")
+            for each in ingresses
+            if meta.namespace(each) != project.name
+            for rule in each["spec"].get("rules") or ()
+        }
         return [
-            f"{name}: http://{host}:{port}{self._way.where}"
+            f"{name}: {self._way.site(host, _address(own.get(name, {})), port)}"
             for name, host in addresses.hosts(project).items()
             if host not in taken
         ]
+
+
+def _address(ingress: Object) -> str:
+    points = ingress.get("status", {}).get("loadBalancer", {}).get("ingress") or [{}]
+    return str(points[0].get("ip", ""))

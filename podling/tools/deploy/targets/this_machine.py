@@ -69,3 +69,6 @@ class ThisMachine:
 
     def from_shell(self, address: str, port: int, protocol: str) -> tuple[str, int]:
         return MachinePorts(self._layout, self._cluster).from_shell(address, port, protocol)
+
+    def site(self, host: str, address: str, port: int) -> str:
+        return f"http://{host}:{self._cluster.local_ingress_ports[0]}"

@@ -43,6 +43,9 @@ class WayIn(Protocol):
     def from_shell(self, address: str, port: int, protocol: str) -> tuple[str, int] | None:
         """Return where this process reaches a port of a Service, or None from another machine."""
 
+    def site(self, host: str, address: str, port: int) -> str:
+        """Say how to reach a host of an Ingress that is served at this address and port."""
+
     @property
     def where(self) -> str:
         """What to add to an address at localhost, if that is not this machine's."""

@@ -1,0 +1,90 @@
+"""A fourth machine, which has only a project's kubeconfig, deploys to a cluster of three."""
+
+import re
+import shlex
+
+import pytest
+
+from tests.machines.lan import ROOTLESS, until
+from tests.waiting import eventually
+
+pytestmark = [
+    pytest.mark.release,
+    pytest.mark.timeout(900),
+    pytest.mark.parametrize("lan", [ROOTLESS], indirect=True),
+]
+
+REMOTE = "--kubeconfig shop.kubeconfig"
+APP = """import http.server, os, signal
+signal.signal(signal.SIGTERM, signal.default_int_handler)
+address = "0.0.0.0", int(os.environ["PORT"])
+http.server.HTTPServer(address, http.server.SimpleHTTPRequestHandler).serve_forever()
+"""
+COMPOSE = """services:
+  web: {build: ., command: python3 app.py, environment: {PORT: 8000}, ports: ['80:8000']}
+"""
+PODS = "podling kubectl -n shop get pods -o 'jsonpath={..uid}'"
+
+
+@pytest.fixture
+def machines(lan):
+    cluster, laptop = lan.cluster("both", "both"), lan[4]
+    config = cluster[0]("podling kubeconfig --project shop --user ci 2>/dev/null")
+    laptop(
+        f"""printf %s {shlex.quote(config)} >shop.kubeconfig
+        mkdir shop; cd shop; echo one >index.html
+        printf %s {shlex.quote(APP)} >app.py; printf %s {shlex.quote(COMPOSE)} >compose.yaml"""
+    )
+    return *cluster, laptop
+
+
+def page(laptop, machine):
+    return laptop(f"curl -sf -H Host:shop.localhost http://{machine.address}:10080/").strip()
+
+
+def test_a_projects_user_deploys_goes_back_and_runs_commands_until_revoked(machines):
+    vm1, vm2, _, laptop = machines
+    output = laptop(f"podling deploy shop {REMOTE}")
+    assert f"web: http://{vm1.address}:10080 with the header Host: shop.localhost" in output
+    assert "web does not answer at localhost:80" in output
+    assert page(laptop, vm2) == "one"
+
+    before = vm1(PODS)
+    assert "uploading" not in laptop(f"rm -r .cache; podling deploy shop {REMOTE}")
+    assert vm1(PODS) == before
+
+    laptop(f"echo two >shop/index.html; podling deploy shop {REMOTE}")
+    until(laptop, f"curl -sf -H Host:shop.localhost http://{vm2.address}:10080/", "two")
+    failed = laptop.run(f"echo 'exit(\"a bad edit\")' >shop/app.py; podling deploy shop {REMOTE}")
+    assert "a bad edit" in failed.stdout and "the previous version is serving" in failed.stdout
+
+    assert "rollback to 1" in laptop(f"podling project rollback shop {REMOTE}")
+    assert laptop(f"podling project run shop {REMOTE} -- cat index.html </dev/null").endswith(
+        "one\n"
+    )
+    assert "shop" in laptop(f"podling project list {REMOTE}")
+    refusal = laptop.refuses(f"podling deploy shop --name blog {REMOTE}")
+    assert "is for the project shop, not blog" in refusal
+
+    vm1("podling kubeconfig --project shop --user ci --revoke")
+    until(laptop, f"! podling project list {REMOTE}", "may have expired or been revoked")
+    assert not laptop.layout.root.exists()
+
+
+def test_an_upload_goes_on_at_another_machine_when_its_own_is_lost(machines):
+    vm1, vm2, _, laptop = machines
+    laptop("head -c 20000000 /dev/urandom >shop/large")
+    laptop.root("tc qdisc add dev eth0 root tbf rate 20mbit burst 64k latency 200ms")
+
+    def sent():
+        return int(re.findall(r"Sent (\d+)", laptop.root("tc -s qdisc show dev eth0"))[0])
+
+    with laptop.started(f"podling deploy shop {REMOTE}") as deploy:
+        eventually(lambda: sent() > 5_000_000, 90, lambda: "the upload to begin")
+        vm1.power_off()
+        output = deploy.communicate(timeout=400)[0]
+    assert deploy.returncode == 0, output
+    assert "the upload was interrupted, and continues" in output
+    served = laptop(f"curl -sf -H Host:shop.localhost http://{vm2.address}:10080/large | cksum")
+    assert served == laptop("cksum <shop/large")
+    assert "release 1 is serving" in laptop(f"podling deploy shop {REMOTE}")
