@@ -18,7 +18,7 @@ from podling.node.images.descriptors import Descriptor
 from podling.node.images.registry_settings import Endpoint
 
 BYTES_MAX: Final = 8 << 30
-BLOBS_MAX: Final = 20_000
+BLOBS_MAX: Final = 25_000
 """The limits of one image, and of a project's unfinished uploads on one machine."""
 MANIFEST_MAX: Final = 4 << 20
 SHARE_SECONDS_MAX: Final = 120.0

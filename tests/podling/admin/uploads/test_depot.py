@@ -140,7 +140,7 @@ def test_a_bad_offer_changes_nothing(layout, name, size, problem):
     ("sizes", "problem"),
     [
         ((1, BYTES_MAX), "exceeds the limit of 8 GiB"),
-        ((1,) * (BLOBS_MAX + 1), "in 20,000 blobs"),
+        ((1,) * (BLOBS_MAX + 1), "in 25,000 blobs"),
         ((1, 0), "malformed"),
     ],
     ids=["bytes", "blobs", "empty"],
