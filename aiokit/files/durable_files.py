@@ -62,8 +62,12 @@ def sync_folder(folder: Path) -> None:
 
 def sync_file_system(folder: Path) -> None:
     """Write out the file system that holds `folder`, which is faster than syncing many files."""
+    library = ctypes.CDLL(None, use_errno=True)
     with _opened(folder) as descriptor:
-        if ctypes.CDLL(None, use_errno=True).syncfs(descriptor):
+        if not hasattr(library, "syncfs"):  # as on macOS
+            os.sync()
+            portable.sync(descriptor)
+        elif library.syncfs(descriptor):
             number = ctypes.get_errno()
             raise OSError(number, os.strerror(number))
 

@@ -11,6 +11,9 @@ layers         unpacks a layer into a directory for overlayfs; `overlay` reads t
 layer_folders  keeps unpacked layers whole across power cuts
 image_store    maps names to images (`stored_image`), and manages their files
 shared_store   marks the names that machines share; `packed_names` are those of projects (pure)
+image_parts    lists an image's layers in either format, and makes their directories
+packed_format  the layers of packed code, in pieces (pure); `packed_trees` unpacks them
+bytecode       compiles the Python modules of packed code
 packed_dates   dates the files of packed projects
 mapped_images  the commands that `podling image map` assigns to names (pure)
 archives       imports and exports `docker save` archives and OCI layouts

@@ -20,10 +20,12 @@ from typing import IO, Any, BinaryIO, Final
 
 from podling.aiokit.files import input_files
 from podling.aiokit.system import os_errors
+from podling.aiokit.timing.clock import system_wall_clock
 from podling.node.images import descriptors, layers, overlay, references
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import NAME, Image, ImageStore
 from podling.node.images.references import Reference
+from podling.node.images.shared_store import SharedStore
 
 FULL_NAMES: Final = ("io.containerd.image.name", NAME)
 """The annotations that may hold an image's name, in order of preference."""
@@ -81,7 +83,10 @@ def load_folder(store: ImageStore, folder: Path, name: str, repository: str) -> 
             raise InvalidImage(f"the archive is incomplete: it has no {missing}") from None
         for manifest in {manifest for _, manifest in found}:
             store.unpack(manifest, verify=True)
-        return [store.name(reference, manifest, pinned=True) for reference, manifest in found]
+        images = [store.name(reference, manifest, pinned=True) for reference, manifest in found]
+        names = [name for image in images for name in image.names]
+        SharedStore(store.folder).await_use(names, system_wall_clock())
+        return images
 
 
 def save(store: ImageStore, images: Sequence[Image], file: IO[bytes]) -> None:

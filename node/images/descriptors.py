@@ -4,6 +4,7 @@ The OCI image specification and Docker's manifest version 2, schema 2, differ on
 Sizes are in bytes, and digests are `sha256:` followed by 64 hexadecimal digits.
 """
 
+import functools
 import hashlib
 import json
 import platform
@@ -23,6 +24,7 @@ DOCKER_INDEX: Final = "application/vnd.docker.distribution.manifest.list.v2+json
 DOCKER_MANIFEST: Final = "application/vnd.docker.distribution.manifest.v2+json"
 INDEXES: Final = frozenset({INDEX, DOCKER_INDEX})
 MANIFESTS: Final = frozenset({MANIFEST, DOCKER_MANIFEST})
+BYTECODE: Final = "io.podling.bytecode"
 
 VARIANTS: Final = {
     "x86_64": ("", "v1", "v2", "v3", "v4"),
@@ -75,6 +77,8 @@ class ImageConfig:
     """Such as `linux/amd64`; empty if the image names no architecture."""
     is_project: bool = False
     """Whether it has the label of a packed project."""
+    bytecode: str = ""
+    """The Python for which the modules of a packed project are compiled; see `bytecode`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,6 +124,7 @@ def describe(content: bytes) -> Descriptor:
     return Descriptor(media_type(_read_manifest(content)), digest_of(content), len(content))
 
 
+@functools.lru_cache(maxsize=2)  # That of packed code is long, and is read for each of its pieces.
 def manifest(content: bytes) -> Manifest:
     """Parse an image manifest. Raises InvalidImage."""
     document = _read_manifest(content)
@@ -201,6 +206,7 @@ def image_config(content: bytes) -> ImageConfig:
             diff_ids=_diff_ids(document["rootfs"]["diff_ids"]),
             platform=f"{document.get('os') or 'linux'}/{processor}" if processor else "",
             is_project=packed_names.LABEL in (settings.get("Labels") or ()),
+            bytecode=str(document.get(BYTECODE) or ""),
         )
     except (AttributeError, KeyError, TypeError) as error:
         raise InvalidImage(f"invalid image config: {error!r}") from None

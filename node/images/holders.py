@@ -3,7 +3,7 @@
 holders/<container>-<image>    a manifest that is needed while the container's record exists
 holders/<container>-layers     the same for layers whose manifest is no longer known
 ingest/<hash>.blobs            the digests with which an unfinished pull can resume
-packing/<hash>                 notes which blob has a packed environment, and protects nothing
+packing/<hash>                 notes which blobs have the files of a pack, and protects nothing
 """
 
 import contextlib

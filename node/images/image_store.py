@@ -21,15 +21,13 @@ import io
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import Any, BinaryIO, Final, cast
 
 from podling.aiokit.files import durable_files
 from podling.aiokit.files.file_trees import remove_tree
-from podling.aiokit.system import os_errors
 from podling.node import disk_usage
-from podling.node.images import descriptors, holders, layers, packed_dates, references
+from podling.node.images import descriptors, holders, image_parts, references
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_policy import OPEN, ImagePolicy
 from podling.node.images.layer_folders import FOLDER_NAME, LayerFolders, set_aside
@@ -47,6 +45,8 @@ INDEXES: Final = "io.podling.image.indexes"
 first.
 """
 
+RELATIVES: Final = 12
+"""How many of a project's latest images are searched for files that a new one can share."""
 INGEST: Final = "ingest"
 LAYOUT: Final = b'{"imageLayoutVersion": "1.0.0"}\n'
 
@@ -131,7 +131,7 @@ class ImageStore:
         Raises InvalidImage and OSError, and then changes nothing.
         """
         name = stored_name(reference)
-        self.unpack(manifest, verify=verify)
+        self.unpack(manifest, verify=verify, name=name)
         durable_files.sync_folder(self.blob(manifest.digest).parent)
         with self._editing_index() as entries:
             kept = [entry for entry in entries if _name(entry) != name]
@@ -145,10 +145,10 @@ class ImageStore:
         image = self._image(manifest, {name: origin})
         return replace(image, index_digests={name: indexes[0]} if indexes else {})
 
-    def unpack(self, manifest: Descriptor, *, verify: bool) -> None:
-        """Unpack an image as `name` does, but leave it without a name."""
+    def unpack(self, manifest: Descriptor, *, verify: bool, name: str = "") -> None:
+        """Unpack an image that is to get this name, but leave it without one."""
         is_known = any(entry["digest"] == manifest.digest for entry in self._entries())
-        self._unpack(manifest, again=verify and is_known)
+        self._unpack(manifest, name, again=verify and is_known)
 
     @contextlib.contextmanager
     def importing(self) -> Iterator[None]:
@@ -211,7 +211,7 @@ class ImageStore:
         for image in self.images():
             with contextlib.suppress(OSError, InvalidImage):
                 sealed = filter(self._layers.is_sealed, image.layers)
-                blobs = (blob for blob, _, _ in self._parts(image.manifest))
+                blobs = (blob for part in self._parts(image.manifest) for blob in part.blobs)
                 if all(map(self._layers.matches_seal, sealed)) and all(map(self._is_whole, blobs)):
                     intact.update(image.names)
         return [name for name in map(_name, self._entries()) if name not in intact]
@@ -226,16 +226,17 @@ class ImageStore:
         for entry in self._entries():
             with contextlib.suppress(OSError, InvalidImage), self.fetching():  # See `damaged`.
                 manifest = descriptors.descriptor(entry)
-                folders = [folder for _, _, folder in self._parts(manifest)]
+                folders = [part.folder for part in self._parts(manifest)]
                 if not all(each.exists() and self._layers.is_sealed(each) for each in folders):
                     say(f"checking the files of the image {_name(entry)}")
-                    self._unpack(manifest, again=False)
+                    self._unpack(manifest, _name(entry), again=False)
 
     def _has_layers(self, manifest: Descriptor) -> bool:
         """Tell quickly whether an image can run. A layer without a seal is as good as its blob."""
         return all(
-            folder.exists() and (self._layers.is_sealed(folder) or self._is_whole(blob))
-            for blob, _, folder in self._parts(manifest)
+            part.folder.exists()
+            and (self._layers.is_sealed(part.folder) or all(map(self._is_whole, part.blobs)))
+            for part in self._parts(manifest)
         )
 
     def _is_whole(self, blob: Descriptor) -> bool:
@@ -260,14 +261,15 @@ class ImageStore:
         return self.folder / "blobs" / algorithm / value
 
     @contextlib.contextmanager
-    def new_blob(self, digest: str) -> Iterator[BinaryIO]:
+    def new_blob(self, digest: str, *, durable: bool = True) -> Iterator[BinaryIO]:
         """Yield a file to write to, which becomes the blob if the block ends without an error.
 
-        Raises InvalidImage if what was written has another digest.
+        Raises InvalidImage if what was written has another digest. Whoever writes many blobs can
+        do without `durable`, and sync the file system afterward.
         """
         path = self.blob(digest)
         path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
-        with durable_files.replacing(path, durable=True) as file:
+        with durable_files.replacing(path, durable=durable) as file:
             yield file
             file.seek(0)
             found = _digest_of(cast(io.BufferedRandom, file))
@@ -297,32 +299,30 @@ class ImageStore:
     def is_unpacked(self, manifest: Descriptor) -> bool:
         """Return whether all layers of an image are sealed, so that their blobs need no reading."""
         try:
-            return all(self._layers.is_sealed(folder) for _, _, folder in self._parts(manifest))
+            return all(self._layers.is_sealed(part.folder) for part in self._parts(manifest))
         except OSError, InvalidImage:
             return False
 
-    def _parts(self, descriptor: Descriptor) -> list[tuple[Descriptor, str, Path]]:
-        """Return the blob, diff ID and directory of each layer of an image, the lowest first."""
+    def _parts(self, descriptor: Descriptor) -> list[image_parts.Part]:
         manifest = descriptors.manifest(self._read(descriptor.digest))
-        diff_ids = descriptors.image_config(self._read(manifest.config.digest)).diff_ids
-        if len(diff_ids) != len(manifest.layers):
-            raise InvalidImage("the image config and the manifest list different layers")
-        return [*zip(manifest.layers, diff_ids, self._layers.of(diff_ids), strict=True)]
+        config = descriptors.image_config(self._read(manifest.config.digest))
+        return image_parts.of(manifest, config, self._layers)
 
-    def _unpack(self, manifest: Descriptor, *, again: bool) -> None:
-        below: list[Path] = []
-        finish = packed_dates.set_date if self._image(manifest, {}).config.is_project else None
-        for blob, diff_id, folder in self._parts(manifest):
-            if again or not self._layers.matches_seal(folder):
-                try:
-                    with self.blob(blob.digest).open("rb") as archive:
-                        unpack = partial(layers.unpack, archive, below=below, diff_id=diff_id)
-                        with os_errors.naming("unpack", folder):
-                            self._layers.make(folder, unpack, finish)
-                except InvalidImage:
-                    self.discard_if_damaged(blob.digest)
-                    raise
-            below.insert(0, folder)
+    def _unpack(self, manifest: Descriptor, name: str, *, again: bool) -> None:
+        is_project = self._image(manifest, {}).config.is_project
+        unpacker = image_parts.Unpacker(
+            self._layers, self.blob, self.discard_if_damaged, is_project
+        )
+        unpacker.unpack(self._parts(manifest), lambda: self._relatives(name), again=again)
+
+    def _relatives(self, name: str) -> Iterator[image_parts.Part]:
+        """Yield the layers of the latest images of a name's repository, the latest first."""
+        prefix = f"{name.partition('@')[0]}@"
+        for entry in [it for it in self._entries()[::-1] if _name(it).startswith(prefix)][
+            :RELATIVES
+        ]:
+            with contextlib.suppress(OSError, InvalidImage):
+                yield from self._parts(descriptors.descriptor(entry))[::-1]
 
     # The index.
 
@@ -428,7 +428,7 @@ class ImageStore:
         for entry in [*self._entries(), *held.values()]:
             try:
                 image = self._image(descriptors.descriptor(entry), {})
-                blobs = [blob.digest for blob, _, _ in self._parts(image.manifest)]
+                blobs = [it.digest for part in self._parts(image.manifest) for it in part.blobs]
             except OSError, InvalidImage:
                 if cautious or "record" in entry:
                     return set()  # Any of the layers may be in use.

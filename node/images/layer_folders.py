@@ -61,10 +61,13 @@ class LayerFolders:
         folder: Path,
         unpack: Callable[[Path], None],
         finish: Callable[[Path], None] | None = None,
+        *,
+        trusts_seal: bool = False,
     ) -> None:
         """Have `unpack` and `finish` fill a new directory, which becomes the sealed layer `folder`.
 
-        A layer that is there with the same content stays, because containers may be using it.
+        A layer that is there with the same content stays, because containers may be using it. With
+        `trusts_seal`, so does any that another process has sealed meanwhile.
         """
         # Closed to other users: layers hold setuid programs and devices.
         self._layers.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -75,6 +78,8 @@ class LayerFolders:
             unpack(new)
             if finish:
                 finish(new)
+            if trusts_seal and self.matches_seal(folder):
+                return
             seal = _seal(new)
             # Earlier releases listed no opaque directories. Their layer may be in use, so mend it.
             if layer_deletions.are_listed(new):

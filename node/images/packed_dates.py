@@ -1,10 +1,10 @@
 """Dates the files of packed projects, so that those of the code that runs are the newest.
 
-In a layer's archive all files have one fixed time, so that equal files give an equal name. But
+In a layer's blobs all files have one fixed time, so that equal files give an equal name. But
 browsers and tools such as Django's `collectstatic` take an edit from a later time. So a layer is
 dated when it is unpacked, and again when a container starts on it although another layer of its
-project is as new, as after a rollback. An unchanged environment keeps its date, and with it any
-compiled modules. All functions block, and may raise OSError.
+project is as new, as after a rollback. An unchanged environment keeps its date. A file that layers
+share has the latest of their dates. All functions block, and may raise OSError.
 """
 
 import os
@@ -38,14 +38,15 @@ def renew(image: Image, stored: Sequence[Image]) -> None:
     others = [each.layers for each in stored if each.config.is_project and own & _projects(each)]
     for number, layer in enumerate(image.layers):
         rivals = {layers[number] for layers in others if len(layers) > number} - {layer}
-        if rivals and _newest([layer]) <= (newest := _newest(rivals)):
-            set_date(layer, newest)
+        if rivals and newest([layer]) <= (date := newest(rivals)):
+            set_date(layer, date)
 
 
 def _projects(image: Image) -> set[str]:
     return {name.partition("@")[0] for name in image.names if packed_names.is_packed(name)}
 
 
-def _newest(layers: Iterable[Path]) -> int:
+def newest(layers: Iterable[Path]) -> int:
+    """Return the latest date of these layers, or 0."""
     tops = filter(os.path.lexists, (layer / _TOP for layer in layers))
     return max((int(top.lstat().st_mtime) for top in tops), default=0)

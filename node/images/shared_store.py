@@ -20,6 +20,8 @@ ENTERED: Final = "entered"
 """It was loaded or packed here, and has been entered."""
 COPY: Final = "copy"
 """It came from another machine."""
+AWAITED: Final = "io.podling.image.awaited.v1"
+"""The annotation with the Unix time at which a user packed or loaded code for later use."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +31,7 @@ class Held:
     manifest: Descriptor
     mark: str
     is_pinned: bool
+    awaited: int = 0
 
 
 class SharedStore(ImageStore):
@@ -48,6 +51,14 @@ class SharedStore(ImageStore):
                 if name in names and found.is_pinned and is_own:
                     entry["annotations"][MARK] = OFFERED
 
+    def await_use(self, names: Collection[str], now: float) -> None:
+        """Mark the code among these names to be kept for long, unless a pod runs it."""
+        if code := [*filter(packed_names.is_reserved, names)]:
+            with self._editing_index() as entries:
+                for entry in entries:
+                    if entry["annotations"][NAME] in code:
+                        entry["annotations"] |= {MARK: OFFERED, AWAITED: str(int(now))}
+
     def note_entered(self, seen: Collection[tuple[str, Held]]) -> None:
         """Mark these names as entered, unless they have changed since they were seen."""
         with self._editing_index() as entries:
@@ -65,7 +76,7 @@ class SharedStore(ImageStore):
 
         Raises InvalidImage and OSError, and then names nothing.
         """
-        self.unpack(manifest, verify=False)
+        self.unpack(manifest, verify=False, name=name)
         durable_files.sync_folder(self.blob(manifest.digest).parent)
         fields = {"mediaType": manifest.media_type, "digest": manifest.digest}
         annotations = {NAME: name, PINNED: "pinned", MARK: mark}
@@ -86,4 +97,7 @@ def _held(entry: dict[str, Any]) -> Held:
     is_pinned = PINNED in annotations
     is_code = is_pinned and packed_names.is_reserved(annotations[NAME])
     mark = annotations.get(MARK, OFFERED if is_code else "")
-    return Held(descriptors.descriptor(entry), mark, is_pinned)
+    awaited = str(annotations.get(AWAITED, ""))
+    return Held(
+        descriptors.descriptor(entry), mark, is_pinned, int(awaited) if awaited.isdecimal() else 0
+    )

@@ -7,6 +7,7 @@ read-only, so nothing can be mounted in it at a path that the project lacks.
 import os
 import stat
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 from podling.node.images import packed_names
@@ -37,8 +38,11 @@ def provide(record: ContainerRecord, sandbox: SandboxRecord, folder: Path) -> No
             raise CriError("invalid_argument", f'the image has no subPath "{mount.image_sub_path}"')
         copy = folder / f"packed-{number}"
         folder.mkdir(parents=True, exist_ok=True)
-        with opened(str(folder.resolve()), os.O_DIRECTORY) as directory:
-            TreeCopy(_unchanged).entry(Source(path, image, parts), copy.name, directory)
+        with (
+            opened(str(folder.resolve()), os.O_DIRECTORY) as directory,
+            closing(TreeCopy(_unchanged)) as tree,
+        ):
+            tree.entry(Source(path, image, parts), copy.name, directory)
         code_places.make_mount_points(copy, points)
         if not sandbox.isolated:
             forbid_writing(copy)

@@ -56,8 +56,12 @@ class TreeCopy:
                 for name, child in source.children(original):
                     self.entry(child, name, directory)
         finally:
-            while self._linked:
-                os.close(self._linked.popitem()[1])
+            self.close()
+
+    def close(self) -> None:
+        """Call this after `entry`."""
+        while self._linked:
+            os.close(self._linked.popitem()[1])
 
     def entry(self, source: Source, name: str, directory: int) -> None:
         """Copy `source` to the new entry `name` of an open directory."""

@@ -16,9 +16,9 @@ BYTES_MAX: Final = 900_000
 """Less than a ConfigMap holds, so that the entries of a full catalogue can still change."""
 REMOVALS_MAX: Final = 2000
 FIRST_GRACE: Final = 7 * 24 * 3600
-"""The seconds for which a packed image waits for the first workload to name it."""
-GRACE: Final = 3600
-"""The seconds for which it is kept after the last one."""
+"""The seconds for which an image that a user has packed or loaded waits for its first workload."""
+GRACE: Final = 1800
+"""The seconds for which it is kept after the last one. A deploy's image waits only this long."""
 
 
 class CatalogueError(ValueError):
@@ -33,6 +33,8 @@ class Entry:
     platform: str = ""
     expires: int = 0
     """When a packed image is collected, in Unix time; 0 while a workload names it."""
+    awaited: int = 0
+    """When a user last packed or loaded it. A pod that ran before that was not its first use."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,15 +72,21 @@ class Catalogue:
         removed = (*self.removed, *(_hash(name) for name in self.images if name in names))
         return Catalogue(VERSION, images, removed[-REMOVALS_MAX:])
 
-    def collected(self, named: Set[str], now: float, *, may_remove: bool) -> Catalogue:
-        """Return the catalogue after a complete listing has found the digests in `named`."""
+    def collected(
+        self, named: Set[str], started: Mapping[str, float], now: float, *, may_remove: bool
+    ) -> Catalogue:
+        """Return the catalogue after a complete listing has found the digests in `named`.
+
+        `started` says when a container of a digest was last started, as far as that is known.
+        """
         images, expired = dict(self.images), set[str]()
         for name, entry in self.images.items():
             if not packed_names.is_reserved(name):
                 continue
+            has_run = started.get(entry.manifest.digest, -1) >= entry.awaited
             if entry.manifest.digest in named:
                 images[name] = replace(entry, expires=0)
-            elif not entry.expires:
+            elif not entry.expires or (has_run and entry.expires > now + GRACE):
                 images[name] = replace(entry, expires=int(now) + GRACE)
             elif entry.expires < now and may_remove:
                 expired.add(name)

@@ -11,6 +11,7 @@ from podling.admin.images.catalogue import Catalogue
 from podling.aiokit.timing.clock import WallClock
 from podling.kube import kinds
 from podling.kube.client.client import Client
+from podling.kube.objects import timestamps
 from podling.node.images import packed_names
 from podling.node.images.shared_store import SharedStore
 
@@ -55,13 +56,30 @@ async def collect(client: Client, clock: WallClock, *, may_remove: bool) -> None
         async with contextlib.aclosing(pages):
             async for page in pages:
                 named.update(name.rpartition("@")[2] for name in names_in(page.items))
+    started = await _started(client)
 
     def change(current: Catalogue) -> Catalogue:
         # An image that was published during the listing must keep its new grace.
-        is_same = current == before
-        return current.collected(named, clock(), may_remove=may_remove) if is_same else current
+        if current != before:
+            return current
+        return current.collected(named, started, clock(), may_remove=may_remove)
 
     await stored_catalogue.edit(client, change)
+
+
+async def _started(client: Client) -> dict[str, float]:
+    """Return when each digest last ran. Events show the pods that no listing has found."""
+    started: dict[str, float] = {}
+    pages = client.pages(kinds.EVENT, field_selector="reason=Pulled", limit=PAGE_SIZE)
+    async with contextlib.aclosing(pages):
+        async for page in pages:
+            for event in page.items:
+                for name in names_in(event.get("message")):
+                    with contextlib.suppress(ValueError):
+                        time = timestamps.parse_time(event.get("lastTimestamp") or "")
+                        digest = name.rpartition("@")[2]
+                        started[digest] = max(time, started.get(digest, time))
+    return started
 
 
 async def collect_alone(

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from podling.admin.images import stored_catalogue
-from podling.admin.images.catalogue import FIRST_GRACE, Catalogue, CatalogueError, Entry
+from podling.admin.images.catalogue import FIRST_GRACE, GRACE, Catalogue, CatalogueError, Entry
 from podling.aiokit.timing.clock import WallClock
 from podling.kube.client.client import Client
 from podling.node.images import packed_names
@@ -42,8 +42,9 @@ async def settle(
         refused.clear()
         for name, each in intact.items():
             if _is_to_enter(name, each, catalogue):
-                expires = int(clock()) + FIRST_GRACE if packed_names.is_reserved(name) else 0
-                entry = Entry(each.manifest, machine, platforms[each.manifest.digest], expires)
+                expires = int(clock()) + _grace(each) if packed_names.is_reserved(name) else 0
+                platform = platforms[each.manifest.digest]
+                entry = Entry(each.manifest, machine, platform, expires, each.awaited)
                 try:
                     catalogue = catalogue.adding(name, entry)
                 except CatalogueError as error:
@@ -57,6 +58,11 @@ async def settle(
         with contextlib.suppress(FileNotFoundError):  # A node has swept the same files.
             await loop.run_in_executor(None, store.drop, gone)
     return Settled(catalogue, refused)
+
+
+def _grace(held: Held) -> int:
+    """A deploy names its code at once. After a restore, nobody knows what the code was for."""
+    return GRACE if held.mark == OFFERED and not held.awaited else FIRST_GRACE
 
 
 def _is_to_enter(name: str, held: Held, catalogue: Catalogue) -> bool:

@@ -1,6 +1,5 @@
 """Fetches an image from the agents of other machines. It blocks, so it runs in a thread."""
 
-import contextlib
 import http.client
 import ssl
 import threading
@@ -9,6 +8,7 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Final
 
+from podling.aiokit.files import durable_files
 from podling.cluster.machines.roster import Machine
 from podling.cluster.network.addresses import AGENT_PORT
 from podling.node.images import layers
@@ -40,6 +40,7 @@ class Transfer:
                 config, *rest = store.blobs_of(manifest)
                 store.discard_if_damaged(config.digest)
                 self._complete(manifest, [config, *rest], sources)
+                durable_files.sync_file_system(store.folder)
                 store.name_copy(name, manifest)
         except Unavailable:
             raise  # The next attempt uses the blobs that are complete, unless a node sweeps them.
@@ -50,39 +51,45 @@ class Transfer:
     def _complete(
         self, manifest: Descriptor, blobs: Sequence[Descriptor], sources: list[Machine]
     ) -> None:
-        missing = [blob for blob in blobs if not self._has(blob)]
+        missing = [*{blob.digest: blob for blob in blobs if not self._has(blob)}.values()]
         if missing:
             layers.check_room(self.store.folder, sum(blob.size for blob in missing))
         reasons: list[str] = []
-        for blob in missing:
-            while not self._has(blob):
-                if not sources:
-                    raise Unavailable(f"no machine delivers it ({'; '.join(reasons)})")
-                try:
-                    self._download(sources[0], manifest, blob)
-                except (Unavailable, InvalidImage) as error:
-                    reasons.append(f"{sources.pop(0).name}: {error}")
+        while missing:
+            if not sources:
+                raise Unavailable(f"no machine delivers it ({'; '.join(reasons)})")
+            connection = http.client.HTTPSConnection(
+                sources[0].address, AGENT_PORT, timeout=CONNECT_SECONDS, context=self.tls
+            )
+            try:
+                while missing:
+                    self._download(connection, manifest, missing[0])
+                    del missing[0]
+            except (Unavailable, InvalidImage) as error:
+                reasons.append(f"{sources.pop(0).name}: {error}")
+            finally:
+                connection.close()
 
     def _has(self, blob: Descriptor) -> bool:
         path = self.store.blob(blob.digest)
         return path.exists() and path.stat().st_size == blob.size
 
-    def _download(self, source: Machine, manifest: Descriptor, blob: Descriptor) -> None:
-        connection = http.client.HTTPSConnection(
-            source.address, AGENT_PORT, timeout=CONNECT_SECONDS, context=self.tls
-        )
-        with contextlib.closing(connection):
-            try:
-                self._check_running()
+    def _download(
+        self, connection: http.client.HTTPConnection, manifest: Descriptor, blob: Descriptor
+    ) -> None:
+        try:
+            self._check_running()
+            if connection.sock is None:
                 connection.connect()
                 connection.sock.settimeout(SILENCE_SECONDS)
-                connection.request("GET", f"/v1/images/{manifest.digest}/{blob.digest}")
-                response = connection.getresponse()
-            except (OSError, http.client.HTTPException) as error:
-                raise Unavailable(str(error)) from None
+            connection.request("GET", f"/v1/images/{manifest.digest}/{blob.digest}")
+            response = connection.getresponse()
+        except (OSError, http.client.HTTPException) as error:
+            raise Unavailable(str(error)) from None
+        with response:
             if response.status != HTTPStatus.OK or response.length != blob.size:
                 raise Unavailable("it does not have it")
-            with self.store.new_blob(blob.digest) as file:
+            with self.store.new_blob(blob.digest, durable=False) as file:
                 while chunk := self._read(response):
                     layers.check_room(self.store.folder, len(chunk))
                     file.write(chunk)

@@ -23,8 +23,8 @@ class Rule:
     excludes: bool
     only_directories: bool = False
 
-    def matches(self, path: str, is_directory: bool = True) -> bool:
-        return (is_directory or not self.only_directories) and bool(self.expression.fullmatch(path))
+    def matches(self, path: str) -> bool:
+        return bool(self.expression.fullmatch(path))
 
 
 def of_docker(text: str) -> list[Rule]:

@@ -10,7 +10,7 @@ import re
 import subprocess
 import tempfile
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Iterable, Set
 from pathlib import Path
 from typing import Final
 
@@ -26,29 +26,63 @@ def without_ignored(project: Path, paths: Iterable[Path], top: Path | None = Non
 
     Outside a repository, the ignore files from `top` down apply.
     """
-    by_repository = defaultdict(set)
-    for path in paths:
-        inner = (each for each in path.parents if project in each.parents)
-        submodule = next((each for each in inner if os.path.exists(each / ".git")), None)
-        by_repository[submodule or project].add(path)
-    kept = set()
-    for repository, files in by_repository.items():
-        if repository == project or without_ignored(project, [repository], top):
-            kept |= files - _ignored(repository, files, top)
-    return kept
+    return {*map(Path, IgnoredFiles(project, top).without(map(str, paths)))}
+
+
+class IgnoredFiles:
+    """Does what `without_ignored` does for many lists, and reads each of git's files once.
+
+    Paths are strings, since `Path` would take most of the time for a large project.
+    """
+
+    def __init__(self, project: Path, top: Path | None) -> None:
+        self._project = str(project)
+        self._top = top
+        self._inside = os.path.join(project, "")
+        self._repositories: dict[str, str] = {}
+        self._tracked = functools.cache(_tracked_and_parents)
+        self._by_files = functools.cache(_by_files)
+
+    def without(self, paths: Iterable[str]) -> set[str]:
+        by_repository = defaultdict(set)
+        for path in paths:
+            by_repository[self._repository_of(path.rpartition("/")[0])].add(path)
+        kept = set()
+        for repository, files in by_repository.items():
+            if repository == self._project or self.without([repository]):
+                kept |= files - self._ignored(Path(repository), files)
+        return kept
+
+    def _repository_of(self, folder: str) -> str:
+        """Return the nearest submodule at or above a folder, or else the project."""
+        if folder not in self._repositories:
+            found = folder
+            while found.startswith(self._inside) and not os.path.exists(f"{found}/.git"):
+                found = found.rpartition("/")[0]
+            self._repositories[folder] = found if found.startswith(self._inside) else self._project
+        return self._repositories[folder]
+
+    def _ignored(self, directory: Path, paths: Set[str]) -> set[str]:
+        top = self._top
+        own = top if top and directory.is_relative_to(top) else directory
+        if not (root := _repository(directory)):
+            return {*filter(self._by_files(own, directory), paths)}
+        # Git searches its whole index for each path that it is asked about.
+        if not (paths := paths - self._tracked(root)):
+            return set()
+        asked = "\0".join([str(directory), *paths])
+        if (listed := _git(directory, "check-ignore", "--stdin", "-z", text=asked)) is None:
+            return {*filter(self._by_files(root, directory), paths)}
+        found = {*filter(None, listed.split("\0"))}
+        if str(directory) not in found or directory == root:
+            return found
+        # Whoever names an ignored directory wants its files.
+        return {*filter(self._by_files(max(own, root), directory), paths)}
 
 
 def tracked(directory: Path) -> set[Path]:
     """Return the files at or below a path that git is known to track."""
-    if not (root := _repository(directory)):
-        return set()
-    if (listed := _git(root, "ls-files", "-z")) is None:
-        with tempfile.TemporaryDirectory(prefix="podling-git-") as empty:
-            plain = {"GIT_CONFIG_GLOBAL": os.devnull, "GIT_CONFIG_NOSYSTEM": "1"}
-            _git(Path(empty), "init", "-q", "--bare", "--template=", variables=plain)
-            plain["GIT_INDEX_FILE"] = str(_git_directory(root) / "index")
-            listed = _git(Path(empty), "--git-dir=.", "ls-files", "-z", variables=plain)
-    paths = (root / name for name in (listed or "").split("\0") if name)
+    paths = map(Path, _tracked(root)) if (root := _repository(directory)) else ()
     return {path for path in paths if path.is_relative_to(directory)}
 
 
@@ -61,26 +95,28 @@ def read_rules(file: Path, parse: Callable[[str], list[Rule]]) -> list[Rule]:
         raise ValueError(f"nothing is packed, because {file} cannot be applied: {reason}") from None
 
 
-def _ignored(directory: Path, paths: Collection[Path], top: Path | None) -> set[Path]:
-    own = top if top and directory.is_relative_to(top) else directory
-    if not (root := _repository(directory)):
-        return _by_files(own, directory, paths)
-    asked = "\0".join(map(str, [directory, *paths]))
-    if (listed := _git(directory, "check-ignore", "--stdin", "-z", text=asked)) is None:
-        found = _by_files(root, directory, paths)
-    else:
-        found = {Path(path) for path in listed.split("\0") if path}
-        if directory not in found or directory == root:
-            return found
-        # Whoever names an ignored directory wants its files.
-        found = _by_files(max(own, root), directory, paths)
-    known = tracked(directory) if found else set()
-    return found - known - {parent for path in known for parent in path.parents}
+def _tracked(root: Path) -> list[str]:
+    if (listed := _git(root, "ls-files", "-z")) is None:
+        with tempfile.TemporaryDirectory(prefix="podling-git-") as empty:
+            plain = {"GIT_CONFIG_GLOBAL": os.devnull, "GIT_CONFIG_NOSYSTEM": "1"}
+            _git(Path(empty), "init", "-q", "--bare", "--template=", variables=plain)
+            plain["GIT_INDEX_FILE"] = str(_git_directory(root) / "index")
+            listed = _git(Path(empty), "--git-dir=.", "ls-files", "-z", variables=plain)
+    prefix = os.path.join(root, "")
+    return [prefix + name for name in (listed or "").split("\0") if name]
 
 
-def _by_files(root: Path, directory: Path, paths: Iterable[Path]) -> set[Path]:
+def _tracked_and_parents(root: Path) -> set[str]:
+    found, level = set[str](), set(_tracked(root))
+    while level:
+        found |= level
+        level = {path.rpartition("/")[0] for path in level} - found
+    return found
+
+
+def _by_files(root: Path, directory: Path) -> Callable[[str], bool]:
     """Apply the ignore files from `root` down, without the rules that exclude `directory`."""
-    general = [_users_ignore_file()]
+    general, own_path = [_users_ignore_file()], str(directory)
     if os.path.exists(root / ".git"):
         own = _git_directory(root)
         general.append(own / _text(own / "commondir").strip() / "info/exclude")
@@ -104,20 +140,25 @@ def _by_files(root: Path, directory: Path, paths: Iterable[Path]) -> set[Path]:
         ]
 
     @functools.cache
-    def is_ignored(path: Path, is_parent: bool = False) -> bool:
-        if path == directory:
-            return False
-        if is_ignored(path.parent, True):
-            return True
-        name, is_directory = (
-            str(path),
-            is_parent or (os.path.isdir(path) and not os.path.islink(path)),
-        )
-        last_first = reversed(rules(path.parent))
-        matching = (rule for start, rule in last_first if rule.matches(name[start:], is_directory))
-        return next((rule.excludes for rule in matching), False)
+    def of_folder(folder: str) -> list[tuple[int, Rule]] | None:
+        """Return the rules that apply in a folder, the last first, or None if it is ignored."""
+        return None if is_ignored(folder, is_parent=True) else rules(Path(folder))[::-1]
 
-    return set(filter(is_ignored, paths))
+    def is_ignored(path: str, is_parent: bool = False) -> bool:
+        if path == own_path:
+            return False
+        if (last_first := of_folder(path.rpartition("/")[0] or "/")) is None:
+            return True
+        for start, rule in last_first:
+            if rule.expression.fullmatch(path, start) and (
+                is_parent
+                or not rule.only_directories
+                or (os.path.isdir(path) and not os.path.islink(path))
+            ):
+                return rule.excludes
+        return False
+
+    return is_ignored
 
 
 def _users_ignore_file() -> Path:

@@ -4,9 +4,8 @@ import os
 import re
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Sequence, Set
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from podling.admin.projects import ignore_patterns, ignored_files
 from podling.aiokit.text.terminal_text import one_line
@@ -21,15 +20,15 @@ EXAMPLES: Final = 3
 _ENV_FILE: Final = re.compile(r"\.env(\..*)?", re.DOTALL)
 _EXAMPLE: Final = (".example", ".sample", ".template", ".dist")
 _CREDENTIALS: Final = tuple(f"/{name}" for name in credentials.IN_A_HOME)
+_CREDENTIAL: Final = re.compile(rf"(?:{'|'.join(map(re.escape, _CREDENTIALS))})(?=/|\Z)")
 _OFTEN_OWN: Final = {".docker", ".npmrc"}
 """The names of credentials that projects also use for settings. Those are packed if tracked."""
 _LOGIN: Final = re.compile(rb'(?m)^[^#;\n]*(_auth\w*|_password) *= *(?!"?\$)\S|"auths"')
 _LFS_POINTER: Final = b"version https://git-lfs.github.com/spec/"
-_LFS_SIZES: Final = range(120, 1024)
+_LFS_SIZES: Final = range(120, 150)
 
 
-@dataclass(frozen=True, slots=True)
-class Entry:
+class Entry(NamedTuple):
     """A file, a link or, with none of the other fields, a directory."""
 
     name: str
@@ -67,7 +66,8 @@ class PackedFiles:
         self._ignore_file = os.path.basename(ignore_file)
         self._project = project
         self._include = set(include)
-        self._on_the_way = {parent for path in include for parent in path.parents}
+        self._included = tuple(f"{path}/" for path in include)
+        self._on_the_way = {str(parent) for path in include for parent in path.parents}
         own = os.path.realpath(cluster) if cluster else ""
         clusters = (own, *credentials.default_directories(), *credentials.of_other_clusters(own))
         self._secret = {*clusters, *map(os.path.realpath, secrets)}
@@ -84,8 +84,8 @@ class PackedFiles:
     def place(self, path: str) -> str:
         """Return where a path of this machine is in the image, or "" if it is outside."""
         for directory, place in self._places.items():
-            if path == directory or path.startswith(f"{directory}/"):
-                return place + path.removeprefix(directory)
+            if path.startswith(directory) and path[(end := len(directory)) : end + 1] in "/":
+                return place + path[end:]
         return ""
 
     def among(self, paths: Set[str]) -> set[str]:
@@ -108,15 +108,16 @@ class PackedFiles:
         """Yield the project's files, level by level. Like git, this skips empty directories."""
         yield Entry(APP)
         waiting = deque([self._project])
+        ignored = ignored_files.IgnoredFiles(Path(self._project), self._top)
         while waiting:
             batch: list[os.DirEntry[str]] = []
             while waiting and len(batch) < BATCH:
                 listed = (each for each in self._listed(waiting.popleft()) if is_wanted(each.path))
                 batch += filter(self._is_of_project, listed)
-            kept = ignored_files.without_ignored(Path(self._project), map(Path, batch), self._top)
+            kept = ignored.without(each.path for each in batch)
             for found in batch:
-                path = Path(found)
-                is_included = path in self._include or not self._include.isdisjoint(path.parents)
+                path = found.path
+                is_included = f"{path}/".startswith(self._included)
                 is_named = is_included or path in self._on_the_way
                 if not (is_named or path in kept):
                     self._leave_out("what git ignores (add it with --include)", found.path)
@@ -194,12 +195,9 @@ class PackedFiles:
 
     def _is_credential(self, found: os.DirEntry[str]) -> bool:
         """Including a directory above a credential does not include the credential."""
-        parts = found.path.removeprefix(self._project).split("/")
-        ends = (length for length in range(1, len(parts) + 1) if parts[length - 1])
-        length = next((n for n in ends if "/".join(parts[:n]).endswith(_CREDENTIALS)), 0)
-        if not length:
+        if not (match := _CREDENTIAL.search(found.path, len(self._project))):
             return False
-        path, credential = Path(found), Path(self._project, *parts[:length])
+        path, credential = Path(found), Path(found.path[: match.end()])
         named = (each for each in self._include if each.is_relative_to(credential))
         if any(path.is_relative_to(each) or each.is_relative_to(path) for each in named):
             return False

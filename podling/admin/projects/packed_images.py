@@ -10,23 +10,26 @@ from typing import Final
 
 from podling.admin.projects import packed_layers, whole_folders
 from podling.admin.projects.packed_files import Entry, PackedFiles
-from podling.admin.projects.packed_layers import Layer
 from podling.admin.projects.packed_venv import PackedVenv
 from podling.aiokit.system import os_errors
 from podling.aiokit.text.terminal_text import one_line
+from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.platforms import Platform
 from podling.cluster.state import cluster_file
 from podling.cluster.user_ids import user_namespace
 from podling.launcher import image_loading
-from podling.node.images import descriptors, packed_names, references
+from podling.node.images import descriptors, packed_format, packed_names, references
 from podling.node.images.image_store import ImageStore
 from podling.node.images.mapped_images import MappedImage
+from podling.node.images.packed_format import Layer
+from podling.node.images.shared_store import SharedStore
 from podling.node.runtime import packed_label
 from podling.node.runtime.packed_label import APP, Label
 
 _NODE_CACHES: Final = re.compile(r"\.cache|\.vite")
+_REMEDY: Final = "keep data in a volume, and let git ignore it"
 
 Result = tuple[str, tuple[str, ...]]
 """An image's complete name, and the notes about it."""
@@ -51,9 +54,10 @@ def staged_project(
 def staged_data(store: Path, platform: Platform, name: str, folder: str) -> Result:
     """Raises ValueError and OSError."""
     notes: list[str] = []
-    entries, to = whole_folders.entries(folder, notes), ImageStore(store)
-    layer = packed_layers.write(to, entries, folder, "copy it into the volume yourself")
-    return _add(to, name, platform.name, {}, [layer]), tuple(notes)
+    entries, to = partial(whole_folders.entries, folder, notes), ImageStore(store)
+    remedy = "copy it into the volume yourself"
+    layer = Layer(packed_layers.write(to, entries, folder, f"data\0{folder}", remedy), "")
+    return _add(to, name, platform.name, {}, [layer]), tuple(dict.fromkeys(notes))
 
 
 def _call(layout: Layout, work: Callable[[ImageStore], Result]) -> Result:
@@ -77,6 +81,7 @@ def _named(name: str, image: MappedImage, files: PackedFiles, store: ImageStore)
     complete, notes = _store(name, image, files, descriptors.own_platform(), store)
     manifest = store.blob(complete.rpartition("@")[2]).read_bytes()
     store.name(references.parse(complete), descriptors.describe(manifest), pinned=True)
+    SharedStore(store.folder).await_use([complete], system_wall_clock())
     return complete, notes
 
 
@@ -91,7 +96,11 @@ def _store(
 ) -> Result:
     venv = PackedVenv(image.venv, files) if image.venv else None
     python = venv.python() if venv else None
-    layers = [packed_layers.write(store, _with_programs(image, files), "the project")]
+
+    def layer(entries: Callable[[], Iterator[Entry]], what: str) -> Layer:
+        key = f"{what}\0{name}\0{image.project}"
+        bundles = packed_layers.write(store, entries, what, key, _REMEDY)
+        return Layer(bundles, python.name if python else packed_format.ANY_PYTHON)
 
     def environments() -> Iterator[Entry]:
         yield Entry(APP)
@@ -101,11 +110,9 @@ def _store(
             else:
                 yield from files.of_environment(directory, _NODE_CACHES)
 
+    layers = [layer(partial(_with_programs, image, files), "the project")]
     if files.environments:
-        key = "\0".join(files.environments)
-        layers.insert(
-            0, packed_layers.write_if_changed(store, environments, "the environment", key)
-        )
+        layers.insert(0, layer(environments, "the environment"))
     label = Label(
         platform,
         sorted(place.removeprefix(f"{APP}/") for place in files.environments.values()),
@@ -152,9 +159,8 @@ def _placed(word: str, files: PackedFiles) -> str:
 def _manifest(store: ImageStore, platform: str, settings: object, layers: Sequence[Layer]) -> bytes:
     system, architecture = platform.split("/")
     rootfs = {"type": "layers", "diff_ids": [layer.diff_id for layer in layers]}
-    config = _json(
-        {"architecture": architecture, "os": system, "config": settings, "rootfs": rootfs}
-    )
+    fields = {"architecture": architecture, "os": system, "config": settings, "rootfs": rootfs}
+    config = _json({**fields, descriptors.BYTECODE: layers[0].python})
     return _json(
         {
             "schemaVersion": 2,
@@ -165,8 +171,9 @@ def _manifest(store: ImageStore, platform: str, settings: object, layers: Sequen
                 "size": len(config),
             },
             "layers": [
-                {"mediaType": f"{descriptors.LAYER}+zstd", "digest": each.digest, "size": each.size}
-                for each in layers
+                {"mediaType": piece.media_type, "digest": piece.digest, "size": piece.size}
+                for layer in layers
+                for piece in layer.pieces
             ],
         }
     )

@@ -8,7 +8,7 @@ node fills for each container.
 import os
 import re
 from collections.abc import Iterator
-from dataclasses import replace
+from copy import replace
 from functools import partial
 from pathlib import Path
 from typing import Final

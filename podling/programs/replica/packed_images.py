@@ -15,8 +15,9 @@ from podling.node.images import packed_names
 log = logging.getLogger(__name__)
 
 INTERVAL: Final = 600.0
-ROUNDS_BEFORE_REMOVAL: Final = 6
-"""Nothing is removed in the first hour, since the cluster may just have been restored."""
+"""Unused code goes within two of these and `catalogue.GRACE`, which is less than an hour."""
+ROUNDS_BEFORE_REMOVAL: Final = 5
+"""Nothing is removed in the first fifty minutes, since the cluster may just have been restored."""
 
 
 class PackedImages:

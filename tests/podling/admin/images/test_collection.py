@@ -13,6 +13,7 @@ from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
 from podling.node.images.descriptors import MANIFEST, Descriptor
 from podling.node.images.shared_store import SharedStore
+from podling.programs.replica import packed_images
 from tests.podling.admin.images.stores import WEB, put
 
 LATE = 2 * FIRST_GRACE
@@ -38,15 +39,41 @@ def revision(image):
     return {"metadata": metadata, "revision": 1, "data": {"spec": {"template": template}}}
 
 
-async def test_an_image_that_was_never_named_is_kept_for_a_week(store, kept_at):
+async def test_an_image_that_a_user_has_packed_waits_a_week_for_a_workload(store, kept_at):
     name = put(store, "", b"code")
+    store.await_use([name], 0)
     store.offer([put(store, WEB, b"loaded")])
     assert await kept_at(0) == await kept_at(FIRST_GRACE) == [name, WEB]
     assert await kept_at(FIRST_GRACE + 1) == [WEB]
     assert len([*store.folder.glob("layers/*")]) == 1
 
 
-async def test_an_image_is_kept_for_an_hour_after_its_last_revision(store, client, kept_at):
+async def test_the_code_of_a_deploy_does_not_wait_that_long(store, kept_at):
+    name = put(store, "", b"code")
+    assert await kept_at(0) == await kept_at(GRACE) == [name]
+    assert await kept_at(GRACE + 1) == []
+    assert GRACE + 2 * packed_images.INTERVAL < 3600
+
+
+@pytest.mark.parametrize(("packed", "is_kept"), [(50, False), (70, True)])
+async def test_a_pod_that_no_listing_found_ends_the_wait_unless_it_was_packed_again(
+    store, client, kept_at, packed, is_kept
+):
+    name = put(store, "", b"code")
+    store.await_use([name], packed)
+    event = {
+        "metadata": {"name": "pulled"},
+        "involvedObject": {"kind": "Pod", "namespace": "default", "name": "gone"},
+        "reason": "Pulled",
+        "message": f'Container image "{name}" already present on machine',
+        "lastTimestamp": "1970-01-01T00:01:00Z",
+    }
+    await client.create(kinds.EVENT, event, "default")
+    assert await kept_at(100) == await kept_at(100 + GRACE) == [name]
+    assert await kept_at(101 + GRACE) == [name] * is_kept
+
+
+async def test_an_image_is_kept_for_a_while_after_its_last_revision(store, client, kept_at):
     name = put(store, "", b"code")
     await client.create(kinds.CONTROLLER_REVISION, revision(name))
     assert await kept_at(0) == await kept_at(LATE) == [name]
@@ -91,6 +118,7 @@ async def test_images_that_a_restored_catalogue_lacks_are_entered_again(store, c
     await kept_at(0)
     await client.delete(kinds.CONFIG_MAP, CONFIG_MAP, NAMESPACE)
     assert await kept_at(LATE) == [name] == [*(await stored_catalogue.read(client)).images]
+    assert await kept_at(LATE + FIRST_GRACE) == [name]
 
 
 async def test_nothing_is_removed_if_a_listing_fails(store, api, kept_at):

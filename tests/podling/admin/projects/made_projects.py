@@ -77,7 +77,8 @@ def stored(cluster, packed):
 
 def files(cluster, packed):
     top = stored(cluster, packed).layers[0] / "app"
-    return {str(path.relative_to(top)) for path in top.rglob("*") if not path.is_dir()}
+    paths = (path for path in top.rglob("*") if path.parent.name != "__pycache__")
+    return {str(path.relative_to(top)) for path in paths if not path.is_dir()}
 
 
 def pack_whole(layout, name, directory):

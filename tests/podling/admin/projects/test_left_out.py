@@ -148,7 +148,7 @@ def test_a_data_file_that_cannot_be_read_is_named(layout, tmp_path):
     (write(tmp_path / "data", {"closed": "x"}) / "closed").chmod(0)
     if os.access(tmp_path / "data/closed", os.R_OK):
         return  # Root reads everything.
-    with pytest.raises(LauncherError, match="data/closed"):
+    with pytest.raises(OSError, match="data/closed"):
         pack_whole(layout, "data", str(tmp_path / "data"))
 
 

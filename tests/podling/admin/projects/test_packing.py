@@ -57,29 +57,14 @@ def test_an_edit_changes_only_its_own_layer(cluster, project):
     assert (edited[0] == installed[0], edited[1] == installed[1]) == (False, True)
 
 
-def test_unchanged_files_are_not_read_again_while_their_blob_exists(cluster, project):
-    store, file = ImageStore(cluster), project / "main.py"
-    entries = [packed_layers.Entry("/app/a", str(file), file.stat())]
-
-    def layer():
-        with store.fetching():
-            return packed_layers.write_if_changed(store, lambda: entries, "it", "key")
-
-    eventually(lambda: layer() and (cluster / "packing").exists(), 30, lambda: "a memo")
-    first = layer()
-    file.unlink()
-    assert layer() == first
-    store.blob(first.digest).unlink()
-    with pytest.raises(FileNotFoundError):
-        layer()
-
-
-def test_the_note_about_an_environment_goes_with_its_image_and_an_unfinished_one_at_once(
-    cluster, project
-):
-    image, store = shop(project), ImageStore(Layout(cluster).image_store)
+def test_the_memo_of_a_pack_goes_with_its_image_and_an_unfinished_one_at_once(cluster, project):
+    image, store = plain(project), ImageStore(Layout(cluster).image_store)
     notes = store.folder / "packing"
-    eventually(lambda: pack(cluster, image) and notes.exists(), 30, lambda: "a note")
+    eventually(
+        lambda: pack(cluster, image) and "sha256" in next(notes.iterdir()).read_text(),
+        30,
+        lambda: "a memo",
+    )
     (note,) = notes.iterdir()
     shutil.copy(note, notes / f".{note.name}.killed.new")
     with store.fetching():  # A pack may be writing that file.

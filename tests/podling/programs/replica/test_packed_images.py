@@ -12,7 +12,7 @@ __all__ = ["home", "served"]
 
 
 async def test_an_expired_image_goes_only_after_the_first_rounds(served, monkeypatch):
-    monkeypatch.setattr(settling, "FIRST_GRACE", -60)
+    monkeypatch.setattr(settling, "GRACE", -60)
     monkeypatch.setattr(packed_images, "ROUNDS_BEFORE_REMOVAL", 2)
     store = SharedStore(served.layout.image_store)
     put(store, WEB, b"loaded")
