@@ -127,7 +127,7 @@ def drop_mapped_copies(layout: Layout) -> None:
         (name, held)
         for name, held in store.held().items()
         if held.mark == shared_store.COPY
-        and not packed_names.is_packed(name)
+        and not packed_names.is_reserved(name)
         and table.mapped(name)
     ]:
         # The nodes sweep the files, which a command outside the user namespace cannot remove.

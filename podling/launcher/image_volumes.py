@@ -51,7 +51,7 @@ def declared(layout: Layout, image: str) -> list[str] | None:
     found: tuple[str, ...] | None
     if stored := ImageStore(layout.image_store).find(image, settings.policy):
         found = stored.config.volumes
-    elif table.mapped(image):
+    elif table.mapped(image) or packed_names.is_built(image):
         return []
     else:
         found = _of_registries(settings, image)

@@ -33,7 +33,7 @@ class StartFailures:
         pull = waiting.reason == PULL_ERROR
         delays = self._pull_delays if pull else RETRY
         image = (pod_spec.container(pod, name) or {}).get("image") if pull else None
-        if image and packed_names.is_packed(image):
+        if image and packed_names.is_reserved(image):
             delays = PACKED
         delay = backoff.delay(delays.initial, delays.cap, count)
         if pull and count > 1:

@@ -3,6 +3,7 @@
 | The name is | A container of it |
 | --- | --- |
 | that of a packed project | runs it on the node's files, or waits; see `packed_images` |
+| that of an image which a deploy has built | runs it in its own files, or waits |
 | a database whose stand-in has data in a volume of this container | runs that stand-in |
 | in the store, and the level is not `process` | sees the image's files, and runs its command |
 | mapped by `podling image map` | runs that program of the node |
@@ -49,6 +50,7 @@ from podling.node.runtime.cri import (
     stored_containers,
     substitutes,
 )
+from podling.node.runtime.cri.built_images import BuiltImages
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.images import ImageTable, NoCommand
 from podling.node.runtime.cri.packed_images import PackedImages
@@ -88,6 +90,7 @@ class ContainerImages:
         self._puller = puller
         self._policy = puller.settings.policy
         self.packed = PackedImages(store, self._policy, search_path)
+        self.built = BuiltImages(store, self._policy, self._has_roots)
         self._own_roots = own_roots
         self._search_path = search_path
         self._rules = rules
@@ -104,6 +107,8 @@ class ContainerImages:
         """
         if packed_names.is_packed(name):
             return self.packed.find(name)
+        if packed_names.is_built(name):
+            return self.built.find(name, level)
         return self._store.find(name, self._policy) if self._has_roots(level) else None
 
     def keeps_stand_in(self, wanted: cri.ImageSpec) -> bool:
@@ -321,6 +326,8 @@ class ContainerImages:
     def _check_substitute(self, config: cri.ContainerConfig, level: str) -> None:
         """Raise CriError unless programs of the node may run in this container."""
         name = config.image.image
+        if packed_names.is_built(name):
+            self.built.require(name, level, "ErrImagePull: ")
         self._check_local(name, "ErrImagePull: ")
         if not self.keeps_stand_in(config.image):
             self.check_runnable(name, level, "ErrImagePull: ")
@@ -411,7 +418,7 @@ class ContainerImages:
 
     def _is_local(self, name: str) -> bool:
         """Whether programs of the node may run under an image name."""
-        if not self._policy.is_local(name):
+        if packed_names.is_built(name) or not self._policy.is_local(name):
             return False
         if self._programs.mapped(name) or self._is_built_in(name):
             return True
@@ -453,7 +460,7 @@ class ContainerImages:
     def _layers(self, mount: cri.Mount, level: str) -> list[str]:
         """Return the layers of an image volume, and record the image's ID in `mount`."""
         name = mount.image.user_specified_image
-        image = self.find(name if packed_names.is_packed(name) else mount.image.image, level)
+        image = self.find(name if packed_names.is_reserved(name) else mount.image.image, level)
         if image is None:
             text = f'the image of a volume has no files on this node at isolation level "{level}"'
             raise CriError("not_found", f"ErrImagePull: {text}")

@@ -52,7 +52,7 @@ class ImageCalls:
     async def ImageStatus(self, request: cri.ImageStatusRequest) -> cri.ImageStatusResponse:
         name, level = request.image.image, request.image.runtime_handler
         _check(name)
-        if packed_names.is_packed(name):
+        if packed_names.is_reserved(name):
             return cri.ImageStatusResponse(image=self._find(request.image))
         if not self._images.keeps_stand_in(request.image):
             self._images.check_runnable(name, level)
@@ -76,6 +76,9 @@ class ImageCalls:
         _check(name)
         if packed_names.is_packed(name):
             return cri.PullImageResponse(image_ref=(await self._images.packed.wait_for(name)).id)
+        if packed_names.is_built(name):
+            built = await self._images.built.wait_for(name, request.image.runtime_handler)
+            return cri.PullImageResponse(image_ref=built.id)
         if self._images.keeps_stand_in(request.image):
             return cri.PullImageResponse(image_ref=real_images.program_id(name))
         credentials = Credentials(

@@ -6,10 +6,7 @@ in its own files, like any other.
 
 import asyncio
 import contextlib
-import glob
 import os
-import stat
-import sys
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,6 +16,7 @@ from podling.node.images import descriptors, packed_dates, packed_names
 from podling.node.images.image_policy import ImagePolicy
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.mapped_images import MappedImage
+from podling.node.runtime import interpreters
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.packed_label import APP, Label, Python
 
@@ -118,24 +116,15 @@ class PackedImages:
         raise CriError("not_found", f'{prefix}the packed project "{name}" {problem}')
 
     def _interpreter(self, python: Python) -> str:
-        folders = (*self._search_path.split(":"), f"{sys.base_prefix}/bin")
+        folders = interpreters.folders(self._search_path)
         for path in (python.path, *(f"{folder}/{python.name}" for folder in folders)):
-            if os.path.isabs(path) and _is_python(Path(os.path.realpath(path)), python.name):
-                return os.path.realpath(path)
+            program = Path(os.path.realpath(path))
+            if os.path.isabs(path) and interpreters.is_python(program, python.name):
+                return str(program)
         raise ValueError(
             f"its virtual environment needs {python.name}, which is neither at {python.path} nor "
             "on the node's PATH; install it, or pack an environment of this machine's Python"
         )
-
-
-def _is_python(program: Path, name: str) -> bool:
-    """Judge by the installation's files, since the node must not run what an image names."""
-    library = f"{glob.escape(str(program.parent.parent))}/lib*/{name}/os.py"
-    if program.name != name or not os.access(program, os.X_OK) or not glob.glob(library):
-        return False
-    # Any user of this machine could put a program at the path that another machine has in /tmp.
-    is_public = any(parent.stat().st_mode & stat.S_IWOTH for parent in program.parents)
-    return not is_public or program.stat().st_uid in (0, os.geteuid())
 
 
 def _directory(layer: Path, place: str) -> Path:

@@ -3,7 +3,7 @@
 import os
 import re
 from collections import defaultdict, deque
-from collections.abc import Callable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -80,6 +80,17 @@ class PackedFiles:
             self.environments[venv] = self._places[venv]
         self._remarks = defaultdict[str, list[str]](list)
         self._tracked: dict[Path, set[Path]] = {}
+        self._misfit: Callable[[Path], str] = lambda _: ""
+
+    def choose_modules(self, installed: Mapping[str, str], misfit: Callable[[Path], str]) -> None:
+        """Add each `installed` directory at its place in the project.
+
+        Any other `node_modules` is left out if `misfit` gives a reason.
+        """
+        places = {directory: f"{APP}/{place}" for directory, place in installed.items()}
+        self._places = places | self._places
+        self.environments |= places
+        self._misfit = misfit
 
     def place(self, path: str) -> str:
         """Return where a path of this machine is in the image, or "" if it is outside."""
@@ -164,7 +175,7 @@ class PackedFiles:
     def _is_of_project(self, found: os.DirEntry[str]) -> bool:
         if self.place(found.path) in self.environments.values():
             if os.path.realpath(found.path) not in self.environments:
-                self._leave_out("what the virtual environment replaces", found.path)
+                self._leave_out("what another environment replaces", found.path)
             return False
         if self._is_secret(found):
             return False
@@ -173,7 +184,9 @@ class PackedFiles:
             return False
         if not found.is_dir(follow_symlinks=False):
             return True
-        if found.name == "node_modules":
+        if found.name == "node_modules" and (why := self._misfit(Path(found))):
+            self._leave_out(f"what was installed for another system ({why})", found.path)
+        elif found.name == "node_modules":
             self.environments[found.path] = self.place(found.path)
         elif os.path.exists(f"{found.path}/pyvenv.cfg"):
             self._leave_out(

@@ -5,14 +5,17 @@ The image store is imported only when something is packed, so that `would_pack` 
 
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Final
 
+from podling.admin.projects import foreign_environments
 from podling.admin.projects.packed_files import PackedFiles
 from podling.aiokit.system import os_errors
 from podling.aiokit.text.terminal_text import one_line
+from podling.cluster import platforms
 from podling.cluster.layout import Layout
 from podling.cluster.platforms import Platform
 from podling.launcher.mapping import project_venv
@@ -60,6 +63,9 @@ def pack(
     from podling.admin.projects import packed_images
 
     files = _files(layout, name, image, include, secrets, ignore_file, top)
+    platform = platforms.own()
+    foreign_environments.refuse(image.project, image.venv, platform)
+    files.choose_modules({}, partial(foreign_environments.of_modules, platform=platform))
     return Packed(*packed_images.of_project(layout, name, image, files))
 
 
@@ -71,11 +77,17 @@ def stage(
     secrets: Sequence[str] = (),
     ignore_file: str = "",
     top: str = "",
+    modules: Mapping[str, str] | None = None,
 ) -> Packed:
-    """Like `pack`, but only write the blobs. The caller must keep the store from being swept."""
+    """Like `pack`, but only write the blobs. The caller must keep the store from being swept.
+
+    `modules` has the place in the project of each `node_modules` that was installed elsewhere.
+    """
     from podling.admin.projects import packed_images
 
     files = _files(to.layout, name, image, include, secrets, ignore_file, top)
+    misfit = partial(foreign_environments.of_modules, platform=to.platform)
+    files.choose_modules(modules or {}, misfit)
     return Packed(*packed_images.staged_project(to.store, to.platform, name, image, files))
 
 

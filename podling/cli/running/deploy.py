@@ -61,6 +61,16 @@ from podling.cluster.layout import Layout
     help="Also pack this path in DIR, although git ignores it. Repeatable.",
 )
 @click.option(
+    "--install/--no-install",
+    default=None,
+    help="Always or never install dependencies (default: if no environment fits).",
+)
+@click.option(
+    "--build/--no-build",
+    default=None,
+    help="Build images with Docker, Podman or buildah (default: as last time).",
+)
+@click.option(
     "--env-file",
     type=UserPath(exists=True, dir_okay=False, path_type=Path),
     metavar="FILE",
@@ -94,7 +104,7 @@ def deploy(context: click.Context, /, **options: Any) -> None:
     podling deploy shop --down
     """
     command = context.meta[releases.COMMAND]
-    for_deploys = "dry_run", "follow", "scale", "include", "replace"
+    for_deploys = "dry_run", "follow", "scale", "include", "replace", "install", "build"
     others = [each for each in for_deploys if options[each]]
     if options["down"] and others:
         raise click.UsageError(f"--down excludes --{others[0].replace('_', '-')}")
@@ -120,6 +130,7 @@ def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
     with releases.runner(layout, options["timeout"]) as runner:
         scale = _replicas(options["scale"])
         choices = Choices(files, command, env_file, options["profile"], scale, include)
+        choices = choices._replace(install=options["install"], build=options["build"])
         folder = Folder(root, os.environ, choices)
         request = Request(folder, options["name"], options["replace"])
         name = folder.name(options["name"])

@@ -227,7 +227,7 @@ def _refuse_running_code(layout: Layout, store: ImageStore, name: str, *, force:
 
     found = store.find(name)
     names = found.names if found and ("@" in name or found.id.endswith(name)) else [name]
-    packed = [*filter(packed_names.is_packed, names)]
+    packed = [*filter(packed_names.is_reserved, names)]
     if not packed or not layout.cluster_file.exists() or _is_unusable(store, name):
         return
     if (me := sharing.machines(layout)[0]) and not me.has_replica:
@@ -305,8 +305,9 @@ def list_images(layout: Layout) -> None:
 
 
 def _kind(found: Image, copies: set[str]) -> str:
-    """Return a further column for a packed image, or for one from another machine."""
+    """Return a further column for a project's code, or for an image from another machine."""
     words = ["packed"] if any(map(packed_names.is_packed, found.names)) else []
+    words += ["built"] if any(map(packed_names.is_built, found.names)) else []
     words += ["from another machine"] if copies.issuperset(found.names) else []
     return f"\t{', '.join(words)}" if words else ""
 

@@ -29,15 +29,16 @@ def not_pulled(container: Container, message: str, evidence: Iterable[str] = ())
     case, image = container.case, container.spec.get("image", "")
     message = message.rpartition("ErrImagePull: ")[2]
     evidence = [message, *evidence]
-    if packed_names.is_packed(image) and "has not reached this machine" in message:
+    if packed_names.is_reserved(image) and "has not reached this machine" in message:
         remedy = (
             "A machine that has it must be running: see `podling status`, and `podling logs "
             "machine` on the pod's machine. If none has it, pack or deploy the project again on a "
             "machine with a replica."
         )
-        predicate = f"cannot get its image {image}: that packed project is not on its machine"
+        what = "packed project" if packed_names.is_packed(image) else "built image"
+        predicate = f"cannot get its image {image}: that {what} is not on its machine"
         return case.finding("image", predicate, remedy, evidence)
-    if packed_names.is_packed(image):  # The message says what is wrong.
+    if packed_names.is_reserved(image):  # The message says what is wrong.
         return case.finding("image", f"cannot run {image}", f"See: {case.describe()}", evidence)
     having, lacking = _nodes(container)
     if having and lacking:

@@ -28,7 +28,9 @@ def http_port(service: Service) -> Port | None:
 
 def _tcp_ports(service: Service) -> list[Port]:
     ports = [each for each in service.ports if each.protocol == "TCP"]
-    return sorted(ports, key=lambda each: bool(service.build) and each.number in DEBUGGERS)
+    return sorted(
+        ports, key=lambda each: bool(service.build or service.built) and each.number in DEBUGGERS
+    )
 
 
 def main_port(service: Service) -> Port | None:

@@ -37,7 +37,7 @@ _KEY = re.compile(r"[-.\w]+", re.ASCII)
 def objects(project: Project, images: Mapping[str, str], secrets: Secrets) -> list[Object]:
     """Return all objects but the namespace and the Secrets, each after those that it needs.
 
-    `images` has the packed image of each directory and seed.
+    `images` has the image of each directory, build and seed.
     """
     found = list(_claims(project, images))
     services = {each.name: each for each in project.services}

@@ -11,6 +11,7 @@ from podling.tools.deploy.settings import Recipe, Settings
 
 APP = "/app"
 START_FIRST, STOP_FIRST = "start-first", "stop-first"
+INSTALLED = "node_modules", ".venv"
 SERVICES_MAX = 100
 REPLICAS_MAX = 1000
 SECRET_MAX = 1_000_000
@@ -78,6 +79,22 @@ class PackedMount(NamedTuple):
     part: str = "."
 
 
+class ImageBuild(NamedTuple):
+    context: str
+    dockerfile: str
+    """A path, unless there is a `text`."""
+    text: str = ""
+    options: tuple[str, ...] = ()
+    """What all builders take alike, such as `--target=web`."""
+    copied_to: tuple[str, ...] = ()
+    """Where the image has the whole context."""
+
+    @property
+    def key(self) -> str:
+        """The key of its image, among those of directories."""
+        return f"build of {tuple(self)!a}"
+
+
 class Healthcheck(NamedTuple):
     command: Sequence[str]
     interval: float
@@ -91,6 +108,10 @@ class Service:
     image: str = ""
     build: str = ""
     """The directory to pack, which takes the place of `image`."""
+    built: ImageBuild | None = None
+    """What a builder is to make instead of either."""
+    base: str = ""
+    """The image with which its Dockerfile begins."""
     entrypoint: Sequence[str] = ()
     command: Sequence[str] = ()
     recipe: Recipe = field(default_factory=Recipe)
@@ -163,6 +184,8 @@ class Project(NamedTuple):
     """What was ignored, or is done in another way than the file says."""
     root: str = ""
     """The folder, from which on ignore files apply."""
+    install: bool | None = None
+    """Whether to install dependencies. None means that they are where they seem to be missing."""
 
 
 def is_name(text: str) -> bool:
@@ -194,8 +217,28 @@ def directories(services: Sequence[Service]) -> list[str]:
     return sorted(mounted | {each.build for each in services if each.build})
 
 
+def image_keys(services: Sequence[Service]) -> set[str]:
+    """Return what must have an image, apart from seeds."""
+    return {*directories(services), *(each.built.key for each in services if each.built)}
+
+
 def is_database(service: Service, path: str) -> bool:
-    return bool(_DATABASE.match(path)) or is_database_image(service.image)
+    image = service.base if service.built else service.image
+    return is_database_path(path) or is_database_image(image)
+
+
+def is_database_path(path: str) -> bool:
+    return bool(_DATABASE.match(path))
+
+
+def lacks_volume(service: Service, path: str) -> bool:
+    """Whether a path that the service's image declares as a volume needs a claim of its own."""
+    # Replicas cannot share what Compose would give each of them for itself.
+    is_single = (service.replicas or 1) == 1 and service.order != START_FIRST
+    is_covered = any(is_within(path, each) for each in service.targets)
+    holds_database = is_database(service, path)
+    is_covered |= holds_database and any(is_within(it.target, path) for it in service.claims)
+    return (is_single or holds_database) and not (is_covered or service.is_job or service.schedule)
 
 
 def is_database_image(image: str) -> bool:

@@ -53,7 +53,7 @@ def service(release: Release, name: str) -> Object:
     workloads = release.workloads
     images = {each: own_objects.container(it)["image"] for each, it in workloads.items()}
     lasting = [each for each, it in workloads.items() if it["kind"] == "Deployment"]
-    packed = [each for each in lasting if packed_names.is_packed(images[each])]
+    packed = [each for each in lasting if packed_names.is_reserved(images[each])]
     likely = ["web"] if "web" in (packed or lasting) else packed or lasting
     if found := workloads.get(model.service_name(name) or (likely[0] if len(likely) == 1 else "")):
         return found

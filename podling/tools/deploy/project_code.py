@@ -1,13 +1,15 @@
 """Turns a project's directories into the blobs of images, which are then to be uploaded."""
 
+import contextlib
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from podling.admin.projects import packing
 from podling.kube.objects import meta
-from podling.launcher.mapping import new_mapping
 from podling.node.images.mapped_images import MappedImage
-from podling.tools.deploy import model, python_use
+from podling.tools.deploy import model
+from podling.tools.deploy.dependencies.cache import Cache
+from podling.tools.deploy.dependencies.environments import Environments
 from podling.tools.deploy.live import CLAIM, Live, key
 from podling.tools.deploy.model import Project, ProjectError
 from podling.tools.deploy.own_objects import SEED
@@ -22,7 +24,7 @@ class Code:
         self._say = say
 
     def stage(self, project: Project, include: Sequence[Path], live: Live) -> dict[str, str]:
-        """Return the image of each directory and seed.
+        """Return the image of each directory, build and seed.
 
         A volume that is in use keeps its seed, or its lack of one, whatever the folder has.
         """
@@ -35,47 +37,53 @@ class Code:
                 seeds[model.seed_key(claim)] = known[claim.name]
             elif claim.seed and model.seed_key(claim) not in seeds:
                 seeds[model.seed_key(claim)] = self._data(project.name, claim.seed)
-        images = {**self._directories(project, include), **seeds}
+        with contextlib.closing(Cache()) as cache:
+            images = {**self._directories(project, include, cache), **seeds}
+        if any(each.built for each in project.services):
+            from podling.tools.deploy.building import built_images
+
+            images |= built_images.stage(project, self._to, self._say)
         return {name: each for name, each in images.items() if each}
 
-    def _directories(self, project: Project, include: Sequence[Path]) -> Mapping[str, str]:
+    def _directories(
+        self, project: Project, include: Sequence[Path], cache: Cache
+    ) -> Mapping[str, str]:
         directories = model.directories(project.services)
         for path in include:
             if not any(map(path.is_relative_to, directories)):
                 raise ProjectError(f"--include {path} is in no directory that is packed")
-        images = {}
+        return {each: self._directory(project, each, include, cache) for each in directories}
+
+    def _directory(
+        self, project: Project, directory: str, include: Sequence[Path], cache: Cache
+    ) -> str:
+        environments = Environments(Path(directory), project, self._to, cache, self._say)
+        try:
+            venv, modules = environments.venv(), environments.modules()
+        except ValueError as error:
+            raise ProjectError(f"{directory}: {error}") from None
+        self._say(f"packing {directory}")
         secrets = [path for each in project.services for path in each.secret_files]
-        for directory in directories:
-            self._say(f"packing {directory}")
-            try:
-                image = new_mapping.resolve(
-                    (), project=directory, venv=None, env={}, user="", paths={}, writable=False
-                )
-                if image.venv and not python_use.needs(directory, project.services, image.venv):
-                    self._say(
-                        f"note: left out the active environment {image.venv}, because the project "
-                        "shows no sign of Python, such as a requirements.txt"
-                    )
-                    image = MappedImage(project=image.project)
-                own = [each for each in include if each.is_relative_to(directory)]
-                ignored = (it.ignore_file for it in project.services if it.build == directory)
-                copied = (
-                    service.ignore_file
-                    for service in project.services
-                    if any(
-                        it.directory == directory and it.part != "." for it in service.packed_mounts
-                    )
-                )
-                ignore_file = next(filter(None, (*ignored, *copied)), "")
-                packed = packing.stage(
-                    self._to, project.name, image, own, secrets, ignore_file, project.root
-                )
-            except ValueError as error:
-                raise ProjectError(str(error)) from None
-            images[directory] = packed.name
-            for note in packed.notes:
+        secrets += cache.used  # CI often keeps its caches in the checkout.
+        own = [each for each in include if each.is_relative_to(directory)]
+        ignored = (it.ignore_file for it in project.services if it.build == directory)
+        copied = (
+            service.ignore_file
+            for service in project.services
+            if any(it.directory == directory and it.part != "." for it in service.packed_mounts)
+        )
+        ignore_file = next(filter(None, (*ignored, *copied)), "")
+        image = MappedImage(project=directory, venv=venv)
+        try:
+            packed = packing.stage(
+                self._to, project.name, image, own, secrets, ignore_file, project.root, modules
+            )
+        except ValueError as error:
+            raise ProjectError(str(error)) from None
+        for note in packed.notes:
+            if not any(each in note for each in cache.used):
                 self._say(f"note: {note}")
-        return images
+        return packed.name
 
     def _data(self, name: str, directory: str) -> str:
         self._say(f"packing the data of {directory}")

@@ -46,6 +46,8 @@ class Settings(msgspec.Struct, omit_defaults=True):
     """The variables that decide more than other variables, such as a port or an image."""
     is_inferred: bool = False
     """Whether all of this was inferred from running services, so that `file` may be incomplete."""
+    builds: bool = False
+    """Whether the project's deploys have a builder make images, as `--build` has asked."""
 
     @property
     def known(self) -> Mapping[str, str]:

@@ -117,10 +117,11 @@ class Template:
         command, args = service.entrypoint, service.command
         if service.build:
             command, args = shell_commands.with_exec([*command, *args]), ()
+        key = service.built.key if service.built else service.build
         user = dict(zip(("runAsUser", "runAsGroup"), self._user_ids(), strict=False))
         return service.container | present(
             name=service.name,
-            image=self._images[service.build] if service.build else str(service.image),
+            image=self._images[key] if key else str(service.image),
             command=[literal(str(each)) for each in command],
             args=[literal(str(each)) for each in args],
             workingDir=str(service.working_dir),

@@ -1,5 +1,6 @@
-"""Turns a service's `build` into packed code that runs as its Dockerfile says."""
+"""Turns a service's `build` into packed code that runs as its Dockerfile says, or into a build."""
 
+import contextlib
 import os
 import re
 import shlex
@@ -8,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from podling.admin.projects import packing
-from podling.tools.deploy.model import APP, PackedMount, Service, is_within
+from podling.tools.deploy.model import APP, ImageBuild, PackedMount, Service, is_within
 from podling.tools.deploy.reading import compose_values as values
 from podling.tools.deploy.reading import dockerfile
 from podling.tools.deploy.reading.compose_files import ComposeFiles
@@ -36,12 +37,17 @@ _INSTALLED: Final = re.compile(r"/(.*(env|/\.local)/bin|usr/local/s?bin|(usr/)?s
 _INITS: Final = frozenset({"tini", "tini-static", "dumb-init"})
 _PROGRAM_FILE: Final = re.compile(r"[-\w./]+\.(py|[cm]?js|ts|rb|php|sh|jar|dll)")
 _NOTHING_IS_BUILT: Final = "Podling runs no `RUN`, so build it there first, or use an `image`"
+_FOR_THE_BUILDER: Final = "context", "dockerfile", "dockerfile_inline", "args", "target", "network"
+_SWITCHES: Final = "no_cache", "pull"
+_WITHOUT_EFFECT: Final = "labels", "tags", "cache_from", "cache_to", "platforms"
 
 
 class Build:
     """Every method raises ValueError."""
 
-    def __init__(self, file: ComposeFiles, service: Service, value: Any) -> None:
+    def __init__(
+        self, file: ComposeFiles, service: Service, value: Any, *, with_builder: bool
+    ) -> None:
         given = {"context": value} if isinstance(value, str) else values.mapping(value)
         self._files = file.files
         self._service = service
@@ -53,27 +59,59 @@ class Build:
         if not os.path.isdir(self.context):
             raise ValueError(f"{self._name} is not a directory")
         path = self.context / values.text(given.get("dockerfile", "Dockerfile"))
-        self.stage = self._read(file, given, path)
-        self._placements = Placements(self.context, self.stage)
+        service.recipe.is_own_code = True
+        is_named = bool(given.keys() & {"dockerfile", "dockerfile_inline"})
+        self.stage, self._is_buildable = dockerfile.Stage(), False
+        if is_named or os.path.lexists(path):
+            self._read(file, given, path, with_builder=with_builder)
+        service.base = self.stage.base
+        if service.built:
+            return
+        with self.naming_the_builder():
+            self._placements = Placements(self.context, self.stage)
         ignored = (f"{path}.dockerignore", f"{self.context}/.dockerignore")
         service.ignore_file = next(filter(os.path.lexists, ignored), "")
-        service.recipe.is_own_code = True
 
-    def _read(self, file: ComposeFiles, given: dict[str, Any], path: Path) -> dockerfile.Stage:
-        if not (given.keys() & {"dockerfile", "dockerfile_inline"} or os.path.lexists(path)):
-            return dockerfile.Stage()
+    @contextlib.contextmanager
+    def naming_the_builder(self) -> Iterator[None]:
+        """Add the way out to the refusal of a Dockerfile that cannot be packed."""
+        try:
+            yield
+        except ValueError as error:
+            if not self._is_buildable:
+                raise
+            raise ValueError(
+                f"{error}. With --build, Docker, Podman or buildah builds it"
+            ) from None
+
+    def _read(
+        self, file: ComposeFiles, given: dict[str, Any], path: Path, *, with_builder: bool
+    ) -> None:
         arguments = {
             name: file.known[name] if each is None else values.text(each)
             for name, each in values.assignments(given.get("args")).items()
             if each is not None or name in file.known
         }
         text = given.get("dockerfile_inline") or self._files.text(str(path))
-        try:
-            return dockerfile.read(
-                values.text(text), arguments, values.text(given.get("target", ""))
+        text, target = values.text(text), values.text(given.get("target", ""))
+        self._is_buildable = True
+        with self.naming_the_builder():
+            try:
+                self.stage = dockerfile.read(text, arguments, target)
+            except ValueError as error:
+                if not with_builder:  # That is the better judge.
+                    raise ValueError(f"{path.name}: {error}") from None
+        if with_builder:
+            whole = (
+                it for it in self.stage.copies if not it.origin and {".", "./"} & {*it.sources}
             )
-        except ValueError as error:
-            raise ValueError(f"{path.name}: {error}") from None
+            self._service.built = ImageBuild(
+                str(self.context),
+                str(path),
+                str(text) if given.get("dockerfile_inline") else "",
+                _options(given, arguments),
+                tuple(each.target.rstrip("/") for each in whole),
+            )
 
     def prepare(self, entrypoint: Sequence[str] | None, command: Sequence[str] | None) -> None:
         """Give the service the Dockerfile's settings. The arguments are the compose file's."""
@@ -213,7 +251,9 @@ class Build:
         service = self._service
         path = joined(service.working_dir or service.code_at, word)
         is_installed = (
-            "/node_modules/" in path or is_within(path, "/bin") or is_within(path, "/usr/bin")
+            re.search(r"/(node_modules|\.venv)/", path)
+            or is_within(path, "/bin")
+            or is_within(path, "/usr/bin")
         )
         is_mounted = any(is_within(path, each) for each in service.targets)
         if is_installed or is_mounted or not self.stage.base:
@@ -240,3 +280,12 @@ class Build:
             return []
         first = self._files.text(str(path)).partition("\n")[0]
         return shlex.split(first[2:]) if first.startswith("#!") else ["sh"]
+
+
+def _options(given: dict[str, Any], arguments: dict[str, str]) -> tuple[str, ...]:
+    values.mapping(given, (*_FOR_THE_BUILDER, *_SWITCHES, *_WITHOUT_EFFECT))
+    return (
+        *(f"--build-arg={name}={value}" for name, value in sorted(arguments.items())),
+        *(f"--{key}={values.text(given[key])}" for key in ("target", "network") if given.get(key)),
+        *(f"--{key.replace('_', '-')}" for key in _SWITCHES if values.flag(given.get(key, "no"))),
+    )

@@ -36,11 +36,19 @@ ImageVolumes = Callable[[str], Collection[str] | None]
 class ComposeProject:
     """Mistakes go into the `problems` of the files."""
 
-    def __init__(self, file: ComposeFiles, claims: Claims, own_files: Collection[Path]) -> None:
+    def __init__(
+        self,
+        file: ComposeFiles,
+        claims: Claims,
+        own_files: Collection[Path],
+        *,
+        builds: bool = False,
+    ) -> None:
         """In `env_file`, each of `own_files` stands for the project's file of variables."""
         self.file = file
         self.claims = claims
         self.own_files = own_files
+        self.builds = builds
         self.active: dict[str, dict[str, Any]] = {}
         self._readers: dict[str, _ServiceReader] = {}
 
@@ -149,8 +157,9 @@ class _ServiceReader:
         self._read("command", self._command)
         for key in [*filter(self._given.__contains__, readers)]:
             self._read(key, partial(readers[key], self._given[key]))
-        if self._build and not self._file.problems:
-            self._read("build", self._build.finish)
+        if self._build and not (self._file.problems or self.service.built):
+            with self._file.at(f"{self._place}.build"), self._build.naming_the_builder():
+                self._build.finish()
         for key in self._given.keys() - readers.keys() - IGNORED - _READ_ELSEWHERE:
             if not key.startswith("x-"):
                 near = nearest(key, [*readers, *_READ_ELSEWHERE])
@@ -166,8 +175,8 @@ class _ServiceReader:
 
     def keep_image_volumes(self, volumes_of: ImageVolumes) -> None:
         own = self._build.stage.volumes if self._build else []
-        found = volumes_of(self.service.image) if self.service.image else ()
-        self._volumes.imply(found if found is None else {*found, *own})
+        image = self.service.base if self.service.built else self.service.image
+        self._volumes.imply(volumes_of(image) if image not in ("", "scratch") else (), own)
 
     def _read(self, key: str, read: Callable[[], None]) -> None:
         with self._file.at(f"{self._place}.{key}"):
@@ -204,11 +213,13 @@ class _ServiceReader:
             self.service.image = values.text(value)
 
     def _read_build(self, value: Any) -> None:
-        build = Build(self._file, self.service, value)
-        entrypoint = self._words("entrypoint")
-        build.prepare([] if entrypoint == [""] else entrypoint, self._words("command"))
-        if build.stage.stop_signal:
-            compose_runtime.stop_signal(self.service, build.stage.stop_signal)
+        build = Build(self._file, self.service, value, with_builder=self._project.builds)
+        if not self.service.built:
+            entrypoint = self._words("entrypoint")
+            with build.naming_the_builder():
+                build.prepare([] if entrypoint == [""] else entrypoint, self._words("command"))
+            if build.stage.stop_signal:
+                compose_runtime.stop_signal(self.service, build.stage.stop_signal)
         self._build = build
 
     def _environment(self, value: Any) -> None:

@@ -16,7 +16,6 @@ from podling.tools.deploy.reading.checkout import Checkout
 from podling.tools.deploy.reading.compose_files import ComposeFiles
 
 _OPTIONS: Final = {"ro", "rw", "z", "Z", "cached", "delegated", "consistent", "nocopy"}
-_INSTALLED: Final = "node_modules", ".venv"
 _USUAL_VOLUMES: Final = {
     "mysql": ["/var/lib/mysql"],
     "mariadb": ["/var/lib/mysql"],
@@ -92,27 +91,27 @@ class Volumes:
             self._bind(volume)
         elif volume.source and volume.source not in self._file.section("volumes"):
             raise ValueError(f"declare {volume.source} under the file's own `volumes`")
-        elif not (self._has_packed_code(volume.target) and volume.target.endswith(_INSTALLED)):
+        elif not (self._has_packed_code(volume.target) and volume.target.endswith(model.INSTALLED)):
             self._claim(volume, *self._identity(volume))
 
-    def imply(self, paths: Iterable[str] | None) -> None:
-        """Keep the image's own volumes. If those are unknown, keep what was kept so far."""
+    def imply(self, paths: Iterable[str] | None, own: Iterable[str]) -> None:
+        """Keep the volumes of the image and of the Dockerfile.
+
+        If the image's are unknown, keep what was kept so far.
+        """
         service = self._service
         if paths is None:
-            usual = _USUAL_VOLUMES.get(re.sub(".*/|[:@].*", "", service.image), ())
+            usual = _USUAL_VOLUMES.get(re.sub(".*/|[:@].*", "", service.image or service.base), ())
             paths = {*self._claims.targets(service.name), *usual}
-        for path in sorted(paths):
-            # Replicas cannot share what Compose would give each of them for itself.
-            is_single = (service.replicas or 1) == 1 and service.order != model.START_FIRST
-            is_covered = any(is_within(path, each) for each in service.targets)
-            is_database = model.is_database(service, path)
-            is_covered |= is_database and any(is_within(it.target, path) for it in service.claims)
-            if (is_single or is_database) and not is_covered:
+        for path in sorted({*paths, *own}):
+            if model.lacks_volume(service, path):
                 volume = _Volume("volume", "", path)
                 self._claim(volume, *self._identity(volume), is_implied=True)
 
     def _has_packed_code(self, path: str) -> bool:
         service = self._service
+        if service.built:  # A volume would keep the first release's modules for ever.
+            return any(is_within(path, each) for each in service.built.copied_to)
         return bool(service.build) or any(
             is_within(path, it.target) for it in service.packed_mounts
         )
@@ -138,6 +137,12 @@ class Volumes:
                 service.mounts.append(Mount(volume.target, {"": clock}))
         elif str(path) == service.build:
             service.code_at, service.is_code_read_only = volume.target, True
+        elif (
+            (built := service.built)
+            and str(path) == built.context
+            and volume.target in built.copied_to
+        ):
+            self._file.notes.append(f"{volume.source} is not mounted, because the image has it")
         elif is_volume or (volume.is_written and self._is_data(volume, path)):
             has_files = self._is_near(path) and os.path.isdir(path) and bool(os.listdir(path))
             seed = str(path) if has_files else ""
@@ -176,11 +181,14 @@ class Volumes:
 
     def _is_near(self, path: Path) -> bool:
         """Whether the path is part of the project, its repository, or the service's code."""
-        homes = self._files.root, self._service.build, Checkout(self._files.root).top
+        code = self._service.built.context if self._service.built else self._service.build
+        homes = self._files.root, code, Checkout(self._files.root).top
         return any(each and path.is_relative_to(each) for each in homes)
 
     def _is_large(self, path: Path) -> bool:
-        return any(os.path.isdir(path / each) for each in _INSTALLED) or self._files.is_large(path)
+        return any(os.path.isdir(path / each) for each in model.INSTALLED) or self._files.is_large(
+            path
+        )
 
     def _is_data(self, volume: _Volume, path: Path) -> bool:
         """Whether a writable path is for data, and not for what each release should bring."""

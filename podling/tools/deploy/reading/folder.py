@@ -29,6 +29,9 @@ class Choices(NamedTuple):
     profiles: Sequence[str] = ()
     scale: Mapping[str, int] = {}
     include: Sequence[Path] = ()
+    install: bool | None = None
+    build: bool | None = None
+    """None keeps what the project's last deploy did."""
 
 
 class Past(NamedTuple):
@@ -86,6 +89,8 @@ class Folder:
     def project(self, name: str = "", past: Past | None = None) -> Project:
         name, past, self._notes = self.name(name), past or Past(), []
         now = self._variables(past.settings)
+        was_built = self._is_compose and bool(past.settings and past.settings.builds)
+        now.builds = was_built if self._choices.build is None else self._choices.build
         services, problems = (
             self._services(name, now, past) if self._is_compose else self._processes(now)
         )
@@ -98,7 +103,8 @@ class Folder:
         if problems := [*problems, *model.problems(services, now)]:
             raise ProjectError(*problems)
         self._check_nothing_is_lost(past.settings, now)
-        return Project(name, services, now, list(dict.fromkeys(self._notes)), str(self.root))
+        notes = list(dict.fromkeys(self._notes))
+        return Project(name, services, now, notes, str(self.root), self._choices.install)
 
     def _default_files(self) -> list[str]:
         own = (
@@ -170,7 +176,7 @@ class Folder:
             raise ProjectError("COMPOSE_ENV_FILES is not supported; use --env-file")
         has_variables = past.settings is not None or self._has(now.file_name)
         own_files = [self._files.path(each) for each in (".env", now.file_name) if has_variables]
-        project = ComposeProject(file, Claims(name, past.claims), own_files)
+        project = ComposeProject(file, Claims(name, past.claims), own_files, builds=now.builds)
         profiles = self._choices.profiles or file.known.get("COMPOSE_PROFILES", "").split(",")
         services = project.services(
             [*filter(None, map(str.strip, profiles))], (past.settings or now).recipes
@@ -189,6 +195,8 @@ class Folder:
                 f"{self.root} has no compose file and no Procfile; add one, or give a "
                 "command that listens on $PORT: podling deploy -- python app.py"
             )
+        if now.builds:
+            raise ProjectError("--build needs a compose file, with `build: .` in a service")
         if len(self._names) > 1:
             raise ProjectError("only compose files can be merged; give one Procfile")
         try:

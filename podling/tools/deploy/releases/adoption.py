@@ -43,7 +43,7 @@ def adopted(live: Live, number: int) -> Release | None:
 
 
 def _is_packed(workload: Object) -> bool:
-    return packed_names.is_packed(own_objects.container(workload)["image"])
+    return packed_names.is_reserved(own_objects.container(workload)["image"])
 
 
 def _manifest(live: Live, stored: Object) -> Object:

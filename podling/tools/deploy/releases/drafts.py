@@ -41,6 +41,8 @@ class Drafts:
 
     def deploy(self, project: Project, images: Mapping[str, str], source: Summary) -> Draft:
         """`source` has the origin and the commit."""
+        if model.image_keys(project.services) - images.keys():
+            raise ProjectError(f"{project.name} has changed meanwhile; deploy again")
         objects = manifests.objects(project, images, self._secrets)
         given = [each.name for each in project.services if each.replicas is not None]
         summary = msgspec.structs.replace(source, needs=model.needs_of(project.services))
@@ -89,7 +91,8 @@ class Drafts:
                 f"{name} stays as it is, because {image} has written to its volume; "
                 f"--downgrade {name} would take it back too"
             )
-        settings = msgspec.structs.replace(goal.settings, recipes=recipes)
+        builds = self.history.need_current().settings.builds  # That is about the next deploy.
+        settings = msgspec.structs.replace(goal.settings, recipes=recipes, builds=builds)
         draft = self._draft(f"rollback to {goal.number}", goal.summary, objects, settings)
         notes.append(
             "a rollback restores code and variables; it leaves data alone, and migrates none"
@@ -114,14 +117,14 @@ class Drafts:
         """Return the current release if its image writes to a volume that the old one lacks."""
         current = self.history.previous
         now = current.workloads.get(name) if current else None
-        if now is None or packed_names.is_packed(own_objects.container(now)["image"]):
+        if now is None or _is_own_code(now):
             return None
         return current if own_objects.written(now) - own_objects.written(workload) else None
 
     def _last_writer(self, workload: Object) -> Release | None:
         """Return the release in which another image last wrote to this Deployment's volume."""
         image, claims = own_objects.container(workload)["image"], own_objects.written(workload)
-        if packed_names.is_packed(image) or workload["kind"] == "Job":
+        if _is_own_code(workload) or workload["kind"] == "Job":
             return None
         writers = (
             (release, each)
@@ -163,6 +166,15 @@ class Drafts:
         objects = manifests.scaled(objects, counts)
         release = Release(self.history.next_number, summary, objects=objects, settings=settings)
         return Draft(release, [*self._secrets.made.values()])
+
+
+def _is_own_code(workload: Object) -> bool:
+    """A database that is built on another image is guarded like that image."""
+    container = own_objects.container(workload)
+    paths = (each["mountPath"] for each in container.get("volumeMounts", ()))
+    if packed_names.is_built(container["image"]):
+        return not any(map(model.is_database_path, paths))
+    return packed_names.is_packed(container["image"])
 
 
 def _belongs(obj: Object, service: str) -> bool:

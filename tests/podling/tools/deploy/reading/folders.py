@@ -13,7 +13,7 @@ class Read:
         )
         self.services = {each.name: each for each in self.project.services}
         self.web = self.services.get("web")
-        images = dict.fromkeys(model.directories(self.project.services), "packed")
+        images = dict.fromkeys(model.image_keys(self.project.services), "packed")
         made = manifests.objects(self.project, images, own_objects.Secrets("shop", b""))
         self.objects = {
             f"{it['kind']}/{it['metadata']['name']}": it for it in map(manifests.as_applied, made)

@@ -1,0 +1,67 @@
+"""Keeps the environments that deploys have installed, each under a digest of its inputs.
+
+An entry is made under another name and then renamed, so it is whole or absent. Of two deploys that
+make the same one, the first wins. Entries are removed only while no deploy uses the cache.
+"""
+
+import contextlib
+import fcntl
+import os
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+from typing import IO, Final
+
+from podling.aiokit.files.file_trees import remove_tree
+from podling.node import user_home
+
+KEPT: Final = 10
+_UNFINISHED: Final = "unfinished-"
+
+
+class Cache:
+    """Its entries stay until it is closed. Methods raise OSError."""
+
+    def __init__(self) -> None:
+        self._lock: IO[str] | None = None
+
+    @property
+    def folder(self) -> Path:
+        return user_home.cache().resolve() / "environments"
+
+    @property
+    def used(self) -> list[str]:
+        """The cache's directory, if any entry has been asked for."""
+        return [str(self.folder)] if self._lock else []
+
+    def entry(self, key: str, make: Callable[[Path, Path], None]) -> Path:
+        """Return a directory. `make` gets an empty one to fill, and another for its own use."""
+        if self._lock is None:
+            self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+            self._lock = (self.folder / ".lock").open("w")
+            fcntl.flock(self._lock, fcntl.LOCK_SH)
+        path = self.folder / key
+        if not path.exists():
+            work = Path(tempfile.mkdtemp(prefix=_UNFINISHED, dir=self.folder))
+            try:
+                for name in ("entry", "scratch"):
+                    (work / name).mkdir()
+                make(work / "entry", work / "scratch")
+                with contextlib.suppress(OSError):  # Another deploy has been quicker.
+                    (work / "entry").rename(path)
+            finally:
+                remove_tree(work)
+        os.utime(path)
+        return path
+
+    def close(self) -> None:
+        if self._lock is None:
+            return
+        with self._lock, contextlib.suppress(OSError):  # Then a later deploy will tidy up.
+            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            entries = sorted(self.folder.glob("[0-9a-f]*"), key=lambda it: -it.stat().st_mtime_ns)
+            for old in entries[KEPT:]:
+                old.rename(old.with_name(_UNFINISHED + old.name))
+            for each in self.folder.glob(f"{_UNFINISHED}*"):
+                remove_tree(each)
+        self._lock = None

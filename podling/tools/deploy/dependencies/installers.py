@@ -1,0 +1,34 @@
+"""Runs uv or npm."""
+
+import os
+import subprocess
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+SHOWN_LINES: Final = 30
+
+
+class InstallerFailed(ValueError):
+    def __init__(self, program: str, lines: Sequence[str]) -> None:
+        super().__init__(
+            f"{program} cannot install its dependencies; its output is above. To do without them, "
+            "add --no-install"
+        )
+        self.lines = lines
+
+
+def run(command: Sequence[str | Path], folder: Path, variables: Mapping[str, str]) -> None:
+    """Raises InstallerFailed, with the end of the program's output."""
+    done = subprocess.run(
+        command,
+        cwd=folder,
+        env={**os.environ, "NO_COLOR": "1", **variables},
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        check=False,
+    )
+    if done.returncode:
+        lines = done.stdout.decode(errors="replace").strip().splitlines()[-SHOWN_LINES:]
+        raise InstallerFailed(Path(command[0]).name, lines)
