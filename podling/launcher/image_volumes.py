@@ -47,8 +47,9 @@ def known(layout: Layout, image: str) -> KnownImage:
     settings = cluster_file.load(file).registries if file.exists() else RegistrySettings()
     table = ImageTable(images.ImageTable(layout))
     stored = ImageStore(layout.image_store).find(image, settings.policy)
-    if (is_mapped := bool(table.mapped(image))) and not stored:
-        return KnownImage((), is_mapped=True)
+    is_mapped = bool(table.mapped(image))
+    if not stored and (is_mapped or packed_names.is_built(image)):
+        return KnownImage((), is_mapped=is_mapped)
     stand_in = None
     if official := table.official(image):
         stand_in = official.data_directory, data_directories.volume_of_tag(official, image)
