@@ -1,5 +1,6 @@
 """Chooses the files of a project and its environments that are packed, and their places in /app."""
 
+import operator
 import os
 import re
 from collections import defaultdict, deque
@@ -17,6 +18,7 @@ from podling.node.runtime.shim.isolation import credentials
 BATCH: Final = 5000
 """About how many files git is asked about at once."""
 EXAMPLES: Final = 3
+_WHITEOUT: Final = f"/{WHITEOUT}"
 _ENV_FILE: Final = re.compile(r"\.env(\..*)?", re.DOTALL)
 _EXAMPLE: Final = (".example", ".sample", ".template", ".dist")
 _CREDENTIALS: Final = tuple(f"/{name}" for name in credentials.IN_A_HOME)
@@ -112,8 +114,8 @@ class PackedFiles:
         while waiting:
             batch: list[os.DirEntry[str]] = []
             while waiting and len(batch) < BATCH:
-                listed = (each for each in self._listed(waiting.popleft()) if is_wanted(each.path))
-                batch += filter(self._is_of_project, listed)
+                listed = self._listed(waiting.popleft())
+                batch += [it for it in listed if is_wanted(it.path) and self._is_of_project(it)]
             kept = ignored.without(each.path for each in batch)
             for found in batch:
                 path = found.path
@@ -121,12 +123,13 @@ class PackedFiles:
                 is_named = is_included or path in self._on_the_way
                 if not (is_named or path in kept):
                     self._leave_out("what git ignores (add it with --include)", found.path)
-                elif not is_named and self._is_excluded(found):
+                elif self._rules and not is_named and self._is_excluded(found):
                     reason = f"what {self._ignore_file} excludes (add it with --include)"
                     self._leave_out(reason, found.path)
                 elif not found.is_dir(follow_symlinks=False):
-                    self._check_pointer(found)
-                    yield from self._entry(found)
+                    if entry := self._entry(found):
+                        self._check_pointer(entry)
+                        yield entry
                 else:
                     waiting.append(found.path)
                     yield from [Entry(self.place(found.path))] if is_included else ()
@@ -146,8 +149,8 @@ class PackedFiles:
                     continue
                 if found.is_dir(follow_symlinks=False):
                     waiting.append(found.path)
-                else:
-                    yield from self._entry(found)
+                elif entry := self._entry(found):
+                    yield entry
 
     def notes(self) -> list[str]:
         """Say what has been left out so far, and what will not work."""
@@ -160,10 +163,10 @@ class PackedFiles:
     def _listed(self, directory: str) -> list[os.DirEntry[str]]:
         with os.scandir(directory) as listing:
             found = [each for each in listing if each.name != "__pycache__"]
-        return sorted(found, key=lambda each: os.fsencode(each.name))
+        return sorted(found, key=operator.attrgetter("name"))
 
     def _is_of_project(self, found: os.DirEntry[str]) -> bool:
-        if self.place(found.path) in self.environments.values():
+        if self.environments and self.place(found.path) in self.environments.values():
             if os.path.realpath(found.path) not in self.environments:
                 self._leave_out("what the virtual environment replaces", found.path)
             return False
@@ -212,28 +215,30 @@ class PackedFiles:
 
     def _is_excluded(self, found: os.DirEntry[str]) -> bool:
         path = found.path.removeprefix(f"{self._project}/")
-        if not self._rules or not ignore_patterns.docker_excludes(self._rules, path):
+        if not ignore_patterns.docker_excludes(self._rules, path):
             return False
         is_directory = found.is_dir(follow_symlinks=False)
         return not (is_directory and ignore_patterns.docker_may_keep_below(self._rules, path))
 
-    def _check_pointer(self, found: os.DirEntry[str]) -> None:
-        is_small = found.is_file(follow_symlinks=False) and found.stat().st_size in _LFS_SIZES
-        if is_small and Path(found).read_bytes().startswith(_LFS_POINTER):
-            self._remark("packed Git LFS pointers, not their files (run: git lfs pull)", found.path)
+    def _check_pointer(self, entry: Entry) -> None:
+        is_small = entry.status and entry.status.st_size in _LFS_SIZES
+        if is_small and Path(entry.source).read_bytes().startswith(_LFS_POINTER):
+            remark = "packed Git LFS pointers, not their files (run: git lfs pull)"
+            self._remark(remark, entry.source)
 
-    def _entry(self, found: os.DirEntry[str]) -> Iterator[Entry]:
+    def _entry(self, found: os.DirEntry[str]) -> Entry | None:
         name = self.place(found.path)
-        if f"/{WHITEOUT}" in name:
+        if _WHITEOUT in name:
             self._leave_out("names that an image cannot hold", found.path)
         elif found.is_file(follow_symlinks=False):
-            yield Entry(name, found.path, found.stat(follow_symlinks=False))
+            return Entry(name, found.path, found.stat(follow_symlinks=False))
         elif not found.is_symlink():
             self._leave_out("sockets, pipes and devices", found.path)
         elif target := self.place(_next_stop(found.path)):
-            yield Entry(name, link=os.path.relpath(target, os.path.dirname(name)))
+            return Entry(name, link=os.path.relpath(target, os.path.dirname(name)))
         else:
             self._leave_out("links that leave the project", found.path)
+        return None
 
     def _leave_out(self, reason: str, path: str) -> None:
         self._remark(f"left out {reason}", path)

@@ -8,6 +8,7 @@ the status of its files, and those that it has are neither read nor written agai
 import contextlib
 import hashlib
 import json
+import marshal
 import os
 import time
 import zlib
@@ -36,6 +37,8 @@ ENTRY_WEIGHT: Final = 4096
 """A bundle has BUNDLE_BYTES on average, if each entry counts this much besides its content."""
 ATTEMPTS: Final = 5
 MEMO_FORMAT: Final = 2
+_WITHOUT_REFERENCES: Final = 2
+"""The last version of `marshal` that gives equal bytes for equal values. It is faster than JSON."""
 
 
 class _Changed(Exception):
@@ -132,7 +135,7 @@ def _fingerprint(group: Sequence[Entry]) -> tuple[str, int]:
         for entry in group
         if (it := entry.status)
     ]
-    digest = hashlib.sha256(ascii((MEMO_FORMAT, facts, statuses)).encode())
+    digest = hashlib.sha256(marshal.dumps((MEMO_FORMAT, facts, statuses), _WITHOUT_REFERENCES))
     return digest.hexdigest(), max(statuses, default=(0,))[0]
 
 

@@ -41,7 +41,7 @@ def revision(image):
 
 async def test_an_image_that_a_user_has_packed_waits_a_week_for_a_workload(store, kept_at):
     name = put(store, "", b"code")
-    store.await_use([name], 0)
+    store.await_use([name], 1)
     store.offer([put(store, WEB, b"loaded")])
     assert await kept_at(0) == await kept_at(FIRST_GRACE) == [name, WEB]
     assert await kept_at(FIRST_GRACE + 1) == [WEB]
