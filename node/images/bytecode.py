@@ -65,7 +65,7 @@ class Modules:
             self._waiting.append(file)
 
     def share(self, old: bytes, new: bytes) -> None:
-        """Give a file the bytecode of an equal one in another layer, if that has any."""
+        """Give a file the bytecode of an equal one in another layer, or else compile it."""
         if not (self._suffix and new.endswith(b".py")):
             return
         folder, _, name = new.rpartition(b"/")
@@ -78,9 +78,7 @@ class Modules:
                 os.chmod(made, 0o755)
                 self._folders.add(folder)
             os.link(source, folder + inner)
-        except FileNotFoundError:
-            pass  # It did not compile then, and would not now.
-        except OSError:
+        except OSError:  # Its Python may have been installed since.
             self.add(new)
 
     def compile(self) -> None:

@@ -81,7 +81,7 @@ class Transfer:
             self._check_running()
             if connection.sock is None:
                 connection.connect()
-                connection.sock.settimeout(SILENCE_SECONDS)
+            connection.sock.settimeout(SILENCE_SECONDS)
             connection.request("GET", f"/v1/images/{manifest.digest}/{blob.digest}")
             response = connection.getresponse()
         except (OSError, http.client.HTTPException) as error:

@@ -8,7 +8,6 @@ node fills for each container.
 import os
 import re
 from collections.abc import Iterator
-from copy import replace
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -76,7 +75,7 @@ class PackedVenv:
     def _relocated(self, entry: Entry) -> Entry:
         inner = entry.name.removeprefix(f"{self._place}/")
         if inner == "bin/activate":
-            return replace(entry, content=b"# A packed environment is always active.\n")
+            return entry._replace(content=b"# A packed environment is always active.\n")
         if inner.startswith("bin/"):
             return self._script(entry)
         if not _EDITABLE.fullmatch(inner):
@@ -86,7 +85,7 @@ class PackedVenv:
             text = re.sub(r"(?m)^/.*", partial(self._relative_line, entry.name), text)
         else:
             text = _PATH_LITERAL.sub(partial(self._expression, entry.name), text)
-        return replace(entry, content=os.fsencode(text))
+        return entry._replace(content=os.fsencode(text))
 
     def _script(self, entry: Entry) -> Entry:
         with open(entry.source, "rb") as file:
@@ -98,8 +97,8 @@ class PackedVenv:
         if not self._is_of_a_venv(Path(found["quoted"] or found["plain"])):
             return entry
         command = f"-S python{found['options']}" if found["options"] else "python"
-        return replace(
-            entry, content=os.fsencode(f"#!/usr/bin/env {command}\n{text[found.end() :]}")
+        return entry._replace(
+            content=os.fsencode(f"#!/usr/bin/env {command}\n{text[found.end() :]}")
         )
 
     def _is_of_a_venv(self, python: Path) -> bool:

@@ -46,6 +46,14 @@ def test_only_an_edited_module_is_compiled_again(tmp_path, packed):
     assert [(old / name).samefile(new / name) for name in names] == [True, False, True]
 
 
+def test_a_module_that_an_earlier_layer_has_without_bytecode_gets_it(tmp_path):
+    write(tmp_path, {"old/word.py": "", "new/word.py": ""})
+    modules = bytecode.Modules("python3")
+    modules.share(*(os.fsencode(tmp_path / each / "word.py") for each in ("old", "new")))
+    modules.compile()
+    assert imported(tmp_path / "new") == ("", True)
+
+
 def test_the_environment_is_compiled_and_nothing_of_it_runs(tmp_path, packed):
     image = shop(tmp_path / "shop")
     trap = f"open({str(tmp_path / 'ran')!r}, 'w')"
