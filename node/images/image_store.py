@@ -61,6 +61,8 @@ class ImageStore:
         self._layers = LayerFolders(folder)
         self._listed: tuple[bytes, list[Image]] = b"", []
         """The last read index and its images, which can be cached because blobs never change."""
+        self._outlines: dict[str, tuple[str, int]] = {}
+        """The ID and size of images by manifest, since that of packed code is slow to parse."""
 
     def images(self) -> list[Image]:
         """Return all images, each once however many names it has, except the damaged."""
@@ -83,7 +85,7 @@ class ImageStore:
         for digest, manifest in entries.items():
             with contextlib.suppress(OSError, InvalidImage):  # It is damaged, or being removed.
                 image = self._image(manifest, names[digest])
-                if not self._has_layers(manifest):
+                if not self._has_layers(image):
                     continue
                 own = {name: indexes[name] for name in image.names if name in indexes}
                 images.append(replace(image, pinned=digest in pinned, index_digests=own))
@@ -231,13 +233,12 @@ class ImageStore:
                     say(f"checking the files of the image {_name(entry)}")
                     self._unpack(manifest, _name(entry), again=False)
 
-    def _has_layers(self, manifest: Descriptor) -> bool:
-        """Tell quickly whether an image can run. A layer without a seal is as good as its blob."""
-        return all(
-            part.folder.exists()
-            and (self._layers.is_sealed(part.folder) or all(map(self._is_whole, part.blobs)))
-            for part in self._parts(manifest)
-        )
+    def _has_layers(self, image: Image) -> bool:
+        """Tell quickly whether an image can run. A layer without a seal is as good as its blobs."""
+        unsealed = {folder for folder in image.layers if not self._layers.is_sealed(folder)}
+        parts = self._parts(image.manifest) if unsealed else ()
+        blobs = (blob for part in parts if part.folder in unsealed for blob in part.blobs)
+        return all(map(Path.exists, image.layers)) and all(map(self._is_whole, blobs))
 
     def _is_whole(self, blob: Descriptor) -> bool:
         path = self.blob(blob.digest)
@@ -327,14 +328,19 @@ class ImageStore:
     # The index.
 
     def _image(self, descriptor: Descriptor, origins: Mapping[str, Origin]) -> Image:
-        manifest = descriptors.manifest(self._read(descriptor.digest))
-        config = descriptors.image_config(self._read(manifest.config.digest))
+        content = self._read(descriptor.digest)
+        if descriptor.digest not in self._outlines:
+            manifest = descriptors.manifest(content)
+            size = sum(blob.size for blob in (manifest.config, *manifest.layers))
+            self._outlines[descriptor.digest] = manifest.config.digest, size
+        image_id, size = self._outlines[descriptor.digest]
+        config = descriptors.image_config(self._read(image_id))
         return Image(
-            id=manifest.config.digest,
+            id=image_id,
             names=tuple(origins),
             manifest=descriptor,
             config=config,
-            size=sum(layer.size for layer in manifest.layers) + manifest.config.size,
+            size=size,
             layers=tuple(self._layers.of(config.diff_ids)[::-1]),
             origins=origins,
         )

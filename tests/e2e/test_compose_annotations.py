@@ -62,7 +62,7 @@ def test_a_server_starts_again_with_its_node_and_a_seed_does_not(podling, tmp_pa
     eventually(lambda: is_settled(0), 60, lambda: podling("kubectl", "describe", "pods"))
     script = "pwd; id -u; ulimit -n; show; grep -c my_web /etc/hosts; echo >>/app/up/shop.py; ls up"
     said = podling("kubectl", "exec", "web", "--", "sh", "-ec", script)
-    assert said == "/home/app/web\n33\n100\nold found\n1\nshop.py\n"
+    assert said == "/home/app/web\n33\n100\nold found\n1\n__pycache__\nshop.py\n"
 
     podling("down")
     podling("up")

@@ -1,5 +1,6 @@
 """What a deploy packs."""
 
+import sys
 import venv
 
 import pytest
@@ -28,7 +29,7 @@ def test_the_files_of_secrets_are_not_packed(tmp_path, monkeypatch):
     Runner(LocalTarget(layout, said.append), 60, said.append).render(Request(folder))
     (image,) = ImageStore(layout.image_store).images()
     packed = {each.name for each in image.layers[0].rglob("*") if each.is_file()}
-    assert packed == {"compose.yaml", "app.py"}
+    assert packed == {"compose.yaml", "app.py", f"app.{sys.implementation.cache_tag}.pyc"}
     assert "note: left out what may hold secrets: prod.env, staging.env, keys/key.txt" in said
 
 
