@@ -12,3 +12,8 @@ CONFINED: Final = "podling.io/confined"
 ALWAYS: Final = "always"
 WHERE_POSSIBLE: Final = "where-possible"
 """The value of CONFINED with which a pod also runs where it gets no namespaces."""
+WRITTEN_BY: Final = "podling.io/written-by"
+"""The annotation of a ConfigMap with the username of the project's user who wrote its data.
+
+The record of a release can hold any manifests, so those must be applied only as that user.
+"""

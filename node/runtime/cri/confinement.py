@@ -36,4 +36,5 @@ def check_mounts(mounts: Iterable[cri.Mount], grants: Grants) -> None:
 
 
 def refusal(action: str) -> CriError:
-    return CriError("failed_precondition", f"a pod of a project's user may not {action}")
+    pod = f"a pod of a project's user, which has the annotation {container_notes.CONFINED},"
+    return CriError("failed_precondition", f"{pod} may not {action}")

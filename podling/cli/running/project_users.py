@@ -43,7 +43,7 @@ def grant(
             "on its localhost, and listen at its addresses"
         )
     if cluster.machine is None:
-        _say("note: a cluster of one machine is reached only from that machine")
+        _say("note: this is a cluster of one machine, so other machines cannot reach that server")
 
 
 def revoke(layout: Layout, project: str, name: str) -> None:

@@ -38,7 +38,8 @@ class ProjectWrites(_Plugin):
 
     applies_to = (
         *(kinds.DEPLOYMENT, kinds.JOB, kinds.CRON_JOB),
-        *(kinds.SERVICE, kinds.INGRESS, kinds.PERSISTENT_VOLUME_CLAIM, kinds.SECRET),
+        *(kinds.SERVICE, kinds.INGRESS, kinds.PERSISTENT_VOLUME_CLAIM),
+        *(kinds.CONFIG_MAP, kinds.SECRET),
     )
     operations = (CREATE, UPDATE)
 

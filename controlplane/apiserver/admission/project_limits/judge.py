@@ -32,9 +32,11 @@ class Judge:
         self._catch_up = catch_up
 
     async def prepare(self, admission: Admission) -> None:
-        """Mark a new pod template for the nodes, and take from a Service what is not free."""
+        """Mark what others must not trust, and take from a Service what is not free."""
         obj = admission.obj or {}
-        if admission.kind == kinds.SERVICE and HOST_PORTS in meta.annotations(obj):
+        if admission.kind == kinds.CONFIG_MAP:
+            stored_data.note_writer(obj, admission.old, admission.user.name)
+        elif admission.kind == kinds.SERVICE and HOST_PORTS in meta.annotations(obj):
             old, others = await self._old(admission), await self._of_others(admission)
             admission.warn(services.drop_unavailable_ports(obj, old, others))
         elif admission.kind in TEMPLATES:
@@ -76,6 +78,8 @@ class Judge:
 
     async def _breaches(self, admission: Admission, obj: Object) -> list[Breach]:
         kind, project, old = admission.kind, admission.namespace, await self._old(admission)
+        if kind == kinds.CONFIG_MAP:
+            return []
         if kind == kinds.SECRET:
             return [*stored_data.of_secret(obj)]
         if kind == kinds.SERVICE:

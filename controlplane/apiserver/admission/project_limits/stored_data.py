@@ -1,10 +1,12 @@
-"""The limits of the claims and Secrets that a project's user writes. Pure."""
+"""The limits of the claims, Secrets and ConfigMaps that a project's user writes. Pure."""
 
 from collections.abc import Iterator
 
 from podling.controlplane.apiserver.admission.project_limits import breaches
 from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_users import WRITTEN_BY
 
 _CLAIM_FIELDS = frozenset({"accessModes", "resources", "storageClassName", "volumeMode"})
 _CLAIM_KEYS = tuple(f"podling.io/{each}" for each in ("failed-init", "of-image", "seed", "volume"))
@@ -25,3 +27,13 @@ def of_secret(secret: Object) -> Iterator[Breach]:
     """The cluster would write a token that never expires into a Secret of one other type."""
     if secret["type"] not in _SECRET_TYPES:
         yield Breach("type", f"write a Secret of the type {secret['type']}")
+
+
+def note_writer(config_map: Object, old: Object | None, user: str) -> None:
+    """Name the user in a ConfigMap whose data they change. They can neither remove nor forge it."""
+    is_same = old and all(old.get(it) == config_map.get(it) for it in ("data", "binaryData"))
+    writer = meta.annotations(old or {}).get(WRITTEN_BY) if is_same else user
+    notes = {key: it for key, it in meta.annotations(config_map).items() if key != WRITTEN_BY}
+    notes |= {WRITTEN_BY: writer} if writer else {}
+    config_map["metadata"].pop("annotations", None)
+    config_map["metadata"] |= {"annotations": notes} if notes else {}

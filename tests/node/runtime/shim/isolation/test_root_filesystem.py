@@ -216,6 +216,12 @@ def test_masked_paths_are_empty_and_read_only_paths_cannot_be_written(container)
     assert found == ([[], ""], ["/srv"])
 
 
+def test_a_volume_cannot_turn_a_mask_into_the_file_that_it_hides(container, data):
+    os.symlink("/etc/motd", f"{data}/null")
+    with pytest.raises(OSError, match="a volume has replaced /dev/null"):
+        inside(container(Bind(data, "/dev"), masked_paths=("/etc/motd",)), int)
+
+
 def test_the_home_is_the_users_unless_it_is_a_volume(container, data):
     spec = container(cwd="/work/here", user=7, home="/pod")
     found = inside(spec, lambda: (ownership("/pod"), ownership("/work/here")))

@@ -1,0 +1,32 @@
+"""Which hosts a project may have."""
+
+import pytest
+
+from podling.controlplane.apiserver.admission.project_limits import hosts
+
+TAKEN = {"blog.example.org", "*.apps.example.org", "*.localhost", "old.shop.localhost"}
+
+
+@pytest.mark.parametrize(
+    "host", ["shop.localhost", "api.shop.localhost", "shop.example.org", "a.b.apps.example.org"]
+)
+def test_its_own_names_and_free_ones_are_allowed(host):
+    assert hosts.objection(host, "shop", TAKEN) == ""
+
+
+@pytest.mark.parametrize(
+    ("host", "why"),
+    [
+        ("", "others' hosts"),
+        ("*.example.com", "others' hosts"),
+        ("localhost", "neither"),
+        ("blog.localhost", "neither"),
+        ("workshop.localhost", "neither"),
+        ("shop.blog.localhost", "neither"),
+        ("blog.example.org", "another namespace"),
+        ("shop.apps.example.org", "another namespace"),
+        ("old.shop.localhost", "another namespace"),
+    ],
+)
+def test_a_name_that_is_or_could_be_another_s_is_refused(host, why):
+    assert why in hosts.objection(host, "shop", TAKEN)
