@@ -147,7 +147,7 @@ def of_container(
             *(realpath(each.host_path) for each in volumes if not each.readonly),
             *(realpath(each.host_path) for each in devices),
         ),
-        is_restricted=is_restricted,
+        is_restricted=is_restricted or confinement.applies(sandbox),
     )
 
 

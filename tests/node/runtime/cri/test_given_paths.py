@@ -129,6 +129,15 @@ async def test_a_restricted_pod_gets_no_entry_of_tmp_by_naming_it(node, security
         assert (await node.ended(container)).exit_code == code
 
 
+@pytest.mark.parametrize("node", ["mounts"], indirect=True)
+async def test_nor_does_the_pod_of_a_project_s_user(node):
+    with tempfile.NamedTemporaryFile(dir="/tmp", suffix=".txt") as file:
+        sandbox = await node.sandbox(annotations={container_notes.CONFINED: "always"})
+        container = await node.create(sandbox, "cat", file.name, image={"image": "busybox"})
+        await node.start_container(container)
+        assert (await node.ended(container)).exit_code == 1
+
+
 @confined
 async def test_a_link_in_place_of_a_sub_path_opens_nothing_to_a_later_command(node, home):
     mounts = [volume(home / "volume"), volume(home / "volume/inner")]
