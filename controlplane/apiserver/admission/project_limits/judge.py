@@ -4,7 +4,6 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator
 
 from podling.controlplane.apiserver.admission.attributes import Admission
 from podling.controlplane.apiserver.admission.listers import Existing
-from podling.controlplane.apiserver.admission.plugins.pod_security import TEMPLATES
 from podling.controlplane.apiserver.admission.project_limits import (
     hosts,
     pods,
@@ -20,6 +19,11 @@ from podling.kube.objects.meta import Object
 from podling.kube.objects.project_users import CONFINED
 from podling.kube.objects.service_annotations import HOST_PORTS
 
+_TEMPLATES = {
+    kinds.DEPLOYMENT: "spec.template",
+    kinds.JOB: "spec.template",
+    kinds.CRON_JOB: "spec.jobTemplate.spec.template",
+}
 _MAY_NOT = "a project's user may not"
 
 
@@ -39,7 +43,7 @@ class Judge:
         elif admission.kind == kinds.SERVICE and HOST_PORTS in meta.annotations(obj):
             old, others = await self._old(admission), await self._of_others(admission)
             admission.warn(services.drop_unavailable_ports(obj, old, others))
-        elif admission.kind in TEMPLATES:
+        elif admission.kind in _TEMPLATES:
             template = self._new_template(admission, await self._old(admission))
             if template:
                 name = admission.user.name.rpartition(":")[2]
@@ -93,7 +97,7 @@ class Judge:
             return _added(lambda it: stored_data.of_claim(it, default), obj, old)
         if not (template := self._new_template(admission, old)):
             return []
-        path = TEMPLATES[kind]
+        path = _TEMPLATES[kind]
         found = _added(pods.of_metadata, template, value_at(old, path) or {})
         found += pods.of_spec(template, project)
         return [Breach(f"{path}.{each.field}", each.action) for each in found]
@@ -108,7 +112,7 @@ class Judge:
 
     def _new_template(self, admission: Admission, old: Object) -> Object | None:
         """Return the pod template, unless the workload has it already, or has a revision of it."""
-        path = TEMPLATES[admission.kind]
+        path = _TEMPLATES[admission.kind]
         template: Object | None = value_at(admission.obj, path)
         if template and old and any(pods.are_same(template, it) for it in self._had(old, path)):
             return None

@@ -6,7 +6,7 @@ rest for the pods with the annotation CONFINED.
 
 import posixpath
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from podling.controlplane.apiserver.admission.pod_security import policy, standards
 from podling.controlplane.apiserver.admission.pod_security.findings import CONTAINER_LISTS
@@ -27,6 +27,7 @@ _FIELDS = frozenset({
 _VOLUMES = frozenset(
     {"name", "configMap", "downwardAPI", "emptyDir", "image", "persistentVolumeClaim", "secret"}
 )
+_WRITABLE = frozenset({"emptyDir", "persistentVolumeClaim"})
 _RESOURCES = frozenset({"cpu", "ephemeral-storage", "memory"})
 _KEYS = (
     *(compose.CODE_AT, compose.CODE_READ_ONLY, compose.FILL_VOLUMES, compose.MAY_COMPLETE),
@@ -69,9 +70,10 @@ def of_spec(template: Object, project: str) -> Iterator[Breach]:
     for at, volume in enumerate(spec.get("volumes") or ()):
         if action := _of_image((volume.get("image") or {}).get("reference", ""), project):
             yield Breach(f"spec.volumes[{at}].image", action)
+    writable = {it["name"] for it in spec.get("volumes") or () if _WRITABLE & it.keys()}
     for field in CONTAINER_LISTS:
         for at, container in enumerate(spec.get(field) or ()):
-            for part, action in _of_container(container, project):
+            for part, action in _of_container(container, project, writable):
                 yield Breach(f"spec.{field}[{at}].{part}", action)
 
 
@@ -84,7 +86,7 @@ def of_access(pod: Object) -> Iterator[Breach]:
             yield Breach(f"spec.volumes[{at}]", f"use a volume of the kind {kind}")
 
 
-def _of_container(container: Object, project: str) -> Iterator[Breach]:
+def _of_container(container: Object, project: str, writable: Collection[str]) -> Iterator[Breach]:
     if action := _of_image(container.get("image", ""), project):
         yield Breach("image", action)
     resources = container.get("resources") or {}
@@ -96,6 +98,9 @@ def _of_container(container: Object, project: str) -> Iterator[Breach]:
             yield Breach("volumeMounts", f"mount a volume at {mount['mountPath']}")
         if mount.get("mountPropagation") not in (None, "None"):
             yield Breach("volumeMounts", "use mount propagation")
+        # Without root, another container could swap it for a link to a path of the machine.
+        if mount["name"] in writable and (mount.get("subPath") or mount.get("subPathExpr")):
+            yield Breach("volumeMounts", "mount a subPath of a volume that can be written to")
 
 
 def _of_image(image: str, project: str) -> str:

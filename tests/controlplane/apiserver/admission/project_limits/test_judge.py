@@ -63,6 +63,8 @@ PODS = [
     (volume(image={"reference": DIGEST}), "by its ID"),
     (mounted("//etc/../dev"), "mount a volume at"),
     (mounted("/dev/null"), "mount a volume at"),
+    (mounted("/a", subPath="b"), "mount a subPath"),
+    (mounted("/a", subPathExpr="b") | volume(persistentVolumeClaim={"claimName": "a"}), "subPath"),
     (mounted("/sys/fs"), "mount a volume at"),
     (mounted("/a", mountPropagation="HostToContainer"), "mount propagation"),
     *(({each: True}, "host namespaces") for each in ("hostNetwork", "hostPID", "hostIPC")),
