@@ -32,7 +32,6 @@ _RULES: Final = (
     ("autoscaling", "horizontalpodautoscalers", _READ),
     ("batch", "cronjobs jobs", _WRITE),
     ("coordination.k8s.io", "leases", _WRITE),
-    ("discovery.k8s.io", "endpointslices", _READ),
     ("networking.k8s.io", "ingresses networkpolicies", _WRITE),
     ("policy", "poddisruptionbudgets", _WRITE),
     (project_api.GROUP, project_api.RESOURCE, project_api.VERBS),

@@ -35,6 +35,8 @@ async def test_a_user_has_rights_only_in_the_project_and_cannot_get_more():
     async with granted() as it:
         stored = await it.ci.get(kinds.NAMESPACE, "shop")
         assert own_objects.is_own(stored, "shop")
+        account = await it.admin.get(kinds.SERVICE_ACCOUNT, "shop.ci", project_users.NAMESPACE)
+        assert [each["uid"] for each in meta.owner_references(account)] == [meta.uid(stored)]
         for verb in project_api.VERBS:
             assert await may(it.ci, verb, project_api.RESOURCE, group=project_api.GROUP)
             assert not await may(it.ci, verb, project_api.RESOURCE, "blog", project_api.GROUP)

@@ -5,7 +5,7 @@ import pytest
 
 from podling.kube import kinds
 from podling.kube.objects import meta, volumes
-from podling.kube.objects.errors import ApiError, Invalid
+from podling.kube.objects.errors import AlreadyExists, ApiError, Invalid
 from podling.kube.objects.project_users import CONFINED, WRITTEN_BY
 from podling.kube.objects.service_annotations import HOST_PORTS
 from podling.node.images import packed_names
@@ -71,6 +71,7 @@ PODS = [
     ({"container": {"ports": [{"containerPort": 1, "hostPort": 1}]}}, "hostPort"),
     ({"container": {"livenessProbe": {"tcpSocket": {"host": "a", "port": 1}}}}, "probe"),
     ({"container": {"resources": {"limits": {"a.b/gpu": "1"}}}}, "the resource a.b/gpu"),
+    ({"container": {"resources": {"requests": {"kubernetes.io/a": "1"}}}}, "the resource"),
     (secured(privileged=True), "privileged"),
     (secured(capabilities={"add": ["SYS_ADMIN"]}), "SYS_ADMIN"),
     (image(OTHERS), "not the code of shop"),
@@ -115,7 +116,8 @@ OTHER_KINDS = [
     (ingress("blog.example.org"), "another namespace has it"),
     (ingress("secure.example.org"), "another namespace has it"),
     (ingress(tls=[{"hosts": ["blog.example.org"], "secretName": "a"}]), "spec.tls"),
-    (ingress(defaultBackend=made.BACKEND), "a default backend"),
+    (ingress(rules=None, defaultBackend=made.BACKEND), "a default backend"),
+    (ingress(rules=None, defaultBackend=made.BACKEND, tls=[{"secretName": "a"}]), "spec.tls"),
     (ingress(notes={"nginx.ingress.kubernetes.io/canary": "true"}), "canary=true"),
     (claim(volumeName="of-blog"), "spec.volumeName"),
     (claim(selector={"matchLabels": {"a": "b"}}), "spec.selector"),
@@ -239,7 +241,8 @@ async def test_an_administrator_s_template_can_be_kept_and_restored_but_not_chan
     assert await tried(it.ci, deployment(hostPID=True, **noted, **image("mine")))
 
     await it.ci.update(kinds.DEPLOYMENT, deployment(**noted))
-    revision = made.made(kinds.REPLICA_SET, own["spec"])
+    revision = made.made(kinds.REPLICA_SET, deployment(hostPID=True, **noted)["spec"])
+    template_of(revision)["metadata"]["labels"]["pod-template-hash"] = "1"
     await it.admin.create(kinds.REPLICA_SET, revision)
     await it.server.core.access.catch_up()
     with pytest.raises(Invalid, match="hostPID"):
@@ -257,6 +260,8 @@ async def test_what_an_administrator_has_opened_stays_but_cannot_be_widened(it):
     await it.admin.create(kind_of(claim()), claim(volumeName="given"))
     for kind in (kinds.SERVICE, kinds.INGRESS, kind_of(claim())):
         await it.ci.patch(kind, "web", {"metadata": {"labels": {"a": "b"}}}, "shop")
+    with pytest.raises(AlreadyExists):  # A deploy's dry run is judged like its update.
+        await tried(it.ci, ingress("*.example.org", ingressClassName="a"))
     for kind, spec, cause in [
         (kinds.SERVICE, {"ports": [{"port": 22}]}, "22/TCP at the external IP"),
         (kinds.SERVICE, {"ports": [{"port": 80, "nodePort": 30022}]}, "the node port 30022"),
@@ -264,6 +269,17 @@ async def test_what_an_administrator_has_opened_stays_but_cannot_be_widened(it):
     ]:
         with pytest.raises(Invalid, match=cause):
             await it.ci.patch(kind, "web", {"spec": spec}, "shop")
+
+
+async def test_the_project_s_own_ingress_does_not_take_a_host_from_it(it):
+    await it.ci.create(kinds.INGRESS, ingress("example.org"))
+    assert await tried(it.ci, ingress("example.org") | {"metadata": {"name": "api"}}) == ""
+
+
+async def test_without_a_default_class_no_claim_can_take_a_volume_that_has_none(it):
+    await it.admin.delete(kinds.STORAGE_CLASS, "local")
+    await it.server.core.access.catch_up()
+    assert "the default StorageClass" in await tried(it.ci, claim(storageClassName=""))
 
 
 async def test_a_port_on_localhost_is_dropped_with_a_warning_unless_it_is_free(it):
