@@ -31,7 +31,6 @@ _RULES: Final = (
     ("autoscaling", "horizontalpodautoscalers", _READ),
     ("batch", "cronjobs jobs", _WRITE),
     ("coordination.k8s.io", "leases", _WRITE),
-    ("discovery.k8s.io", "endpointslices", _READ),
     ("networking.k8s.io", "ingresses networkpolicies", _WRITE),
     ("policy", "poddisruptionbudgets", _WRITE),
     (project_code.GROUP, project_code.RESOURCE, project_code.VERBS),
