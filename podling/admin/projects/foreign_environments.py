@@ -115,7 +115,7 @@ def _system_of(path: Path, platform: Platform) -> str:
 
 def _of_wheel(wheel: Path, platform: Platform) -> str:
     tags = re.findall(r"(?m)^Tag: *\S+-(\S+)-(\S+)", wheel.read_text(errors="replace"))
-    systems = [each for _, several in tags for each in several.split(".")]
+    systems: list[str] = [each for _, several in tags for each in several.split(".")]
     if systems and not any(_is_for(each, platform) for each in systems):
         return systems[0]
     python = wheel.parents[2].name.replace("python", "cp").replace(".", "")

@@ -51,7 +51,7 @@ class Environments:
             )
             venv = None
         why = self._misfit(venv) if venv else ""
-        if venv and not (why or self._install or self._is_only_for_podling(venv)):
+        if venv and not (why or self._install or self._is_incidental(venv)):
             return str(venv)
         if self._is_wanted(PYTHON, lambda: self._python.file):
             self._leave_out(venv, why)
@@ -115,10 +115,12 @@ class Environments:
     def _is_podlings(self, venv: Path) -> bool:
         return venv == Path(sys.prefix).resolve() and not venv.is_relative_to(self._directory)
 
-    def _is_only_for_podling(self, venv: Path) -> bool:
-        if self._install is False or not self._is_podlings(venv):
-            return False
-        return not self._python.is_satisfied_by(venv)
+    def _is_incidental(self, venv: Path) -> bool:
+        """Whether an environment is conda's, or is active only to run Podling."""
+        if self._is_podlings(venv):
+            with contextlib.suppress(ValueError):
+                return not self._python.is_satisfied_by(venv)
+        return not (venv / "pyvenv.cfg").exists()
 
     def _misfit(self, venv: Path) -> str:
         if why := foreign_environments.of_venv(venv, self._platform):
@@ -180,5 +182,5 @@ class Environments:
 def _refusal(environment: Path, why: str, files: str) -> str:
     return (
         f"{environment} does not fit the cluster: {why}. With {files}, and without --no-install, "
-        "a deploy installs one that does"
+        "a deploy installs one that does. If the project needs none, remove or deactivate it"
     )

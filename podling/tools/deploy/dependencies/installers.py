@@ -13,7 +13,7 @@ class InstallerFailed(ValueError):
     def __init__(self, program: str, lines: Sequence[str]) -> None:
         super().__init__(
             f"{program} cannot install its dependencies; its output is above. To do without them, "
-            "add --no-install"
+            "add --no-install. If one must be compiled, --build has a builder make an image"
         )
         self.lines = lines
 

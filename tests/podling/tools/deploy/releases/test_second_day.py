@@ -6,8 +6,9 @@ import contextlib
 import pytest
 
 from podling.kube import kinds
+from podling.node.images import packed_names
 from podling.tools.deploy import overview
-from podling.tools.deploy.model import ProjectError
+from podling.tools.deploy.model import Claim, ProjectError
 from podling.tools.deploy.rollouts.watch import DeployFailed
 from tests.controlplane.controllers.simulated import simulated
 from tests.podling.tools.deploy.simulated_projects import DATA, Shop, broken, job, service
@@ -71,6 +72,20 @@ async def test_a_rollback_downgrades_a_database_only_if_it_is_named(user):
     await shop.deploy(service("renamed", image="postgres:16", claims=DATA))
     with pytest.raises(ProjectError, match="--downgrade db"):
         await shop.rollback()
+
+
+@simulated()
+async def test_a_built_image_goes_back_like_packed_code_unless_it_is_a_database(user):
+    def services(version):
+        image = packed_names.of_built("shop", f"sha256:{version * 64}")
+        web = service("web", image=image, claims=[Claim("uploads", "/uploads", True)])
+        return web, service("db", image=image, claims=[Claim("db", "/var/lib/mysql", True)])
+
+    shop = Shop(user)
+    await shop.deploy(*services("1"))
+    await shop.deploy(*services("2"))
+    await shop.rollback()
+    assert [(await shop.container(each))["image"][-1] for each in ("web", "db")] == ["1", "2"]
 
 
 @simulated()
