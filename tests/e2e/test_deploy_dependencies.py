@@ -86,4 +86,4 @@ def test_a_built_image_is_the_projects_code(podling: Shell, tmp_path, monkeypatc
     output = podling("deploy", str(write(folder, {"index.html": "two"})))
     assert answer(output) == "two"
     podling("project", "rollback", "shop")
-    assert "kept\none" in run("cat /data/file /www/index.html")
+    assert "kept\none" in run("/bin/busybox cat /data/file /www/index.html")

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -39,10 +40,7 @@ class Inputs:
         project = _below(root, self.project)
         project.mkdir(parents=True)
         if self.linked and (self.project / ".git").exists() and shutil.which("git"):
-            # Many packages take their version from its tags.
-            command = ["git", "clone", "--shared", "--no-checkout", str(self.project), str(project)]
-            plain = {name: it for name, it in os.environ.items() if not name.startswith("GIT_")}
-            subprocess.run(command, capture_output=True, check=False, env=plain)
+            _clone(self.project, project)
         for path in filter(os.path.isfile, {*_sources(self.project, root), *self._files()}):
             _below(root, path).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(path, _below(root, path))
@@ -51,6 +49,14 @@ class Inputs:
     def _files(self) -> Iterator[Path]:
         for path in sorted(self.paths):
             yield from _sources(path) if path.is_dir() else [path]
+
+
+def _clone(project: Path, copy: Path) -> None:
+    """Give the copy the project's history, since many packages take their version from a tag."""
+    plain = {name: it for name, it in os.environ.items() if not name.startswith("GIT_")}
+    git = partial(subprocess.run, cwd=copy, env=plain, capture_output=True, check=False)
+    if not git(["git", "clone", "--shared", "--no-checkout", project, "."]).returncode:
+        git(["git", "read-tree", "HEAD"])
 
 
 def _below(root: Path, path: Path) -> Path:

@@ -144,9 +144,7 @@ class Build:
             it: each for it, each in stage.env.items() if it not in _OF_THE_ENVIRONMENT
         }
         if stage.builds:
-            self._notes.append(
-                f"no `RUN` is run: {self._name} is packed with what is installed in it"
-            )
+            self._notes.append(f"no `RUN` is run without --build: {self._name} is packed as it is")
 
     def _require_server(self) -> None:
         if self.stage.runs:

@@ -19,6 +19,7 @@ class Arriving:
         self.store = ImageStore(folder / "cluster/images")
         packed = pack(folder / "cluster", plain(write(folder / "shop", {"a": ""})))
         self._manifest = self.store.find(packed.name).manifest
+        self.store.name(references.parse(packed.name), self._manifest)  # No longer pinned.
         self.name = packed_names.of_built("shop", self._manifest.digest)
 
     def arrive(self, *, pinned=True):

@@ -46,7 +46,7 @@ def test_the_last_stage_gives_the_command_the_variables_the_user_and_the_place(t
     [mount] = read.container()["volumeMounts"]
     assert (mount["mountPath"], mount["subPath"]) == ("/start.sh", "app/start.sh")
     assert read.project.notes == [
-        "no `RUN` is run: the folder is packed with what is installed in it"
+        "no `RUN` is run without --build: the folder is packed as it is"
     ]
 
 
