@@ -37,13 +37,14 @@ def refuse(project: str, venv: str, platform: Platform) -> None:
     found = {venv: venv and of_venv(Path(venv), platform), modules: of_modules(modules, platform)}
     for path, why in found.items():
         if why:
-            raise ValueError(f"{path} does not fit this machine: {why}; install it again here")
+            raise ValueError(f"{path} cannot run in this machine's pods: {why}; install it again")
 
 
 def of_venv(venv: Path, platform: Platform) -> str:
     """Whether the platform has its version of Python is left to the caller."""
     with contextlib.suppress(OSError):
-        if _OF_A_MAC.search(os.fsdecode((venv / "pyvenv.cfg").read_bytes())):
+        is_gone = not (venv / "bin/python").exists()  # As in a folder that was copied.
+        if is_gone and _OF_A_MAC.search(os.fsdecode((venv / "pyvenv.cfg").read_bytes())):
             return "its Python is for macOS"
     if other := _system_of(venv / "bin/python", platform):
         return f"its Python is for {other}"

@@ -73,7 +73,9 @@ class Code:
             if any(it.directory == directory and it.part != "." for it in service.packed_mounts)
         )
         ignore_file = next(filter(None, (*ignored, *copied)), "")
-        image = MappedImage(project=directory, venv=venv)
+        # Otherwise `uv run` would install the development dependencies in each pod.
+        env = {"UV_NO_SYNC": "1"} if venv.startswith(tuple(cache.used)) else {}
+        image = MappedImage(project=directory, venv=venv, env=env)
         try:
             packed = packing.stage(
                 self._to, project.name, image, own, secrets, ignore_file, project.root, modules

@@ -87,7 +87,7 @@ def test_node_modules(tmp_path, files, other):
     [{".venv/pyvenv.cfg": "home = /opt/homebrew/bin"}, package("node_modules/a", os=["darwin"])],
 )
 def test_image_pack_refuses_them(tmp_path, files):
-    project = write(tmp_path / "shop", {".venv/bin/python": ""} | files)
+    project = write(tmp_path / "shop", {".venv/bin/pip": ""} | files)
     image = MappedImage(project=str(project), venv=f"{project}/.venv")
-    with pytest.raises(ValueError, match="does not fit this machine"):
+    with pytest.raises(ValueError, match="cannot run in this machine's pods"):
         packing.pack(Layout(tmp_path / "cluster"), "shop", image)

@@ -25,7 +25,7 @@ NO_NODE = {"node": ""}
 def venv(python=OWN, home="/usr/bin"):
     return {
         ".venv/pyvenv.cfg": f"home = {home}",
-        ".venv/bin/python": "",
+        ".venv/bin/python" if home == "/usr/bin" else ".venv/bin/pip": "",
         f".venv/lib/{python}/site-packages/own.py": "",
     }
 

@@ -77,6 +77,7 @@ find-links = ["wheels"]"""
     staged = Staged(shop, ARM)
     installed = sorted(each.name for each in staged.files(f"{SITE}/*.dist-info"))
     assert installed == ["serve-1.0.dist-info", "shop-1.0.dist-info"]
+    assert staged.image().config.environment == {"UV_NO_SYNC": "1"}
     assert staged.files(f"{SITE}/shop.pth")[0].read_text() == "../../../../src"
     assert listing(shop) == before
     write(shop, package("shop", more=more.replace('["serve"]', '["serve", "new"]')))

@@ -45,9 +45,7 @@ def test_the_last_stage_gives_the_command_the_variables_the_user_and_the_place(t
     assert read.template()["metadata"]["annotations"]["podling.io/code-at"] == "/usr/src/shop"
     [mount] = read.container()["volumeMounts"]
     assert (mount["mountPath"], mount["subPath"]) == ("/start.sh", "app/start.sh")
-    assert read.project.notes == [
-        "no `RUN` is run without --build: the folder is packed as it is"
-    ]
+    assert read.project.notes == ["no `RUN` is run without --build: the folder is packed as it is"]
 
 
 @pytest.mark.parametrize(
