@@ -59,6 +59,8 @@ class Offer:
     """That of the manifest, whose digest is in the name."""
     seconds: float
     """How long to wait for a copy on another machine."""
+    is_for_later: bool = False
+    """Whether no release follows at once, so that the image must wait for its first use."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,7 @@ from podling.admin.images import sharing
 from podling.admin.uploads import naming
 from podling.admin.uploads.staging import Staging
 from podling.aiokit.system import os_errors
-from podling.aiokit.timing.clock import WallClock
+from podling.aiokit.timing.clock import WallClock, system_wall_clock
 from podling.cluster import platforms
 from podling.cluster.config import optional_parts
 from podling.cluster.errors import LauncherError
@@ -33,6 +33,7 @@ from podling.launcher import image_volumes
 from podling.launcher.checks import applications
 from podling.node.images import descriptors, packed_names
 from podling.node.images.descriptors import Descriptor, InvalidImage
+from podling.node.images.layer_folders import LayerFolders
 from podling.node.images.shared_store import SharedStore
 from podling.traffic.ports import low_ports
 
@@ -80,8 +81,6 @@ class Depot:
     def _complete(self, offer: Offer) -> list[Wanted]:
         """Name the image, or return what it lacks."""
         manifest = self._manifest(offer)
-        if self._store.find(offer.name):
-            return []
         own = self._own_blobs()
         while True:  # A second round finds the blobs missing whose digests were wrong.
             lacking = [] if self._has(manifest, own) else [manifest]
@@ -92,6 +91,8 @@ class Depot:
             lacking += (it for it in _blobs(manifest, content) if not self._has(it, own))
             if lacking and (missing := self._staging.expect(manifest, lacking)):
                 return missing
+            if not lacking and self._is_intact(offer.name):
+                return []
             root, described = str(self._layout.root), descriptors.describe(content)
             outcome = naming.run(naming.Task(root, self._project, offer.name, described, lacking))
             if outcome.problem:
@@ -106,6 +107,10 @@ class Depot:
         if not 0 < offer.size <= MANIFEST_MAX:
             raise InvalidImage(f"its manifest must have at most {MANIFEST_MAX >> 20} MiB")
         return Descriptor(descriptors.MANIFEST, digest, offer.size)
+
+    def _is_intact(self, name: str) -> bool:
+        image, folders = self._store.find(name), LayerFolders(self._store.folder)
+        return image is not None and all(map(folders.matches_seal, image.layers))
 
     def _has_arrived(self, manifest: Descriptor) -> bool:
         file = self._staging.file(manifest)
@@ -130,6 +135,8 @@ class Depot:
         return found
 
     def _share(self, offer: Offer) -> list[str]:
+        if offer.is_for_later:
+            self._store.await_use([offer.name], system_wall_clock())
         if (cluster := self._cluster()) is None:
             return []
         seconds = min(offer.seconds, SHARE_SECONDS_MAX)

@@ -12,6 +12,7 @@ from pathlib import Path
 import msgspec
 
 from podling.admin.uploads.staging import Staging
+from podling.aiokit.files import durable_files
 from podling.aiokit.system import os_errors
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -58,8 +59,10 @@ def _name(task: Task) -> Outcome:
     try:
         user_namespace.enter(layout)
         with store.importing():
-            if not all([_take(store, staging.file(it), it) for it in task.uploaded]):  # noqa: C419
+            if [it for it in task.uploaded if not _take(store, staging.file(it), it)]:
                 return Outcome()
+            if task.uploaded:
+                durable_files.sync_file_system(store.folder)
             staging.forget(task.manifest, task.uploaded)
             store.name(references.parse(task.name), task.manifest, pinned=True)
     except (OSError, ValueError, LauncherError) as error:
@@ -70,8 +73,9 @@ def _name(task: Task) -> Outcome:
 def _take(store: ImageStore, path: Path, blob: Descriptor) -> bool:
     """Copy a blob into the store, since its sender could still write to the file itself."""
     layers.check_room(store.folder, blob.size)
+    is_in_use = store.has_blob(blob.digest)  # A power cut must not damage another image.
     try:
-        with path.open("rb") as file, store.new_blob(blob.digest) as copy:
+        with path.open("rb") as file, store.new_blob(blob.digest, durable=is_in_use) as copy:
             shutil.copyfileobj(file, copy)
     except FileNotFoundError, InvalidImage:
         path.unlink(missing_ok=True)

@@ -83,7 +83,8 @@ class Runner:
         current = History(live).current
         project = self._read(request, live, current)
         secrets = own_objects.Secrets(name, self._target.salt())
-        objects = manifests.objects(project, self._pack(project, request, live), secrets)
+        images = self._pack(project, request, live, is_for_later=True)
+        objects = manifests.objects(project, images, secrets)
         if secrets.made:
             self._say("warning: the manifests have the values of Secrets; keep them out of git")
         namespace = own_objects.own(kinds.NAMESPACE, name, name)
@@ -106,7 +107,7 @@ class Runner:
         source = Summary(
             "", "", "", checkout.origin(folder.kind), checkout.commit, checkout.is_modified()
         )
-        images = self._pack(project, request, live)
+        images = self._pack(project, request, live, is_for_later=False)
 
         def draft(drafts: Drafts) -> Draft:
             latest, current = project, drafts.history.current
@@ -163,10 +164,14 @@ class Runner:
             self._say(f"note: {note}")
         return project
 
-    def _pack(self, project: Project, request: Request, live: Live) -> dict[str, str]:
+    def _pack(
+        self, project: Project, request: Request, live: Live, *, is_for_later: bool
+    ) -> dict[str, str]:
         with self._target.destination() as to:
             images = Code(to, self._say).stage(project, request.folder.include, live)
-            self._target.upload(to, sorted({*images.values()}), self._timeout)
+            self._target.upload(
+                to, sorted({*images.values()}), self._timeout, is_for_later=is_for_later
+            )
         return images
 
 

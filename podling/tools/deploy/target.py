@@ -34,8 +34,10 @@ class Target(Protocol):
     def destination(self) -> AbstractContextManager[Destination]:
         """Yield a store whose blobs stay until the block is left."""
 
-    def upload(self, to: Destination, images: Sequence[str], seconds: float) -> None:
-        """Make images available to all nodes, waiting `seconds` for a copy on a second machine."""
+    def upload(
+        self, to: Destination, images: Sequence[str], seconds: float, *, is_for_later: bool
+    ) -> None:
+        """Make images available to all nodes. The other arguments are those of an `Offer`."""
 
     def salt(self) -> bytes:
         """Return what viewers of the namespace do not know. It is only the key of an HMAC."""

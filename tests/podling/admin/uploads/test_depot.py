@@ -73,7 +73,9 @@ def test_content_is_sent_once_and_only_its_own_project_is_spared_that(layout, la
     (layer,) = ImageStore(layout.image_store).find(offer.name).layers
     assert (layer / "app/data").read_bytes() == (laptop.project / "data").read_bytes()
     assert not staged(layout)
+    (layer / "app/data").unlink()
     assert upload(depot(layout), laptop, offer) == 0
+    assert (layer / "app/data").exists(), "a deploy repairs its image"
 
     # Whoever knows only the digests of another project's code must not get that code.
     theirs, other = laptop.offer("shop-2"), depot(layout, "shop-2")

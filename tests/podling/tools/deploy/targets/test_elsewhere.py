@@ -14,6 +14,7 @@ from podling.cli.main import main
 from podling.cluster.layout import Layout
 from podling.kube.client import kubeconfig
 from podling.node.images.image_store import ImageStore
+from podling.node.images.shared_store import SharedStore
 from podling.tools.deploy.model import ProjectError
 from podling.tools.deploy.targets.uploads import Upload
 from tests.e2e.shell import Shell
@@ -84,6 +85,9 @@ def test_a_project_is_deployed_and_managed_without_a_cluster_here(run, cluster, 
         {it.name for it in (each.layers[0] / "app").iterdir()} for each in stored(cluster, "shop")
     ]
     assert sorted(found, key=len) == [{"Procfile"}, {"Procfile", "edit"}]
+    held = SharedStore(Layout(cluster.root).image_store).held()
+    waiting = [bool(it.awaited) for name, it in held.items() if "/shop@" in name]
+    assert waiting == [False, True], "only the code of a dry run waits for its first use"
     assert not all(each.exists() for each in blobs), "the cache keeps only the last deploy"
 
     assert "1 of 1 services ready" in run("project list --kubeconfig prod.yaml")
