@@ -38,6 +38,7 @@ class About:
     """What `Facts.machines` needs."""
     ingress_port: int
     """The port for HTTP at the addresses of Ingresses, or 0 if Podling serves none."""
+    username: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 
 from podling.aiokit.concurrency.tasks import TaskSet, contain
 from podling.aiokit.timing.deadlines import Deadlines
+from podling.controlplane.apiserver.authorization import impersonation
 from podling.controlplane.apiserver.frontends.pipe import Pipe
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Stream
 from podling.controlplane.apiserver.users import User
@@ -59,14 +60,19 @@ class InProcessTransport:
     async def _request(self, request: HttpRequest) -> ApiResponse:
         if self._closed:
             raise TransportError("the transport is closed")
+        headers = {name.lower(): value for name, value in request.headers.items()}
+        wanted = (
+            impersonation.wanted_user(headers.items()) if "impersonate-user" in headers else None
+        )
         return await self._handle(
             ApiRequest(
                 request.method,
                 request.path,
                 request.query,
-                {name.lower(): value for name, value in request.headers.items()},
+                headers,
                 request.body,
                 self._user,
+                wanted,
             )
         )
 

@@ -52,7 +52,7 @@ class Depot:
         self._store = SharedStore(layout.image_store)
         self._staging = Staging(self._store, project)
 
-    def about(self) -> About:
+    def about(self, username: str = "") -> About:
         """Raises LauncherError."""
         cluster, machines, port = self._cluster(), {}, 0
         if cluster:
@@ -60,7 +60,7 @@ class Depot:
             is_off = optional_parts.INGRESS in optional_parts.parse(cluster.disable)
             if (cluster.nodes or cluster.machine) and cluster.default_ingress_class and not is_off:
                 port = low_ports.listening_port(80)
-        return About(platforms.own(), self._clock(), self._salt(), machines, port)
+        return About(platforms.own(), self._clock(), self._salt(), machines, port, username)
 
     def image(self, name: str) -> KnownImage:
         """Raises LauncherError."""

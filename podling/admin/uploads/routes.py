@@ -39,7 +39,7 @@ class ProjectRoutes:
         depot = Depot(self._layout, project, self._core.clock, sees_all=everything.allowed)
         match request.method, rest:
             case "GET", []:
-                return await _answer(depot.about)
+                return await _answer(partial(depot.about, request.user.name))
             case "GET", ["image"]:
                 return await _answer(partial(depot.image, request.query.get("name", "")))
             case "POST", ["images"]:

@@ -147,14 +147,9 @@ def run(context: click.Context, name: str, service: Sequence[str], timeout: floa
     podling project run shop -- python manage.py shell
     podling project run shop worker -- ./import <orders.csv
     """
-    from podling.tools.deploy import one_off, overview
-    from podling.tools.deploy.releases.history import History
-
     if not (command := context.meta[releases.COMMAND]) or len(service) > 1:
         raise click.UsageError("give the command after --")
-    runner = releases.runner(name)
-    workload = overview.service(History(runner.look(name)).need_current(), "".join(service))
-    sys.exit(runner.connected(lambda it: one_off.run(it, workload, command, releases.say, timeout)))
+    sys.exit(releases.runner(name, timeout).one_off(name, "".join(service), command))
 
 
 def _cells(entry: Entry) -> tuple[str, str, str]:

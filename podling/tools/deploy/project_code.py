@@ -6,6 +6,7 @@ from pathlib import Path
 
 from podling.admin.projects import packing
 from podling.kube.objects import meta
+from podling.node.images import packed_names
 from podling.node.images.mapped_images import MappedImage
 from podling.tools.deploy import model
 from podling.tools.deploy.dependencies.cache import Cache
@@ -31,6 +32,10 @@ class Code:
         current = History(live).current
         used = [it for it in (current.objects if current else ()) if key(it)[0] == CLAIM]
         known = {meta.name(it): meta.annotations(it).get(SEED, "") for it in used}
+        # Whoever has written the record must not get another project's code this way.
+        known = {
+            at: it if packed_names.belongs_to(it, project.name) else "" for at, it in known.items()
+        }
         seeds = {}
         for claim in (one for each in project.services for one in each.claims if one.is_written):
             if claim.name in known.keys() & live.own(CLAIM).keys():

@@ -36,7 +36,7 @@ class Releaser:
         self._timeout = timeout
         self._say = say
         self._turn = Turn(client, name, target.now)
-        objects = ProjectObjects(client, name, self._turn)
+        objects = ProjectObjects(client, name, self._turn, target.username)
         watch = Watch(objects, Examination(client, name, target), target.now, say)
         self._rollout = Rollout(objects, watch, timeout, say)
 

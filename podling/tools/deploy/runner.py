@@ -3,7 +3,7 @@
 import asyncio
 import functools
 import signal
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import NamedTuple
 
 from podling.admin.projects.pod_logs import PodLogs
@@ -15,7 +15,7 @@ from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.encoding import yaml_writer
 from podling.kube.objects import meta
-from podling.tools.deploy import manifests, model, overview, own_objects
+from podling.tools.deploy import manifests, model, one_off, overview, own_objects
 from podling.tools.deploy.live import CLAIM, Live
 from podling.tools.deploy.model import Project, ProjectError
 from podling.tools.deploy.overview import Overview
@@ -28,6 +28,7 @@ from podling.tools.deploy.releases import origins
 from podling.tools.deploy.releases.drafts import Draft, Drafts
 from podling.tools.deploy.releases.history import History
 from podling.tools.deploy.releases.release import Release, Summary
+from podling.tools.deploy.rollouts import on_behalf
 from podling.tools.deploy.rollouts.project_objects import look
 from podling.tools.deploy.target import Target
 
@@ -140,6 +141,17 @@ class Runner:
 
         return self.connected(run)
 
+    def one_off(self, name: str, service: str, command: Sequence[str]) -> int:
+        """Run a command in a new pod of a service, and return its exit status."""
+        release = History(self.look(name)).need_current()
+        workload, user = overview.service(release, service), self._target.username()
+
+        def run(client: Client) -> Awaitable[int]:
+            creator = on_behalf.client_for(release.writer, client, user)
+            return one_off.run(client, creator, workload, command, self._say, self._timeout)
+
+        return self.connected(run)
+
     def follow(self, name: str, write: Callable[[str], None]) -> None:
         """Print the logs of the project's pods until a signal cancels that."""
         self.connected(lambda client: _follow(client, name, write))
@@ -154,7 +166,9 @@ class Runner:
         claims = {
             name: meta.annotations(it).get(VOLUME, "") for name, it in live.own(CLAIM).items()
         }
-        return Past(current.settings if current else None, claims, self._volumes_of)
+        writer = current.writer if current else ""
+        other = writer if writer and writer != self._target.username() else ""
+        return Past(current.settings if current else None, claims, self._volumes_of, other)
 
     def _read(self, request: Request, live: Live, current: Release | None) -> Project:
         project = request.folder.project(request.name, self._past(live, current))

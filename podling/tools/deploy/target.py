@@ -39,6 +39,9 @@ class Target(Protocol):
     ) -> None:
         """Make images available to all nodes. The other arguments are those of an `Offer`."""
 
+    def username(self) -> str:
+        """Return the name by which the cluster knows this client."""
+
     def salt(self) -> bytes:
         """Return what viewers of the namespace do not know. It is only the key of an HMAC."""
 

@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Callable
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from podling.controlplane.apiserver import users
 from podling.controlplane.apiserver.admission.attributes import CONNECT, CREATE, UPDATE, Admission
 from podling.controlplane.apiserver.admission.listers import Existing
 from podling.kube import kinds
@@ -16,8 +15,6 @@ from podling.kube.objects import project_users
 
 if TYPE_CHECKING:
     from podling.controlplane.apiserver.admission.project_limits.judge import Judge
-
-_PREFIX = users.service_account_username(project_users.NAMESPACE, "")
 
 
 class _Plugin:
@@ -44,11 +41,11 @@ class ProjectWrites(_Plugin):
     operations = (CREATE, UPDATE)
 
     async def mutate(self, admission: Admission) -> None:
-        if admission.user.name.startswith(_PREFIX):
+        if project_users.is_one(admission.user.name):
             await self._judge.prepare(admission)
 
     async def validate(self, admission: Admission) -> None:
-        if admission.user.name.startswith(_PREFIX):
+        if project_users.is_one(admission.user.name):
             await self._judge.check_write(admission)
 
 
@@ -57,5 +54,5 @@ class ProjectConnections(_Plugin):
     operations = (CONNECT,)
 
     async def validate(self, admission: Admission) -> None:
-        if admission.user.name.startswith(_PREFIX):
+        if project_users.is_one(admission.user.name):
             await self._judge.check_connection(admission)

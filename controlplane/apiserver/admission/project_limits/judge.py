@@ -38,7 +38,7 @@ class Judge:
     async def prepare(self, admission: Admission) -> None:
         """Mark what others must not trust, and take from a Service what is not free."""
         obj = admission.obj or {}
-        if admission.kind == kinds.CONFIG_MAP:
+        if admission.kind in (kinds.CONFIG_MAP, kinds.SECRET):
             stored_data.note_writer(obj, admission.old, admission.user.name)
         elif admission.kind == kinds.SERVICE and HOST_PORTS in meta.annotations(obj):
             old, others = await self._old(admission), await self._of_others(admission)

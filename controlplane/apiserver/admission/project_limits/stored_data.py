@@ -29,11 +29,11 @@ def of_secret(secret: Object) -> Iterator[Breach]:
         yield Breach("type", f"write a Secret of the type {secret['type']}")
 
 
-def note_writer(config_map: Object, old: Object | None, user: str) -> None:
-    """Name the user in a ConfigMap whose data they change. They can neither remove nor forge it."""
-    is_same = old and all(old.get(it) == config_map.get(it) for it in ("data", "binaryData"))
+def note_writer(obj: Object, old: Object | None, user: str) -> None:
+    """Name the user in an object whose data they change. They can neither remove nor forge it."""
+    is_same = old and all(old.get(it) == obj.get(it) for it in ("data", "binaryData", "stringData"))
     writer = meta.annotations(old or {}).get(WRITTEN_BY) if is_same else user
-    notes = {key: it for key, it in meta.annotations(config_map).items() if key != WRITTEN_BY}
+    notes = {key: it for key, it in meta.annotations(obj).items() if key != WRITTEN_BY}
     notes |= {WRITTEN_BY: writer} if writer else {}
-    config_map["metadata"].pop("annotations", None)
-    config_map["metadata"] |= {"annotations": notes} if notes else {}
+    obj["metadata"].pop("annotations", None)
+    obj["metadata"] |= {"annotations": notes} if notes else {}

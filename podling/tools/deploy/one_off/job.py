@@ -6,7 +6,7 @@ from typing import Final
 
 from podling.diagnosis.workloads import ONE_OFF as ONE_OFF
 from podling.kube import kinds
-from podling.kube.objects import conditions, meta
+from podling.kube.objects import conditions, meta, project_users
 from podling.kube.objects.meta import Object
 from podling.node.images import packed_names
 
@@ -39,6 +39,7 @@ def manifest(
     spec |= {"containers": [container], "restartPolicy": "Never", "shareProcessNamespace": True}
     service = meta.name(workload)
     labels = {ONE_OFF: service}
+    notes = {AWAIT_ATTACH: "true", **project_users.marks(workload["spec"]["template"])}
     return {
         "apiVersion": kinds.JOB.api_version,
         "kind": kinds.JOB.kind,
@@ -52,7 +53,7 @@ def manifest(
             "activeDeadlineSeconds": math.ceil(min(timeout, 1 << 30)) + ATTACH_SECONDS,
             "ttlSecondsAfterFinished": KEPT_SECONDS,
             "template": {
-                "metadata": {"labels": labels, "annotations": {AWAIT_ATTACH: "true"}},
+                "metadata": {"labels": labels, "annotations": notes},
                 "spec": spec,
             },
         },

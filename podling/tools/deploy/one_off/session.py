@@ -27,6 +27,7 @@ STATUS_SECONDS: Final = 60.0
 
 async def run(
     client: Client,
+    creator: Client,
     workload: Object,
     command: Sequence[str],
     say: Callable[[str], None],
@@ -35,7 +36,8 @@ async def run(
     """Run a command in a new pod of a Deployment or Job, and return its exit status.
 
     This takes over the process's standard streams and SIGINT, SIGTERM and SIGHUP. `timeout` limits
-    the wait for the pod's start. Raises ProjectError, ApiError and TransportError.
+    the wait for the pod's start, and `creator` is the client that may write the workload. Raises
+    ProjectError, ApiError and TransportError.
     """
     if not command:
         raise ProjectError("there is no command to run; put one after `--`")
@@ -44,7 +46,7 @@ async def run(
     is_terminal = terminal.is_terminal()
     wanted = job.manifest(workload, command, timeout, is_terminal=is_terminal)
     with _caught_signals() as signals:
-        session = _Session(client, await client.create(kinds.JOB, wanted), say, is_terminal)
+        session = _Session(client, await creator.create(kinds.JOB, wanted), say, is_terminal)
         try:
             return await session.run(signals, timeout)
         finally:

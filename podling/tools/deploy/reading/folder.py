@@ -41,6 +41,8 @@ class Past(NamedTuple):
     claims: Mapping[str, str] = {}
     """The identity of each claim, by its name."""
     volumes_of: ImageVolumes = lambda _: None
+    stranger: str = ""
+    """Another project user who has written the settings, and must not choose what is read here."""
 
 
 class Folder:
@@ -88,6 +90,8 @@ class Folder:
 
     def project(self, name: str = "", past: Past | None = None) -> Project:
         name, past, self._notes = self.name(name), past or Past(), []
+        if past.settings and past.stranger and not self._env_file:
+            _check_file_is_the_usual(past.settings, past.stranger)
         now = self._variables(past.settings)
         was_built = self._is_compose and bool(past.settings and past.settings.builds)
         now.builds = was_built if self._choices.build is None else self._choices.build
@@ -190,6 +194,11 @@ class Folder:
 
     def _processes(self, now: Settings) -> tuple[list[Service], list[str]]:
         command = self._choices.command
+        if not (command or self._names) and self._first("Dockerfile"):
+            raise ProjectError(
+                f"{self.root} has a Dockerfile, but no compose file; add a compose.yaml with its "
+                "port, such as: services: {web: {build: ., ports: ['8080']}}"
+            )
         if not (command or self._names):
             raise ProjectError(
                 f"{self.root} has no compose file and no Procfile; add one, or give a "
@@ -207,3 +216,11 @@ class Folder:
         now.fixed = ["PORT"]
         services = procfile.services(processes, str(self.root), now.known)
         return services, list(self._scale(services))
+
+
+def _check_file_is_the_usual(kept: Settings, stranger: str) -> None:
+    if kept.file_name != Settings().file_name:
+        raise ProjectError(
+            f"{stranger.rpartition('.')[2]} has deployed it with the variables of "
+            f"{kept.file_name}; say with --env-file which file to read here"
+        )

@@ -5,7 +5,7 @@ import copy
 
 from podling.controlplane.controllers.apps import trials
 from podling.kube import kinds
-from podling.kube.objects import meta
+from podling.kube.objects import meta, project_users
 from podling.kube.objects.meta import Object
 from podling.node.images import packed_names
 from podling.tools.deploy import checks, manifests, own_objects
@@ -58,7 +58,9 @@ def _manifest(live: Live, stored: Object) -> Object:
     elif kind == kinds.JOB:
         ours = own_objects.NAME, own_objects.INSTANCE, own_objects.WRITES
         labels = meta.labels(spec["template"]).items()
+        marks = project_users.marks(spec["template"])
         spec["template"]["metadata"] = {"labels": {k: v for k, v in labels if k.startswith(ours)}}
+        spec["template"]["metadata"] |= {"annotations": marks} if marks else {}
         made["metadata"]["annotations"] = dict(meta.annotations(stored))
     elif kind == kinds.DEPLOYMENT:
         spec["strategy"] = trials.RECREATE if own_objects.written(stored) else trials.ROLLING

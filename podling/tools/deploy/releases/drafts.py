@@ -53,7 +53,7 @@ class Drafts:
         current = self.history.current
         settings = msgspec.structs.replace(current.settings, recipes={}) if current else Settings()
         source = Summary("", origin=current.summary.origin if current else None)
-        return self._draft("down", source, [], settings)
+        return self._draft("down", source, [], settings, writer=current.writer if current else "")
 
     def env(self, values: Mapping[str, str], unset: Collection[str]) -> Draft:
         current = self.history.need_current()
@@ -65,13 +65,14 @@ class Drafts:
         if problems := [each for it in every for each in model.variable_problems(it)]:
             raise ProjectError(*dict.fromkeys(problems))
         objects = manifests.with_variables(current.objects, settings, self._secrets)
-        return self._draft("env", current.summary, objects, settings)
+        return self._draft("env", current.summary, objects, settings, writer=current.writer)
 
     def rollback(self, number: int | None, downgraded: Collection[str]) -> Draft:
         goal = self._goal(number)
         if unknown := sorted(set(downgraded) - goal.workloads.keys()):
             raise ProjectError(f"release {goal.number} has no service {unknown[0]}")
         objects, recipes, notes = list(goal.objects), dict(goal.settings.recipes), []
+        writer = goal.writer
         for name, workload in goal.workloads.items():
             later = (
                 None
@@ -80,6 +81,7 @@ class Drafts:
             )
             if later is None:
                 continue
+            writer = writer or later.writer
             image = own_objects.container(later.workloads[name])["image"]
             objects = [it for it in objects if not _belongs(it, name)]
             objects += [it for it in later.objects if _belongs(it, name) or _is_claim(it, objects)]
@@ -93,7 +95,9 @@ class Drafts:
             )
         builds = self.history.need_current().settings.builds  # That is about the next deploy.
         settings = msgspec.structs.replace(goal.settings, recipes=recipes, builds=builds)
-        draft = self._draft(f"rollback to {goal.number}", goal.summary, objects, settings)
+        draft = self._draft(
+            f"rollback to {goal.number}", goal.summary, objects, settings, writer=writer
+        )
         notes.append(
             "a rollback restores code and variables; it leaves data alone, and migrates none"
         )
@@ -149,6 +153,7 @@ class Drafts:
         objects: Sequence[Object],
         settings: Settings,
         scaled: Collection[str] = (),
+        writer: str = "",
     ) -> Draft:
         previous = self.history.previous
         counts = {
@@ -164,7 +169,9 @@ class Drafts:
             source, action=action, author=self._author, time=self._time
         )
         objects = manifests.scaled(objects, counts)
-        release = Release(self.history.next_number, summary, objects=objects, settings=settings)
+        release = Release(
+            self.history.next_number, summary, objects=objects, settings=settings, writer=writer
+        )
         return Draft(release, [*self._secrets.made.values()])
 
 

@@ -20,6 +20,7 @@ from podling.controlplane.controllers.apps import trials
 from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_users import WRITTEN_BY
 from podling.tools.deploy import own_objects
 from podling.tools.deploy.model import SECRET_MAX, ProjectError
 from podling.tools.deploy.releases.origins import Origin
@@ -68,6 +69,8 @@ class Release(Entry):
     objects: Sequence[Object]
     """The manifests, without the Secrets. A release that takes the project down has none."""
     settings: Settings
+    writer: str = ""
+    """The project's user who has chosen any of this, and within whose limits it must stay."""
 
     @property
     def workloads(self) -> dict[str, Object]:
@@ -130,8 +133,15 @@ def decode(record: Object, secret: Object | None) -> Release | None:
     project = meta.namespace(record)
     if any(it.get("kind") not in _KINDS or meta.namespace(it) != project for it in objects):
         return None
+    writers = (meta.annotations(each).get(WRITTEN_BY) for each in (record, secret or {}))
     return Release(
-        found.number, found.summary, found.outcome, found.reason, objects=objects, settings=settings
+        found.number,
+        found.summary,
+        found.outcome,
+        found.reason,
+        objects=objects,
+        settings=settings,
+        writer=next(filter(None, writers), ""),
     )
 
 

@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Final
 
 import orjson
@@ -18,6 +18,8 @@ from podling.kube.objects.meta import Object
 from podling.tools.deploy import own_objects
 from podling.tools.deploy.live import CLAIM, Live, key
 from podling.tools.deploy.model import ProjectError
+from podling.tools.deploy.releases.release import Release
+from podling.tools.deploy.rollouts import on_behalf
 from podling.tools.deploy.rollouts.turn import Turn
 
 WATCHED: Final = kinds.DEPLOYMENT, kinds.REPLICA_SET, kinds.JOB, kinds.POD, kinds.EVENT
@@ -57,10 +59,15 @@ def is_headless(service: Object) -> bool:
 class ProjectObjects:
     """Methods raise ApiError and TransportError, and changes raise NoTurn outside of `turn`."""
 
-    def __init__(self, client: Client, name: str, turn: Turn) -> None:
+    def __init__(self, client: Client, name: str, turn: Turn, user: Callable[[], str]) -> None:
         self._client = client
         self.name = name
         self._turn = turn
+        self._own, self._user = client, user
+
+    def act_for(self, release: Release) -> None:
+        """Stay within the limits of this release's writer from now on."""
+        self._client = on_behalf.client_for(release.writer, self._own, self._user())
 
     async def look(self, wanted: Sequence[Kind] = EVERYTHING) -> Live:
         return await look(self._client, self.name, wanted)

@@ -51,6 +51,7 @@ class Rollout:
         """Return what runs now. Raises ProjectError before any change, and DeployFailed later."""
         draft = await self._with_old_answers(draft, live)
         release, previous = draft.release, history.previous
+        self._objects.act_for(release)
         planned = plan.forward(previous, live, draft)
         record = records.encode(live.project, release)
         await self._objects.validate([*draft.secrets, *map(manifests.as_applied, release.objects)])
@@ -181,6 +182,7 @@ class Rollout:
     async def _go_back(self, previous: Release) -> str:
         """Return a sentence about what runs now."""
         self._say(f"going back to release {previous.number}")
+        self._objects.act_for(previous)
         self._before, self._jobs = await self._objects.look(), ()
         try:
             await self._take(plan.back(previous, self._before))

@@ -92,6 +92,9 @@ class ApiTarget:
             self._say(f"warning: {warning}")
         self._way.uploaded(to, [each.name for each in offers])
 
+    def username(self) -> str:
+        return self._about.username
+
     def salt(self) -> bytes:
         return self._about.salt
 

@@ -8,11 +8,10 @@ import pytest
 
 from podling.admin.project_users import accounts, rights
 from podling.admin.project_users.rights import ProjectUser
-from podling.cluster import project_api
 from podling.cluster.errors import LauncherError
 from podling.controlplane.apiserver.admission.plugins.project_users import ProjectWrites
 from podling.kube import kinds
-from podling.kube.objects import meta, project_users
+from podling.kube.objects import meta, project_code, project_users
 from podling.kube.objects.errors import Forbidden, Invalid, Unauthorized
 from podling.node import container_notes
 from podling.node.kubelet.registration.node_object import ISOLATION_LABEL
@@ -37,9 +36,9 @@ async def test_a_user_has_rights_only_in_the_project_and_cannot_get_more():
         assert own_objects.is_own(stored, "shop")
         account = await it.admin.get(kinds.SERVICE_ACCOUNT, "shop.ci", project_users.NAMESPACE)
         assert [each["uid"] for each in meta.owner_references(account)] == [meta.uid(stored)]
-        for verb in project_api.VERBS:
-            assert await may(it.ci, verb, project_api.RESOURCE, group=project_api.GROUP)
-            assert not await may(it.ci, verb, project_api.RESOURCE, "blog", project_api.GROUP)
+        for verb in project_code.VERBS:
+            assert await may(it.ci, verb, project_code.RESOURCE, group=project_code.GROUP)
+            assert not await may(it.ci, verb, project_code.RESOURCE, "blog", project_code.GROUP)
         assert await may(it.ci, "get", "pods/log") and await may(it.ci, "create", "pods/exec")
         for namespace in ("", "default", "kube-system", project_users.NAMESPACE):
             assert not await may(it.ci, "list", "secrets", namespace)

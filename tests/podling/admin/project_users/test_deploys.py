@@ -1,5 +1,8 @@
 """A project's user deploys on a simulated cluster, also after an administrator."""
 
+import copy
+import dataclasses
+
 import pytest
 
 from podling.admin.project_users import accounts
@@ -8,12 +11,14 @@ from podling.kube.objects import meta
 from podling.kube.objects.project_users import CONFINED
 from podling.tools.deploy import overview
 from podling.tools.deploy.model import HostPort, ProjectError
+from podling.tools.deploy.releases import release as records
 from podling.tools.deploy.rollouts.watch import DeployFailed
 from tests.controlplane.controllers.simulated import simulated
 from tests.podling.admin.project_users.granted import CI, signed_in
 from tests.podling.tools.deploy.simulated_projects import DATA, Shop, broken, service
 
 pytestmark = pytest.mark.ci
+NAME = "system:serviceaccount:podling-users:shop.ci"
 MORE = {
     "security": {"capabilities": {"add": ["NET_ADMIN"]}},
     "host_ports": [HostPort("0.0.0.0", 80, 80)],
@@ -22,7 +27,7 @@ MORE = {
 
 async def limited(user):
     token, _ = await accounts.grant(user.client, CI, 86400)
-    return Shop(user, await signed_in(user.client.transport, token))
+    return Shop(user, await signed_in(user.client.transport, token), NAME)
 
 
 def marks(user):
@@ -63,3 +68,56 @@ async def test_a_refusal_changes_nothing_and_a_failure_goes_back_to_an_administr
     assert failure.value.outcome == "the previous version is serving"
     after = await shop.running(), meta.annotations((await shop.listed(kinds.SERVICE))["web"])
     assert after == before
+
+
+async def forge(shop, change):
+    """Have the user record the current release again, as one that has succeeded, but changed."""
+    history = await shop.history()
+    objects = copy.deepcopy(history.current.objects)
+    change({each["kind"]: each["spec"] for each in objects})
+    forged = dataclasses.replace(history.current, number=history.next_number, objects=objects)
+    for kind, each in zip(
+        (kinds.SECRET, kinds.CONFIG_MAP), records.encode("shop", forged), strict=True
+    ):
+        await shop.client.create(kind, each)
+
+
+@simulated()
+async def test_an_administrator_lends_no_rights_to_a_record_that_a_user_wrote(user):
+    shop, admin = await limited(user), Shop(user)
+    await shop.deploy(service("web"))
+    await forge(shop, lambda specs: specs["Deployment"]["template"]["spec"].update(hostPID=True))
+    for command in (lambda: admin.env(A="1"), lambda: admin.rollback(2)):
+        with pytest.raises(ProjectError, match="may not use host namespaces"):
+            await command()
+
+    await shop.deploy(service("web", "2"))
+    await forge(shop, lambda specs: specs["Service"].update(externalIPs=["192.0.2.1"]))
+    with pytest.raises(DeployFailed):
+        await admin.deploy(broken("web"))
+    assert "externalIPs" not in (await admin.listed(kinds.SERVICE))["web"]["spec"]
+
+
+@simulated()
+async def test_a_revoked_user_s_releases_can_be_restored_and_stay_confined(user):
+    shop, admin = await limited(user), Shop(user)
+    await shop.deploy(service("web"))
+    await accounts.revoke(user.client, CI)
+    await admin.deploy(service("web", "2"))
+    await admin.rollback()
+    await admin.env(A="1")
+    assert marks(user) == {"always"}
+    assert [each.writer for each in (await admin.history()).releases] == [NAME, "", NAME, NAME]
+
+    await admin.rollback(2)
+    assert marks(user) == {None}
+
+
+@simulated()
+async def test_settings_that_a_user_has_swapped_make_the_release_theirs(user):
+    shop, admin = await limited(user), Shop(user)
+    await admin.deploy(service("web"))
+    secret, _ = records.encode("shop", (await shop.history()).current)
+    await shop.client.delete(kinds.SECRET, meta.name(secret), "shop")
+    await shop.client.create(kinds.SECRET, secret)
+    assert (await admin.history()).current.writer == NAME

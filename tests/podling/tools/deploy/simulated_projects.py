@@ -33,9 +33,9 @@ def job(version="1", **settings):
 class Shop:
     """The project `shop`, and the `Target` that it is on."""
 
-    def __init__(self, user, client=None):
+    def __init__(self, user, client=None, name="admin"):
         self.user, self.client, self.said = user, client or user.client, []
-        self.now = user.clock
+        self.now, self.username = user.clock, lambda: name
 
     def salt(self):
         return b"salt"

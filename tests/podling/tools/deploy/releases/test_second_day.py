@@ -106,7 +106,7 @@ async def test_variables_are_part_of_a_release_and_only_secrets_have_their_value
     assert await variables(shop, "web") == {"V": "1"}
 
     await shop.down()
-    assert [each.state for each in await overview.projects(user.client)] == ["down"]
+    assert [each.state for each in await overview.projects(user.client, "")] == ["down"]
     await shop.rollback(2)
     assert await variables(shop, "web") == {"V": "1", "PIN": "hush-hush"}
 

@@ -23,7 +23,7 @@ async def test_a_service_has_an_address_only_with_a_port_and_keeps_it_when_that_
         client = Client(api, user_agent="test")
         await client.create(kinds.NAMESPACE, {"metadata": {"name": "shop"}})
         turn = Turn(client, "shop", system_wall_clock)
-        objects = ProjectObjects(client, "shop", turn)
+        objects = ProjectObjects(client, "shop", turn, str)
         async with turn.taken(60, print):
             assert await address() == "None"
             assert await address(80) == await address(81) != "None"

@@ -22,7 +22,7 @@ class Deploy:
         self.link, self.said = ApiLink(api), []
         self.client = Client(self.link, user_agent="test")
         self.turn = Turn(self.client, project, system_wall_clock)
-        self.objects = ProjectObjects(self.client, project, self.turn)
+        self.objects = ProjectObjects(self.client, project, self.turn, str)
 
     def taken(self, seconds=60):
         return self.turn.taken(seconds, self.said.append)
