@@ -100,12 +100,12 @@ def tools() -> Path:
     """Create protoc's own virtual environment on first use, and return its `bin` directory."""
     marker = TOOLS / "pins"
     if not marker.exists() or marker.read_text() != "\n".join(PINS):
-        # scripts/environment installs uv beside this Python where it can, and it is much faster.
-        uv = Path(sys.executable).with_name("uv")
-        venv.create(TOOLS, clear=True, with_pip=not uv.exists())
-        with_uv = [uv, "pip", "install", "--python", TOOLS]
-        install = with_uv if uv.exists() else [TOOLS / "bin" / "pip", "install"]
-        subprocess.run([*install, "--quiet", *PINS], check=True)
+        # uv is much faster, but does not read pip's configuration, which may name another index.
+        venv.create(TOOLS, clear=True)
+        with_uv = [sys.executable, "-m", "uv", "pip", "install", "--python", TOOLS]
+        if subprocess.run([*with_uv, "--quiet", *PINS], check=False).returncode:
+            venv.create(TOOLS, clear=True, with_pip=True)
+            subprocess.run([TOOLS / "bin" / "pip", "install", "--quiet", *PINS], check=True)
         marker.write_text("\n".join(PINS))
     return TOOLS / "bin"
 
