@@ -40,6 +40,9 @@ def venv(python=OWN, home="/usr/bin"):
         PYTHON | LOCK,
         PYTHON | {"package-lock.json": "{"},
         NODE | NEEDS,
+        NEEDS | LOCK | {"Procfile": "web: next start", "node_modules/a/index.js": ""},
+        NEEDS | {"Procfile": "web: ./run", "run": "#!/usr/bin/env node\n// python\n"},
+        NEEDS | {"Procfile": "web: npm start", "package.json": '{"scripts": {"docs": "python"}}'},
         NODE | {"pyproject.toml": "["},
         NODE | LOCK | {"node_modules/a/index.js": ""},
         NODE | {"package-lock.json": '{"packages": {"node_modules/a": {"dev": true}}}'},
@@ -79,7 +82,7 @@ def test_the_options_overrule_the_guess(tmp_path):
 
 
 def test_a_script_of_npm_may_run_python(tmp_path):
-    scripts = {"package.json": '{"scripts": {"start": "npm run a", "a": "python a"}}'}
+    scripts = {"package.json": '{"scripts": {"prestart": "npm run a", "a": "python a"}}'}
     files = NEEDS | scripts | {"Procfile": "web: npm start", ".python-version": "2.7"}
     with pytest.raises(ProjectError, match=r"python2\.7 in \.python-version"):
         Staged(write(tmp_path / "shop", files))
