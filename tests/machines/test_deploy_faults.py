@@ -71,9 +71,10 @@ def restore_power(machine):
 
 
 def write_new_environment(machine):
+    """Its first piece is larger than what HALFWAY lets through, so no retry gets any further."""
     machine(
         f"""mkdir -p shop/node_modules && cd shop && echo worker: {shlex.quote(CHECK)} >Procfile
-        head -c 8000000 /dev/urandom | split -b 40000 - node_modules/part
+        head -c 8000000 /dev/urandom >node_modules/large
         sha256sum node_modules/* >sums && sync -f ."""
     )
 
@@ -246,8 +247,8 @@ def test_a_deploy_from_a_full_disk_changes_nothing_and_can_be_repeated(alone):
     before = alone(files)
     write_new_environment(alone)
     alone("cd shop && head -c 20000000 /dev/zero | split -b 40000 - node_modules/zeros")
-    # Room for nothing, for the archive but not its copy, and for the blob but not for its files.
-    for room in 0, 12_000_000, 22_000_000:
+    # Room for nothing, for only some of the pieces, and for the pieces but not for their files.
+    for room in 0, 6_000_000, 22_000_000:
         free = layers.FREE_BYTES + room
         alone(f"sync -f .; fallocate -l $(($(df -B1 --output=avail . | tail -1) - {free})) filler")
         assert "no space left on device" in alone.refuses(DEPLOY)
