@@ -7,6 +7,7 @@ from functools import cached_property, partial
 
 from podling.admin.images import sharing
 from podling.admin.projects import packing
+from podling.aiokit.system import os_errors
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster import images as mappings
 from podling.cluster import platforms
@@ -67,7 +68,7 @@ class LocalTarget:
     @contextlib.contextmanager
     def destination(self) -> Iterator[packing.Destination]:
         image_loading.prepare_store(self._layout)
-        with ImageStore(self._layout.image_store).fetching():
+        with ImageStore(self._layout.image_store).importing():
             yield packing.Destination(self._layout.image_store, platforms.own(), self._layout)
 
     def volumes_of(self, image: str) -> list[str] | None:
@@ -148,6 +149,9 @@ class LocalTarget:
 
 def _name(layout: Layout, images: Sequence[str]) -> None:
     store = ImageStore(layout.image_store)
-    for each in images:
-        blob = store.blob(each.rpartition("@")[2])
-        store.name(references.parse(each), descriptors.describe(blob.read_bytes()), pinned=True)
+    try:
+        for each in images:
+            manifest = descriptors.describe(store.blob(each.rpartition("@")[2]).read_bytes())
+            store.name(references.parse(each), manifest, pinned=True)
+    except (OSError, ValueError) as error:
+        raise LauncherError(os_errors.describe(error)) from None  # `call` passes on no other kind.
