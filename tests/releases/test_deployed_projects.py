@@ -52,7 +52,7 @@ async def test_adoption_replaces_no_pod_and_loses_no_variable(user, kind, tmp_pa
         await user.client.create(own_objects.kind_of(each), each)
     await user.until("all pods", lambda: len(shop.pods()) == 3 + (kind == "compose"))
     pods = shop.pods()
-    assert [each.release.summary.action for each in await overview.projects(user.client)] == [
+    assert [each.release.summary.action for each in await overview.projects(user.client, "")] == [
         "adopted"
     ]
 

@@ -76,6 +76,8 @@ class Depot:
                 missing = self._complete(offer)
             return Receipt(missing) if missing else Receipt(warnings=self._share(offer))
         except (OSError, ValueError, LauncherError) as error:
+            with contextlib.suppress(OSError):  # The disk may be full of what has failed.
+                self._store.sweep(system_wall_clock())
             return Receipt(problem=os_errors.describe(error))
 
     def _complete(self, offer: Offer) -> list[Wanted]:

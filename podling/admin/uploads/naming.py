@@ -58,7 +58,7 @@ def _name(task: Task) -> Outcome:
     staging = Staging(store, task.project)
     try:
         user_namespace.enter(layout)
-        with store.importing():
+        with store.fetching():
             if [it for it in task.uploaded if not _take(store, staging.file(it), it)]:
                 return Outcome()
             if task.uploaded:

@@ -58,7 +58,7 @@ class ThisMachine:
     def destination(self, project: str, platform: Platform) -> Iterator[Destination]:
         """This is the cluster's own store, so the upload finds no blob missing."""
         image_loading.prepare_store(self._layout)
-        with ImageStore(self._layout.image_store).fetching():
+        with ImageStore(self._layout.image_store).importing():
             yield Destination(self._layout.image_store, platform, self._layout)
 
     def uploaded(self, to: Destination, images: Sequence[str]) -> None:
