@@ -20,6 +20,7 @@ class Part:
     folder: Path
     packed: packed_format.Layer | None = None
     """Without this, its one blob is a tar archive."""
+    is_top: bool = False
 
 
 def of(manifest: Manifest, config: ImageConfig, folders: LayerFolders) -> list[Part]:
@@ -27,7 +28,12 @@ def of(manifest: Manifest, config: ImageConfig, folders: LayerFolders) -> list[P
     places = [*zip(config.diff_ids, folders.of(config.diff_ids), strict=True)]
     if packed := packed_format.layers(manifest, config):
         return [
-            Part([piece for bundle in layer.bundles for piece in bundle], *place, layer)
+            Part(
+                [it for bundle in layer.bundles for it in bundle],
+                *place,
+                layer,
+                layer is packed[-1],
+            )
             for layer, place in zip(packed, places, strict=True)
         ]
     if len(places) != len(manifest.layers):
@@ -52,7 +58,7 @@ class Unpacker:
         for part in parts:
             if again or not self.folders.matches_seal(part.folder):
                 if part.packed:
-                    self._pieces(part.packed, part.folder, () if again else earlier(), again)
+                    self._pieces(part.packed, part, [] if again else [*earlier()], again)
                 else:
                     self._archive(part, below)
             below.insert(0, part.folder)
@@ -69,12 +75,15 @@ class Unpacker:
             raise
 
     def _pieces(
-        self, layer: packed_format.Layer, folder: Path, earlier: Iterable[Part], again: bool
+        self, layer: packed_format.Layer, part: Part, earlier: Sequence[Part], again: bool
     ) -> None:
         bases = self._most_alike(layer, earlier)
         unpack = partial(packed_trees.unpack, layer, self.blob, bases)
-        # The files that it shares with another layer must not get older.
-        date = partial(packed_dates.set_date, after=packed_dates.newest(bases))
+        code = (it for it in earlier if it.packed and it.packed.python and it.is_top == part.is_top)
+        date, folder = (
+            partial(packed_dates.set_date, rivals=[it.folder for it in code]),
+            part.folder,
+        )
         finish = date if self.is_project else None
         with os_errors.naming("unpack", folder):
             # Two processes need not compile to the same bytes.

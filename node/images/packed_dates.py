@@ -3,12 +3,14 @@
 In a layer's blobs all files have one fixed time, so that equal files give an equal name. But
 browsers and tools such as Django's `collectstatic` take an edit from a later time. So a layer is
 dated when it is unpacked, and again when a container starts on it although another layer of its
-project is as new, as after a rollback. An unchanged environment keeps its date. A file that layers
-share has the latest of their dates. All functions block, and may raise OSError.
+project is as new, as after a rollback. An unchanged environment keeps its date, and so does a file
+that the newest of those layers shares, since its pods may reload when a date changes. All functions
+block, and may raise OSError.
 """
 
+import contextlib
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -20,13 +22,16 @@ _TOP: Final = "app"
 """The directory whose time is the layer's date. It is set last."""
 
 
-def set_date(layer: Path, after: int = 0) -> None:
+def set_date(layer: Path, rivals: Iterable[Path] = ()) -> None:
     """The date is the next whole second, since a copy made in this one must count as older."""
     os.utime(layer)  # This reads the clock that dates such copies: the file system's.
-    date, top = max(int(layer.stat().st_mtime), after) + 1, layer / _TOP
+    last = max(rivals, key=_date, default=None)
+    date, top = max(int(layer.stat().st_mtime), _date(last) if last else 0) + 1, layer / _TOP
     if top.is_dir() and not top.is_symlink():
+        shared = set(_inodes(last)) if last else set()
         for parent, name, _ in file_trees.walk(top):
-            os.utime(name, (date, date), dir_fd=parent, follow_symlinks=False)
+            if not shared or os.lstat(name, dir_fd=parent).st_ino not in shared:
+                os.utime(name, (date, date), dir_fd=parent, follow_symlinks=False)
         os.utime(top, (date, date))
 
 
@@ -38,15 +43,20 @@ def renew(image: Image, stored: Sequence[Image]) -> None:
     others = [each.layers for each in stored if each.config.is_project and own & _projects(each)]
     for number, layer in enumerate(image.layers):
         rivals = {layers[number] for layers in others if len(layers) > number} - {layer}
-        if rivals and newest([layer]) <= (date := newest(rivals)):
-            set_date(layer, date)
+        if rivals and _date(layer) <= max(map(_date, rivals)):
+            set_date(layer, rivals)
 
 
 def _projects(image: Image) -> set[str]:
     return {name.partition("@")[0] for name in image.names if packed_names.is_packed(name)}
 
 
-def newest(layers: Iterable[Path]) -> int:
-    """Return the latest date of these layers, or 0."""
-    tops = filter(os.path.lexists, (layer / _TOP for layer in layers))
-    return max((int(top.lstat().st_mtime) for top in tops), default=0)
+def _date(layer: Path) -> int:
+    top = layer / _TOP
+    return int(top.lstat().st_mtime) if os.path.lexists(top) else 0
+
+
+def _inodes(layer: Path) -> Iterator[int]:
+    with contextlib.suppress(OSError):  # It may be being collected.
+        for parent, name, _ in file_trees.walk(layer):
+            yield os.lstat(name, dir_fd=parent).st_ino
