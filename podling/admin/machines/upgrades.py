@@ -51,6 +51,15 @@ def check_joining(machine: Machine, version: str, member: str, *, of_replica: bo
         )
 
 
+def check_finished(reports: Iterable[tuple[Machine, Report | None]], version: str) -> None:
+    """Raise MachineError if a machine that answers runs another version."""
+    if others := [machine.name for machine, it in reports if it and it.version != version]:
+        raise MachineError(
+            f"{', '.join(others)} would not enforce the same limits as Podling {version}; first "
+            "finish the upgrade on every machine with: podling upgrade"
+        )
+
+
 def check_running(reports: Iterable[tuple[Machine, Report | None]]) -> None:
     """Raise MachineError if a machine runs a version that is older than the previous release."""
     old = [

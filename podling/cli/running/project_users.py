@@ -6,6 +6,8 @@ from collections.abc import Awaitable, Callable
 import click
 import yaml
 
+from podling import __version__
+from podling.admin.machines import diagnosis, upgrades
 from podling.admin.project_users import accounts
 from podling.admin.project_users.rights import ProjectUser
 from podling.aiokit.timing.clock import system_wall_clock
@@ -26,6 +28,9 @@ def grant(
     layout: Layout, cluster: Cluster, project: str, name: str, seconds: int, needs_isolation: bool
 ) -> None:
     user = ProjectUser(project, name)
+    if cluster.machine:
+        states = diagnosis.observe(layout, cluster)
+        upgrades.check_finished(((each.machine, each.report) for each in states), __version__)
     replicas = map(cluster.reachable, roster.all_replicas(layout, cluster))
     servers = {each.name: each.api_url for each in replicas}
     token, expiry = _connected(

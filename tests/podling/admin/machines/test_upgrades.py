@@ -84,3 +84,9 @@ def test_machines_that_are_older_than_the_previous_release_are_named() -> None:
     upgrades.check_running([(A, Report(PREVIOUS_RELEASE)), (B, Report("0.2.0+gabc")), (C, None)])
     with pytest.raises(MachineError, match=r"^b runs Podling 0\.2\.2754\. .* on every machine"):
         upgrades.check_running([(A, Report(PREVIOUS_RELEASE)), (B, Report("0.2.2754"))])
+
+
+def test_an_unfinished_upgrade_names_the_machines_that_lag() -> None:
+    upgrades.check_finished([(A, Report("0.3.1")), (C, None)], "0.3.1")
+    with pytest.raises(MachineError, match=r"^b would not enforce .* podling upgrade"):
+        upgrades.check_finished([(A, Report("0.3.1")), (B, Report("0.3.0"))], "0.3.1")
