@@ -68,7 +68,7 @@ def test_it_runs_its_project_and_nothing_else_until_it_is_revoked(lan):
     assert "Forbidden" in laptop.run(f"{AS_CI} get secrets -n kube-system").stdout
 
     vm1.power_off()
-    listing = f"{AS_CI} --context replica-vm2 get deploy"
+    listing = f"{AS_CI} --context shop-replica-vm2 get deploy"
     until(laptop, listing, "web")
     assert until(vm2, "podling kubeconfig --list").split()[3:5] == ["shop", "ci"]
     until(vm2, "podling kubeconfig --project shop --user ci --revoke")

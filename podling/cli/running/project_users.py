@@ -32,7 +32,11 @@ def grant(
         states = diagnosis.observe(layout, cluster)
         upgrades.check_finished(((each.machine, each.report) for each in states), __version__)
     replicas = map(cluster.reachable, roster.all_replicas(layout, cluster))
-    servers = {each.name: each.api_url for each in replicas}
+    # The names of contexts must differ between projects, whose files kubectl may merge.
+    servers = {
+        f"{project}-{each.name}" if number else project: each.api_url
+        for number, each in enumerate(replicas)
+    }
     token, expiry = _connected(
         layout, lambda it: accounts.grant(it, user, seconds, needs_isolation=needs_isolation)
     )

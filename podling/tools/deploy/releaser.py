@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable
 
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.objects import timestamps
+from podling.kube.objects import project_users, timestamps
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
 from podling.tools.deploy import own_objects, settings
 from podling.tools.deploy.live import CLAIM, Live
@@ -89,7 +89,8 @@ class Releaser:
             async with self._turn.taken(self._timeout, self._say):
                 live = await self._rollout.after_migrations()
                 time = timestamps.format_time(self._target.now())
-                yield Drafts(History(live), live, self._target.salt(), _author(), time), live
+                author = _author(self._target.username())
+                yield Drafts(History(live), live, self._target.salt(), author, time), live
         except NoTurn as error:
             raise ProjectError(str(error)) from None
 
@@ -102,8 +103,9 @@ class Releaser:
         return True
 
 
-def _author() -> str:
+def _author(username: str) -> str:
     try:
-        return f"{getpass.getuser()}@{socket.gethostname()}"
+        name = username.rpartition(".")[2] if project_users.is_one(username) else getpass.getuser()
+        return f"{name}@{socket.gethostname()}"
     except KeyError, OSError:  # A container's user may have no name.
         return socket.gethostname()

@@ -12,8 +12,8 @@ SHOWN_LINES: Final = 30
 class InstallerFailed(ValueError):
     def __init__(self, program: str, lines: Sequence[str]) -> None:
         super().__init__(
-            f"{program} cannot install its dependencies; its output is above. To do without them, "
-            "add --no-install. If one must be compiled, --build has a builder make an image"
+            f"{program} cannot install its dependencies; its output above says why. If a package "
+            "must be compiled for the cluster, use a Dockerfile and --build"
         )
         self.lines = lines
 

@@ -38,12 +38,9 @@ class Elsewhere:
         path, self.config = _first(paths, context)
         self.credential_files = [os.path.abspath(path)]
         self.description = f"the cluster at {self.config.server}, from {path}"
-        self._kubectl = [
-            "kubectl",
-            "--kubeconfig",
-            str(path),
-            *["--context", context] * bool(context),
-        ]
+        self._kubectl = ["kubectl"]
+        self._kubectl += ["--kubeconfig", str(path)] if path.is_file() else []  # It may be a pipe.
+        self._kubectl += ["--context", context] if context else []
         self._is_checked = False
 
     async def check(self, client: Client) -> None:

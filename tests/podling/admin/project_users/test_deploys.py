@@ -109,6 +109,8 @@ async def test_a_revoked_user_s_releases_can_be_restored_and_stay_confined(user)
     assert marks(user) == {"always"}
     assert [each.writer for each in (await admin.history()).releases] == [NAME, "", NAME, NAME]
 
+    assert (await admin.history()).releases[0].summary.author.startswith("ci@")
+
     await admin.rollback(2)
     assert marks(user) == {None}
 
