@@ -29,6 +29,18 @@ def path(project: str, *rest: str) -> str:
 
 
 @dataclass(frozen=True, slots=True)
+class Entrance:
+    """The ports of Podling's Ingresses, which are 0 if it serves none."""
+
+    http: int = 0
+    """The one at the addresses in an Ingress's status."""
+    https: int = 0
+    """The one at which a domain answers."""
+    is_public: bool = False
+    """Whether other hosts can reach them."""
+
+
+@dataclass(frozen=True, slots=True)
 class About:
     platform: Platform
     time: float
@@ -36,8 +48,8 @@ class About:
     """What viewers of the namespace do not know. It is only the key of an HMAC."""
     machines: dict[str, str]
     """What `Facts.machines` needs."""
-    ingress_port: int
-    """The port for HTTP at the addresses of Ingresses, or 0 if Podling serves none."""
+    entrance: Entrance
+    has_acme: bool = False
     username: str = ""
 
 

@@ -36,6 +36,12 @@ def choose(site: Site, name: str, now: float) -> Certificate | None:
     return next((each for each in others if _is_valid(_leaf(each), name, now)), first)
 
 
+def valid_until(certificate: Certificate, name: str, now: float) -> float:
+    """Return the end of a certificate that is valid for this name now, or else 0."""
+    leaf = _leaf(certificate)
+    return leaf.not_valid_after_utc.timestamp() if _is_valid(leaf, name, now) else 0.0
+
+
 @functools.lru_cache(maxsize=4096)
 def _leaf(certificate: Certificate) -> x509.Certificate:
     return x509.load_pem_x509_certificate(certificate.chain)

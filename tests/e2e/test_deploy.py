@@ -1,14 +1,17 @@
 """`podling deploy` on a real node."""
 
+import contextlib
 import http.client
 import re
 import shutil
+import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from tests.e2e.shell import PODLING, SMALL, Shell
+from tests.proxy.certificates import self_signed, trusting
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
@@ -165,3 +168,34 @@ def test_logs_are_followed_through_a_rollout_and_a_volume_goes_only_when_asked(
     assert claims() == ["persistentvolumeclaim/data"]
     podling("deploy", str(shop), "--down", "--volumes")
     assert not claims()
+
+
+@pytest.mark.ci
+def test_a_domain_is_served_only_with_tls_at_the_printed_url(podling: Shell, shop, tmp_path):
+    def get(connection, port):
+        with contextlib.closing(connection), contextlib.suppress(OSError):
+            connection.sock = socket.create_connection(("127.0.0.1", port), 5)
+            if isinstance(connection, http.client.HTTPSConnection):
+                connection.sock = trusting(made).wrap_socket(connection.sock, server_hostname=name)
+            connection.request("GET", "/a?b")
+            response = connection.getresponse()
+            return response.getheader("location") or response.read().decode()
+        return None
+
+    name = "shop.example.com"
+    (shop / "Procfile").write_text("web: python3 app.py")
+    assert "there is no certificate" in podling("deploy", str(shop), "--domain", name, fails=True)
+
+    made, file = self_signed(name), tmp_path / "both.pem"
+    file.write_bytes(made.chain + made.key)
+    podling("kubectl", "create", "namespace", "shop")
+    podling(
+        "kubectl", "-n", "shop", "create", "secret", "tls", "own", f"--cert={file}", f"--key={file}"
+    )
+    output = podling("deploy", str(shop), "--domain", name)
+    (port,) = map(
+        int, re.findall(rf"shop is deployed\n  web: https://{name}:(\d+)\n(?!  )", output)
+    )
+    assert "only at its own machine's localhost" in output
+    assert get(http.client.HTTPSConnection(name), port) == f"first {PIN}"
+    assert get(http.client.HTTPConnection(name), port - 1000) == f"https://{name}:{port}/a?b"

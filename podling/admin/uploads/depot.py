@@ -22,6 +22,7 @@ from podling.cluster.project_api import (
     MANIFEST_MAX,
     SHARE_SECONDS_MAX,
     About,
+    Entrance,
     KnownImage,
     Offer,
     Receipt,
@@ -52,15 +53,12 @@ class Depot:
         self._store = SharedStore(layout.image_store)
         self._staging = Staging(self._store, project)
 
-    def about(self, username: str = "") -> About:
-        """Raises LauncherError."""
-        cluster, machines, port = self._cluster(), {}, 0
-        if cluster:
-            machines = applications.machines(self._layout, cluster)
-            is_off = optional_parts.INGRESS in optional_parts.parse(cluster.disable)
-            if (cluster.nodes or cluster.machine) and cluster.default_ingress_class and not is_off:
-                port = low_ports.listening_port(80)
-        return About(platforms.own(), self._clock(), self._salt(), machines, port, username)
+    def about(self) -> About:
+        """Return what this machine's files tell. Raises LauncherError."""
+        cluster = self._cluster()
+        machines = applications.machines(self._layout, cluster) if cluster else {}
+        entrance = _entrance(cluster) if cluster else Entrance()
+        return About(platforms.own(), self._clock(), self._salt(), machines, entrance)
 
     def image(self, name: str) -> KnownImage:
         """Raises LauncherError."""
@@ -161,6 +159,16 @@ class Depot:
         except FileNotFoundError:
             return os.urandom(32)
         return hmac.digest(key, f"salt of {self._project}".encode(), "sha256")
+
+
+def _entrance(cluster: Cluster) -> Entrance:
+    is_off = optional_parts.INGRESS in optional_parts.parse(cluster.disable)
+    if is_off or not (cluster.default_ingress_class and (cluster.nodes or cluster.machine)):
+        return Entrance()
+    http, https = map(low_ports.listening_port, (80, 443))
+    if cluster.machine or cluster.load_balancer_pool:
+        return Entrance(http, https, is_public=True)
+    return Entrance(http, cluster.local_ingress_ports[1])
 
 
 def _blobs(manifest: Descriptor, content: bytes) -> Sequence[Descriptor]:

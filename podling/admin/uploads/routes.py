@@ -4,6 +4,7 @@ import asyncio
 import re
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -15,10 +16,12 @@ from podling.aiokit.system import os_errors
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.project_api import Offer
+from podling.controlplane.apiserver.admission.listers import Existing
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Sink
 from podling.controlplane.apiserver.rest import controls
-from podling.kube.objects import errors
+from podling.kube import kinds
+from podling.kube.objects import acme, errors
 from podling.node.images.descriptors import Descriptor
 
 OFFERS_AT_ONCE: Final = 4
@@ -39,7 +42,7 @@ class ProjectRoutes:
         depot = Depot(self._layout, project, self._core.clock, sees_all=everything.allowed)
         match request.method, rest:
             case "GET", []:
-                return await _answer(partial(depot.about, request.user.name))
+                return await self._about(depot, request.user.name)
             case "GET", ["image"]:
                 return await _answer(partial(depot.image, request.query.get("name", "")))
             case "POST", ["images"]:
@@ -50,6 +53,12 @@ class ProjectRoutes:
                 blob = Descriptor("", digest, size)
                 return await _answer(partial(depot.write, blob, offset, request.body))
         raise controls.not_found(f"there is no {request.method} {request.path}")
+
+    async def _about(self, depot: Depot, username: str) -> ApiResponse:
+        core = self._core
+        stored = Existing(core.cache, core.storage, core.catalogue.of(kinds.CONFIG_MAP))
+        has_acme = await stored.find(acme.SETTINGS, acme.NAMESPACE) is not None
+        return await _answer(lambda: replace(depot.about(), has_acme=has_acme, username=username))
 
     async def _receive(self, work: Callable[[], object], sink: Sink) -> None:
         """Unpacking may outlast any timeout. While a response streams, clients probe the server."""

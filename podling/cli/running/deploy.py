@@ -50,6 +50,18 @@ if TYPE_CHECKING:
     help="Name of the project and its namespace (default: the compose file's, or else DIR's).",
 )
 @click.option(
+    "--domain",
+    multiple=True,
+    metavar="[SERVICE=]NAME",
+    help="Serve the site at this name, with HTTPS (default: as last time). Repeatable.",
+)
+@click.option("--no-domain", is_flag=True, help="Remove the project's domains.")
+@click.option(
+    "--behind-proxy/--no-behind-proxy",
+    default=None,
+    help="Serve the domains without TLS, to your own proxy (default: as last time).",
+)
+@click.option(
     "--scale",
     multiple=True,
     metavar="NAME=N",
@@ -107,10 +119,12 @@ def deploy(context: click.Context, /, **options: Any) -> None:
     podling deploy shop --down
     """
     command = context.meta[releases.COMMAND]
-    for_deploys = "dry_run", "follow", "scale", "include", "replace", "install", "build"
+    for_deploys = "dry_run", "follow", "scale", "include", "replace", "install", "build", "domain"
     others = [each for each in for_deploys if options[each]]
     if options["down"] and others:
         raise click.UsageError(f"--down excludes --{others[0].replace('_', '-')}")
+    if options["domain"] and options["no_domain"]:
+        raise click.UsageError("--domain excludes --no-domain")
     if options["volumes"] and not options["down"]:
         raise click.UsageError("--volumes needs --down")
     if options["dry_run"] and options["follow"]:
@@ -133,7 +147,12 @@ def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
     with releases.reported():
         scale = _replicas(options["scale"])
         choices = Choices(files, command, env_file, options["profile"], scale, include)
-        choices = choices._replace(install=options["install"], build=options["build"])
+        choices = choices._replace(
+            install=options["install"],
+            build=options["build"],
+            domains=options["domain"] or (() if options["no_domain"] else None),
+            behind_proxy=options["behind_proxy"],
+        )
         folder = Folder(root, os.environ, choices)
         request = Request(folder, options["name"], options["replace"])
         name = folder.name(options["name"])

@@ -1,13 +1,13 @@
 """Makes the objects that say how a service is reached, and by whom. Pure."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from podling.diagnosis.workloads import ONE_OFF
 from podling.kube import kinds
 from podling.kube.objects import service_annotations as notes
 from podling.kube.objects.meta import Object
-from podling.tools.deploy import checks, model
+from podling.tools.deploy import checks, domains, model
 from podling.tools.deploy.model import Port, Project, Service
 from podling.tools.deploy.own_objects import INSTANCE, NAME, own, present
 
@@ -56,8 +56,14 @@ def _is_postgres_at_usual_port(project: Project, service: Service) -> bool:
     )
 
 
+def servers(services: Sequence[Service]) -> list[str]:
+    """Return the services that can get an Ingress."""
+    lasting = (each for each in services if not (each.is_job or each.schedule))
+    return [each.name for each in lasting if http_port(each)]
+
+
 def hosts(project: Project) -> dict[str, str]:
-    """Return the host name of each service that gets an Ingress."""
+    """Return the name below `localhost` of each service that gets one, for lack of a domain."""
     names = [
         each.name
         for each in project.services
@@ -66,7 +72,13 @@ def hosts(project: Project) -> dict[str, str]:
     return {
         name: f"{'' if name == 'web' or len(names) == 1 else f'{name}.'}{project.name}.localhost"
         for name in names
+        if name not in {each.service for each in project.domains}
     }
+
+
+def first_host(project: Project, service: str) -> str:
+    public = (each.name for each in project.domains if each.service == service)
+    return next(public, hosts(project).get(service, ""))
 
 
 def aliases(service: Service) -> list[str]:
@@ -97,11 +109,20 @@ def objects(project: Project, service: Service) -> Iterator[Object]:
     }
     made["metadata"] |= present(annotations=present(**wanted))
     yield made
-    if (host := hosts(project).get(service.name)) and (port := http_port(service)):
-        backend = {"service": {"name": service.name, "port": {"number": port.number}}}
-        paths = [{"path": "/", "pathType": "Prefix", "backend": backend}]
-        rules = [{"host": host, "http": {"paths": paths}}]
-        yield own(kinds.INGRESS, project.name, service.name, spec={"rules": rules})
+    if host := hosts(project).get(service.name):
+        yield own(kinds.INGRESS, project.name, service.name, spec={"rules": [_rule(host, service)]})
+    for domain in (each for each in project.domains if each.service == service.name):
+        yield domains.ingress(project.name, domain, _rule(domain.name, service))
+
+
+def _rule(host: str, service: Service) -> Object:
+    port = http_port(service)
+    assert port is not None
+    backend = {"service": {"name": service.name, "port": {"number": port.number}}}
+    return {
+        "host": host,
+        "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]},
+    }
 
 
 def _policy(project: Project, service: Service, selector: Object) -> Object:

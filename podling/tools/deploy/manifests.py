@@ -71,7 +71,7 @@ def _workload(project: Project, service: Service, template: Template) -> Object:
         "strategy": trials.RECREATE if service.stops_first else trials.ROLLING,
         "template": template.made(),
     }
-    host, main = addresses.hosts(project).get(service.name, ""), addresses.main_port(service)
+    host, main = addresses.first_host(project, service.name), addresses.main_port(service)
     made = own(kinds.DEPLOYMENT, project.name, service.name, spec=spec)
     return checks.added(made, main.number if main else 0, host)
 

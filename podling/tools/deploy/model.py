@@ -95,6 +95,19 @@ class ImageBuild(NamedTuple):
         return f"build of {tuple(self)!a}"
 
 
+class Tls(NamedTuple):
+    secret: str
+    is_acme: bool = False
+    """Whether the cluster orders and renews the certificate."""
+
+
+class Domain(NamedTuple):
+    name: str
+    service: str
+    tls: Tls | None
+    """None is for a site behind another proxy."""
+
+
 class Healthcheck(NamedTuple):
     command: Sequence[str]
     interval: float
@@ -119,6 +132,7 @@ class Service:
     """The paths that its Secrets were read from."""
     ports: list[Port] = field(default_factory=list)
     host_ports: list[HostPort] = field(default_factory=list)
+    domains: Sequence[str] = ()
     aliases: list[str] = field(default_factory=list)
     """All names that a compose file gives it."""
     networks: Collection[str] = ("default",)
@@ -186,6 +200,7 @@ class Project(NamedTuple):
     """The folder, from which on ignore files apply."""
     install: bool | None = None
     """Whether to install dependencies. None means that they are where they seem to be missing."""
+    domains: Sequence[Domain] = ()
 
 
 def is_name(text: str) -> bool:

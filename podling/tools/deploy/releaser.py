@@ -9,7 +9,7 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import project_users, timestamps
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
-from podling.tools.deploy import own_objects, settings
+from podling.tools.deploy import domains, own_objects, settings
 from podling.tools.deploy.live import CLAIM, Live
 from podling.tools.deploy.model import ProjectError
 from podling.tools.deploy.releases.drafts import Draft, Drafts
@@ -52,6 +52,7 @@ class Releaser:
             raise ProjectError(f"nothing is deployed as {self._name}; see: podling project list")
         async with self._drafts() as (drafts, live):
             draft, current = choose(drafts), drafts.history.current
+            await self._check_domains(draft.release, live)
             for note in draft.notes:
                 self._say(f"note: {note}")
             for line in (
@@ -93,6 +94,16 @@ class Releaser:
                 yield Drafts(History(live), live, self._target.salt(), author, time), live
         except NoTurn as error:
             raise ProjectError(str(error)) from None
+
+    async def _check_domains(self, release: Release, live: Live) -> None:
+        had, wanted = domains.among(live.all(kinds.INGRESS)), domains.among(release.objects)
+        if added := [each for each in wanted if each not in had]:
+            with contextlib.suppress(Forbidden):  # Admission refuses such a user others' hosts.
+                ingresses = (await self._client.list(kinds.INGRESS)).items
+                if problems := [*domains.taken(self._name, added, ingresses)]:
+                    raise ProjectError(*problems)
+        if removed := [each for each in had if each not in wanted]:
+            self._say(f"domains removed: {', '.join(removed)}")
 
     async def _exists(self) -> bool:
         try:

@@ -15,9 +15,15 @@ from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.encoding import yaml_writer
 from podling.kube.objects import meta
-from podling.tools.deploy import manifests, model, one_off, overview, own_objects
+from podling.tools.deploy import (
+    manifests,
+    one_off,
+    overview,
+    own_objects,
+    stored_certificates,
+)
 from podling.tools.deploy.live import CLAIM, Live
-from podling.tools.deploy.model import Project, ProjectError
+from podling.tools.deploy.model import Project, ProjectError, Tls
 from podling.tools.deploy.overview import Overview
 from podling.tools.deploy.own_objects import VOLUME
 from podling.tools.deploy.project_code import Code
@@ -116,8 +122,6 @@ class Runner:
                 if not request.replaces:
                     _check_origin(name, current, checkout, folder.kind)
                 latest = folder.project(name, self._past(drafts.live, current))
-                if {*model.directories(latest.services)} - images.keys():
-                    raise ProjectError(f"{folder.root} has changed meanwhile; deploy again")
             return drafts.deploy(latest, images, source)
 
         async def roll_out(client: Client) -> tuple[Release, list[str]]:
@@ -168,7 +172,13 @@ class Runner:
         }
         writer = current.writer if current else ""
         other = writer if writer and writer != self._target.username() else ""
-        return Past(current.settings if current else None, claims, self._volumes_of, other)
+
+        def certificate(name: str) -> Tls | None:
+            now, has_acme = self._target.now(), self._target.has_acme()
+            return stored_certificates.choose(live.all(kinds.SECRET), now, name, has_acme=has_acme)
+
+        settings = current.settings if current else None
+        return Past(settings, claims, self._volumes_of, other, certificate)
 
     def _read(self, request: Request, live: Live, current: Release | None) -> Project:
         project = request.folder.project(request.name, self._past(live, current))

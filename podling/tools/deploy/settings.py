@@ -48,6 +48,9 @@ class Settings(msgspec.Struct, omit_defaults=True):
     """Whether all of this was inferred from running services, so that `file` may be incomplete."""
     builds: bool = False
     """Whether the project's deploys have a builder make images, as `--build` has asked."""
+    domains: dict[str, str] | None = None
+    """The service of each name, if `--domain` or `--no-domain` has replaced those of the file."""
+    is_behind_proxy: bool = False
 
     @property
     def known(self) -> Mapping[str, str]:

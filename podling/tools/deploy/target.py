@@ -42,6 +42,9 @@ class Target(Protocol):
     def username(self) -> str:
         """Return the name by which the cluster knows this client."""
 
+    def has_acme(self) -> bool:
+        """Return whether the cluster orders certificates."""
+
     def salt(self) -> bytes:
         """Return what viewers of the namespace do not know. It is only the key of an HMAC."""
 

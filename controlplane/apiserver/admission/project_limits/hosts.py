@@ -4,7 +4,10 @@ from collections.abc import Collection, Iterable, Iterator
 
 from podling.controlplane.apiserver.admission.project_limits import breaches
 from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.kube.objects import acme
 from podling.kube.objects.meta import Object
+
+_KEYS = acme.WANTED, "nginx.ingress.kubernetes.io/force-ssl-redirect"
 
 
 def objection(host: str, project: str, taken: Collection[str]) -> str:
@@ -21,7 +24,7 @@ def objection(host: str, project: str, taken: Collection[str]) -> str:
 def of(ingress: Object, project: str, others: Iterable[Object]) -> Iterator[Breach]:
     """`others` are the Ingresses of other namespaces."""
     spec, taken = ingress["spec"], {host for each in others for _, host in _hosts(each)}
-    yield from breaches.of_metadata(ingress, ())
+    yield from breaches.of_metadata(ingress, _KEYS)
     if spec.get("defaultBackend"):
         yield Breach("spec.defaultBackend", "have a default backend, which serves others' hosts")
     for field, host in _hosts(ingress):

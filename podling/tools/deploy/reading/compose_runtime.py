@@ -150,7 +150,9 @@ def _hostname(service: Service, value: Any) -> None:
 
 
 def _extension(service: Service, value: Any) -> None:
-    service.schedule = values.text(values.mapping(value, ("schedule",)).get("schedule", ""))
+    given = values.mapping(value, ("schedule", "domains"))
+    service.schedule = values.text(given.get("schedule", ""))
+    service.domains = [*map(values.text, values.items(given.get("domains", [])))]
 
 
 READERS: Final[Mapping[str, Reader]] = {

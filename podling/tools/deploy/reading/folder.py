@@ -6,8 +6,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from podling.kube.encoding import config_files
-from podling.tools.deploy import model, settings, variables
-from podling.tools.deploy.model import Project, ProjectError, Service
+from podling.tools.deploy import addresses, domains, model, settings, variables
+from podling.tools.deploy.model import Domain, Project, ProjectError, Service
+from podling.tools.deploy.reading import compose_values as values
 from podling.tools.deploy.reading import procfile
 from podling.tools.deploy.reading.compose import ComposeProject, ImageVolumes
 from podling.tools.deploy.reading.compose_files import ComposeFiles
@@ -31,7 +32,9 @@ class Choices(NamedTuple):
     include: Sequence[Path] = ()
     install: bool | None = None
     build: bool | None = None
-    """None keeps what the project's last deploy did."""
+    domains: Sequence[str] | None = None
+    behind_proxy: bool | None = None
+    """For these three, None keeps what the project's last deploy did."""
 
 
 class Past(NamedTuple):
@@ -43,6 +46,7 @@ class Past(NamedTuple):
     volumes_of: ImageVolumes = lambda _: None
     stranger: str = ""
     """Another project user who has written the settings, and must not choose what is read here."""
+    certificates: domains.Certificates = domains.by_acme
 
 
 class Folder:
@@ -56,6 +60,7 @@ class Folder:
         self._files = ProjectFiles(directory, choices.include)
         self._env_file = choices.env_file
         self._notes: list[str] = []
+        self._top_domains: list[str] = []
         self._is_compose = False
         self._names = [] if choices.command else [*choices.files] or self._default_files()
         self._is_compose = any(each.endswith((".yaml", ".yml")) for each in self._names[:1])
@@ -90,6 +95,7 @@ class Folder:
 
     def project(self, name: str = "", past: Past | None = None) -> Project:
         name, past, self._notes = self.name(name), past or Past(), []
+        self._top_domains = []
         if past.settings and past.stranger and not self._env_file:
             _check_file_is_the_usual(past.settings, past.stranger)
         now = self._variables(past.settings)
@@ -107,8 +113,38 @@ class Folder:
         if problems := [*problems, *model.problems(services, now)]:
             raise ProjectError(*problems)
         self._check_nothing_is_lost(past.settings, now)
+        public = self._domains(name, services, now, past)
         notes = list(dict.fromkeys(self._notes))
-        return Project(name, services, now, notes, str(self.root), self._choices.install)
+        return Project(name, services, now, notes, str(self.root), self._choices.install, public)
+
+    def _domains(
+        self, name: str, services: Sequence[Service], now: Settings, past: Past
+    ) -> list[Domain]:
+        """The options replace the file's domains, so that a copy for staging can have its own."""
+        kept, given, servers = (
+            past.settings or Settings(),
+            self._choices.domains,
+            addresses.servers(services),
+        )
+        if given is None and kept.domains is not None:
+            given = [f"{service}={domain}" for domain, service in kept.domains.items()]
+        written = [f"{each.name}={domain}" for each in services for domain in each.domains]
+        try:
+            chosen = of_file = domains.parsed([*self._top_domains, *written], servers)
+            if given is not None and (chosen := domains.parsed(given, servers)) != of_file:
+                now.domains = chosen
+        except ValueError as error:
+            raise ProjectError(f"domains: {error}") from None
+        if of_file and chosen != of_file:
+            self._notes.append(f"--domain or --no-domain has replaced {', '.join(of_file)}")
+        is_plain = self._choices.behind_proxy
+        # It ends with the last domain, so that a later one does not lack TLS by accident.
+        now.is_behind_proxy = bool(chosen) and (
+            kept.is_behind_proxy if is_plain is None else is_plain
+        )
+        if now.is_behind_proxy:
+            return [Domain(domain, service, None) for domain, service in chosen.items()]
+        return domains.secured(name, chosen, past.certificates)
 
     def _default_files(self) -> list[str]:
         own = (
@@ -185,6 +221,9 @@ class Folder:
         services = project.services(
             [*filter(None, map(str.strip, profiles))], (past.settings or now).recipes
         )
+        with file.at("x-podling"):
+            own = values.mapping(file.top.get("x-podling"), ("domains",))
+            self._top_domains = [*map(values.text, values.items(own.get("domains", [])))]
         problems = [f"{self._names[0]}: {each}" for each in file.problems]
         if not (problems := [*problems, *self._scale(services)]):
             project.keep_image_volumes(past.volumes_of)

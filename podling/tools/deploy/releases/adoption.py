@@ -8,7 +8,7 @@ from podling.kube import kinds
 from podling.kube.objects import meta, project_users
 from podling.kube.objects.meta import Object
 from podling.node.images import packed_names
-from podling.tools.deploy import checks, manifests, own_objects
+from podling.tools.deploy import checks, domains, manifests, own_objects
 from podling.tools.deploy.live import CLAIM, Live
 from podling.tools.deploy.releases.release import SUCCEEDED, Release, Summary
 from podling.tools.deploy.settings import Recipe, Settings
@@ -18,7 +18,7 @@ _KEPT_FIELDS = {
     kinds.JOB: ("backoffLimit", "template"),
     kinds.SERVICE: ("selector", "ports"),
     kinds.DEPLOYMENT: ("replicas", "selector", "template"),
-    kinds.INGRESS: ("rules",),
+    kinds.INGRESS: ("rules", "tls"),
 }
 
 
@@ -55,6 +55,9 @@ def _manifest(live: Live, stored: Object) -> Object:
     made = own_objects.own(kind, live.project, name, spec=spec)
     if kind == kinds.SERVICE and "ports" not in spec:
         spec["clusterIP"] = "None"
+    elif kind == kinds.INGRESS and "tls" in spec:
+        notes = meta.annotations(stored).items()
+        made["metadata"]["annotations"] = {k: v for k, v in notes if k in domains.ANNOTATIONS}
     elif kind == kinds.JOB:
         ours = own_objects.NAME, own_objects.INSTANCE, own_objects.WRITES
         labels = meta.labels(spec["template"]).items()

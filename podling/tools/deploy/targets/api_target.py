@@ -25,6 +25,7 @@ from podling.node.images.image_store import ImageStore
 from podling.tools.deploy import own_objects
 from podling.tools.deploy.model import Project
 from podling.tools.deploy.targets.reached_at import ReachedAt
+from podling.tools.deploy.targets.sites import Sites
 from podling.tools.deploy.targets.uploads import Upload
 from podling.tools.deploy.targets.way_in import WayIn
 
@@ -95,6 +96,9 @@ class ApiTarget:
     def username(self) -> str:
         return self._about.username
 
+    def has_acme(self) -> bool:
+        return self._about.has_acme
+
     def salt(self) -> bytes:
         return self._about.salt
 
@@ -116,9 +120,9 @@ class ApiTarget:
         return False
 
     async def addresses(self, client: Client, project: Project) -> list[str]:
-        return await ReachedAt(client, self._way, self._say).lines(
-            project, self._about.ingress_port
-        )
+        entrance = self._about.entrance
+        public = await Sites(client, entrance, self._say).lines(project)
+        return public + await ReachedAt(client, self._way, self._say).lines(project, entrance)
 
     @cached_property
     def _about(self) -> About:

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import Final
 
+from podling.cluster.project_api import Entrance
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import annotation_values, meta
@@ -24,14 +25,15 @@ class ReachedAt:
         self._way = way
         self._say = say
 
-    async def lines(self, project: Project, ingress_port: int) -> list[str]:
+    async def lines(self, project: Project, entrance: Entrance) -> list[str]:
         services = (await self._client.list(kinds.SERVICE, project.name)).items
         stored = {meta.name(each): each for each in services}
         lines = []
-        for service in project.services:
+        public = {each.service for each in project.domains}
+        for service in (each for each in project.services if each.name not in public):
             if any(it.is_published for it in service.ports) and (live := stored.get(service.name)):
                 lines += [*self._direct(service, live), *await self._on_host(service, live)]
-        return lines + (await self._named(project, ingress_port) if ingress_port else [])
+        return lines + (await self._named(project, entrance.http) if entrance.http else [])
 
     def _direct(self, service: Service, stored: Object) -> list[str]:
         lines = []

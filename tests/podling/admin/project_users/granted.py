@@ -9,6 +9,7 @@ from podling.kube.client.client import Client
 from podling.tools.simulate.api_server import MemoryApiServer
 
 CI = ProjectUser("shop", "ci")
+NAME = "system:serviceaccount:podling-users:shop.ci"
 HOUR = 3600
 
 

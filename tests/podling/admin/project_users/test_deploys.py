@@ -14,11 +14,10 @@ from podling.tools.deploy.model import HostPort, ProjectError
 from podling.tools.deploy.releases import release as records
 from podling.tools.deploy.rollouts.watch import DeployFailed
 from tests.controlplane.controllers.simulated import simulated
-from tests.podling.admin.project_users.granted import CI, signed_in
+from tests.podling.admin.project_users.granted import CI, NAME, signed_in
 from tests.podling.tools.deploy.simulated_projects import DATA, Shop, broken, service
 
 pytestmark = pytest.mark.ci
-NAME = "system:serviceaccount:podling-users:shop.ci"
 MORE = {
     "security": {"capabilities": {"add": ["NET_ADMIN"]}},
     "host_ports": [HostPort("0.0.0.0", 80, 80)],

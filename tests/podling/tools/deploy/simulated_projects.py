@@ -52,9 +52,10 @@ class Shop:
     def releaser(self, timeout=60):
         return Releaser(self.client, self, "shop", timeout, self.said.append)
 
-    async def deploy(self, *services, seconds=1, code=0, timeout=60, ending=()):
+    async def deploy(self, *services, seconds=1, code=0, timeout=60, ending=(), domains=()):
         def draft(drafts):
-            made = drafts.deploy(made_projects.project(*services), {}, Summary(""))
+            project = made_projects.project(*services)._replace(domains=domains)
+            made = drafts.deploy(project, {}, Summary(""))
             for each in made.release.objects:
                 if each["kind"] == "Job" or (
                     each["kind"] == "Deployment" and meta.name(each) in ending

@@ -122,7 +122,7 @@ def test_what_is_compiled_for_this_machine_is_refused(shop, cache, tag):
 def test_a_failure_shows_the_installers_words_and_leaves_nothing(shop, cache):
     write(shop, {"requirements.txt": f"{LOCAL}absent"})
     said = []
-    with pytest.raises(ProjectError, match=r"uv cannot install.*--no-install"):
+    with pytest.raises(ProjectError, match=r"uv cannot install.*output above"):
         Staged(shop, said=said)
     assert any(each.startswith("  | ") and "absent" in each for each in said)
     assert not [*cache.glob("[!.]*")]
