@@ -36,7 +36,7 @@ STORE = ".podling/images"
 NAMES = f"grep ref.name {STORE}/index.json"
 PACKING = f"{STORE}/blobs/sha256/*"
 UNPACKING = f"{STORE}/layers/.new-*/app/node_modules/1000"
-HALFWAY = "-m connbytes --connbytes 4000000: --connbytes-dir both --connbytes-mode bytes"
+HALFWAY = "-m connbytes --connbytes 1000000: --connbytes-dir both --connbytes-mode bytes"
 STALL = f"INPUT -p tcp --sport {AGENT_PORT} {HALFWAY} -j DROP"
 RESET = f"OUTPUT -p tcp --dport {AGENT_PORT} {HALFWAY} -j REJECT --reject-with tcp-reset"
 
