@@ -155,7 +155,9 @@ def edits(lan: Lan, options: argparse.Namespace) -> None:
     for size in options.sizes:
         write_sized(machine, size)
         report(f"{size}: first deploy", timed(machine, DEPLOY_ONE)[:1], "s")
-        report(f"{size}: unchanged", [timed(machine, DEPLOY_ONE)[0] for _ in range(3)], "s")
+        unchanged = [timed(machine, DEPLOY_ONE) for _ in range(3)]
+        for what, values in zip(("time", "CPU"), zip(*unchanged, strict=True), strict=True):
+            report(f"{size}: unchanged, {what}", values, "s")
         machine(f"{RSYNC} shop/ copy")
         results = []
         for number in range(options.runs):
