@@ -67,6 +67,7 @@ nav:
       - docs/reference/versions.md
   - Running services:
       - docs/guide/own-or-managed.md
+      - docs/guide/go-live.md
       - docs/guide/operating.md
       - docs/reference/findings.md
       - docs/guide/monitoring.md
