@@ -184,6 +184,10 @@ class Runner:
         project = request.folder.project(request.name, self._past(live, current))
         for service in project.services:
             service.secret_files += self._target.private_paths
+        if any(each.built for each in project.services):
+            from podling.tools.deploy.building import built_images
+
+            built_images.check_left_out(project, self._target.private_paths)
         for note in project.notes:
             self._say(f"note: {note}")
         return project

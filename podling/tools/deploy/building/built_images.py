@@ -6,13 +6,15 @@ its content, and not on the builder or on the way in which it exports.
 
 import hashlib
 import json
+import os
 import posixpath
 import shutil
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from compression import zstd
 from pathlib import Path
 
+from podling.admin.projects import ignore_patterns, ignored_files
 from podling.admin.projects.packing import Destination
 from podling.node.images import archives, descriptors, layers, packed_names
 from podling.node.images.descriptors import ImageConfig
@@ -44,6 +46,26 @@ def stage(project: Project, to: Destination, say: Callable[[str], None]) -> dict
             _check_volumes(service, config)
         images[build.key] = packed_names.of_built(project.name, digest)
     return images
+
+
+def check_left_out(project: Project, files: Sequence[str]) -> None:
+    """Raise ProjectError if a builder would get one of these files, which hold credentials."""
+    for build in {each.built for each in project.services if each.built}:
+        names = f"{build.dockerfile}.dockerignore", f"{build.context}/.dockerignore"
+        ignore_file = Path(next(filter(os.path.lexists, names), names[1]))
+        for path in (Path(each).resolve() for each in files if os.path.isfile(each)):
+            if not path.is_relative_to(build.context):
+                continue
+            inner = str(path.relative_to(build.context))
+            try:
+                rules = ignored_files.read_rules(ignore_file, ignore_patterns.of_docker)
+            except ValueError as error:
+                raise ProjectError(str(error)) from None
+            if not ignore_patterns.docker_excludes(rules, inner):
+                raise ProjectError(
+                    f"the kubeconfig {inner} could end up in the image; move it out of "
+                    f"{build.context}, or name it in {ignore_file.name}"
+                )
 
 
 def _check_volumes(service: Service, config: ImageConfig) -> None:

@@ -216,3 +216,13 @@ async def test_a_damaged_cache_is_discarded_and_never_named(cluster, admin, tmp_
     finally:
         await transport.close()
     assert stored(cluster, "damaged")
+
+
+def test_no_builder_gets_the_kubeconfig(run, tmp_path, monkeypatch):
+    monkeypatch.setenv("PODLING_BUILDER", "none")
+    compose = "services: {web: {build: {dockerfile_inline: FROM scratch}}}"
+    write(tmp_path / "shop", {"compose.yaml": compose})
+    deploy = "deploy --name built --build --kubeconfig prod.yaml"
+    assert "prod.yaml could end up in the image" in run(deploy, fails=True)
+    write(tmp_path / "shop", {".dockerignore": "prod.*"})
+    assert "PODLING_BUILDER must be one of" in run(deploy, fails=True)
