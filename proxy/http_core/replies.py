@@ -1,5 +1,6 @@
 """The responses that the proxy gives itself, and its changes to those of endpoints. Pure."""
 
+import re
 from collections.abc import Sequence
 from http import HTTPStatus
 from ipaddress import ip_address
@@ -14,6 +15,7 @@ _GRPC_CODES = {400: 13, 401: 16, 403: 7, 404: 12, 408: 4, 413: 8, 429: 8, 504: 4
 _GRPC_UNAVAILABLE = 14
 _GRPC_FAILURES = frozenset({b"2", b"4", b"13", b"14", b"15"})
 """The gRPC codes that blame the server: unknown, deadline, internal, unavailable and data loss."""
+_ACME_TOKEN = re.compile(rb"[\w-]{1,256}")
 
 
 class Reply(NamedTuple):
@@ -45,6 +47,8 @@ def before_authentication(rule: Rule, request: Request, peer: Peer, site: Site) 
         allowed = not rule.allowed_sources or any(client in one for one in rule.allowed_sources)
         if not allowed or any(client in one for one in rule.denied_sources):
             return Reply(403, "this address may not use this route")
+    if rule.acme_thumbprint:
+        return _key_authorization(request, rule.acme_thumbprint)
     redirect = rule.redirect
     if not peer.tls and (rule.requires_tls or (rule.prefers_tls and _has_tls(request, site))):
         redirect = Redirect(308, "https", port=0 if peer.outer_port else site.https_port)
@@ -54,6 +58,13 @@ def before_authentication(rule: Rule, request: Request, peer: Peer, site: Site) 
         url = rewriting.location(redirect, rule.match, request, peer, site.port)
         return Reply(redirect.status, headers=((b"location", url),))
     return TOO_LARGE if 0 < rule.body_limit < request.length else None
+
+
+def _key_authorization(request: Request, thumbprint: str) -> Reply:
+    token = request.target.rpartition(b"/")[2]
+    if not _ACME_TOKEN.fullmatch(token):
+        return Reply(404, "this is no token of a challenge")
+    return Reply(200, f"{token.decode()}.{thumbprint}")
 
 
 def _has_tls(request: Request, site: Site) -> bool:

@@ -282,6 +282,8 @@ class Rule:
     allowed_sources: tuple[Network, ...] = ()
     """The networks that clients must be in, or they get status 403; empty allows all."""
     denied_sources: tuple[Network, ...] = ()
+    acme_thumbprint: str = ""
+    """If set, the proxy answers a challenge of ACME for the account that has this thumbprint."""
     requires_tls: bool = False
     """Whether a request without TLS is redirected to `Site.https_port`."""
     prefers_tls: bool = False

@@ -43,7 +43,8 @@ class IngressConfig:
     """With None, a Service of type ExternalName cannot be a backend."""
 
 
-def _ready_address(node: Object) -> str:
+def ready_address(node: Object) -> str:
+    """Return the address at which a node serves Ingresses now, or ""."""
     reported = (node.get("status") or {}).get("addresses") or ()
     internal = (one["address"] for one in reported if one["type"] == "InternalIP")
     usable = conditions.status_of(
@@ -147,7 +148,7 @@ class IngressController:
     def _addresses(self) -> tuple[str, ...]:
         if self._config.at_nodes:
             nodes = self._nodes.views(self._nodes.keys()) if len(self._ingresses) else ()
-            return tuple(sorted(filter(None, map(_ready_address, nodes))))
+            return tuple(sorted(filter(None, map(ready_address, nodes))))
         return tuple(entrances.outside_addresses(self._services.view(names.ENTRANCE) or {}))
 
     def _own_problems(self) -> Iterator[tuple[str, Problem]]:

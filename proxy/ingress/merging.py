@@ -63,6 +63,19 @@ def merge(
     return _Merger(secrets, settings).merge(sorted(ingresses, key=attrgetter("age")))
 
 
+def owners(ingresses: Iterable[Ingress]) -> dict[str, Ingress]:
+    """Return for each host the Ingress to whose namespace it belongs."""
+    found: dict[str, Ingress] = {}
+    for ingress in sorted(ingresses, key=attrgetter("age")):
+        for name in _claimed(ingress) if ingress.options.canary is None else ():
+            found.setdefault(name, ingress)
+    return found
+
+
+def _claimed(ingress: Ingress) -> tuple[str, ...]:
+    return (*ingress.hosts, *(name for name, _ in ingress.tls)) if ingress.tls else ingress.hosts
+
+
 @dataclass(slots=True)
 class _Served:
     """One path of a host, or its default backend."""
@@ -120,9 +133,7 @@ class _Merger:
         return self._result
 
     def _claim_hosts(self, ingress: Ingress) -> None:
-        for name in (
-            (*ingress.hosts, *(name for name, _ in ingress.tls)) if ingress.tls else ingress.hosts
-        ):
+        for name in _claimed(ingress):
             host = self._hosts.get(name) or self._hosts.setdefault(name, _Host(ingress))
             if ingress.shared_with and host.owner.namespace == ingress.namespace:
                 host.guests |= ingress.shared_with
@@ -150,7 +161,8 @@ class _Merger:
             if host is not None and precedence in host.paths:
                 older = host.paths[precedence].ingress
                 text = f"{name}{precedence[2] or '/'} is served by {older.key}"
-                self._report(ingress, "PathConflict", text)
+                if not rule.acme_thumbprint:
+                    self._report(ingress, "PathConflict", text)
             elif host is not None:
                 guarded = (
                     rule if written.startswith(ACME_CHALLENGES) else self._guarded(ingress, rule)

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from podling.kube.objects import meta
+from podling.kube.objects import acme, meta
 from podling.kube.objects.meta import Object
 from podling.proxy.http_core.table import (
     Match,
@@ -26,6 +26,7 @@ SHARE_ANNOTATION = "podling.io/share-hosts-with"
 """Lists the namespaces whose Ingresses may add paths to this one's hosts, or is `*`."""
 ACME_CHALLENGES = "/.well-known/acme-challenge"
 """Paths that begin with this need neither TLS nor a password: they serve to get a certificate."""
+_THUMBPRINT = re.compile(r"[\w-]{43}", re.ASCII)
 _REGEX_SIGNS = frozenset("()[]{}*+?|^$\\")
 
 Precedence = tuple[int, int, str]
@@ -64,6 +65,9 @@ class Ingress:
     problems: tuple[Problem, ...]
     addresses: tuple[str, ...]
     """The addresses in its status."""
+    wants_acme: bool = False
+    has_acme_notes: bool = False
+    """Whether it has an annotation that the ACME controller writes."""
 
     def hosts_covered_by(self, name: str) -> list[str]:
         """Return the hosts of its rules that a name of `spec.tls` stands for."""
@@ -84,6 +88,10 @@ def read(ingress: Object) -> Ingress:
     if default and rules:  # In ingress-nginx, it is then the path / of the hosts.
         default = reader.rewritten(default, "/")
     hosts = tuple(dict.fromkeys(rule.get("host") or "" for rule in rules))
+    tls = tuple(_tls(spec.get("tls") or (), hosts, namespace))
+    wants_acme = notes.get(acme.WANTED) == "true"
+    if wants_acme and reader.options.canary is None:
+        paths += _challenges(notes.get(acme.ACCOUNT, ""), tls)
     points = ((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     return Ingress(
         key=key,
@@ -93,13 +101,25 @@ def read(ingress: Object) -> Ingress:
         paths=tuple(dict.fromkeys(paths)),
         hosts=hosts,
         default=default or None,
-        tls=tuple(_tls(spec.get("tls") or (), hosts, namespace)),
+        tls=tls,
         tls_without_secret=tuple(_without_secret(spec.get("tls") or (), hosts)),
         shared_with=frozenset(annotation_values.listed(notes.get(SHARE_ANNOTATION, ""))),
         options=reader.options,
         problems=tuple(reader.problems),
         addresses=tuple(point.get("ip") or point.get("hostname") or "" for point in points),
+        wants_acme=wants_acme,
+        has_acme_notes=acme.ACCOUNT in notes or acme.PROBLEM in notes,
     )
+
+
+def _challenges(thumbprint: str, tls: Sequence[tuple[str, str]]) -> list[Path]:
+    """Return the paths at which the proxy itself answers the challenges of ACME."""
+    if not _THUMBPRINT.fullmatch(thumbprint):
+        return []
+    rule = Rule(name="acme", match=Match(ACME_CHALLENGES), acme_thumbprint=thumbprint)
+    # They outrank ordinary expressions, but not cert-manager's paths, which have a whole token.
+    precedence = -len(ACME_CHALLENGES) - len(thumbprint), PathType.PREFIX.value, ACME_CHALLENGES
+    return [Path(host, precedence, rule) for host, _ in tls if host and "*" not in host]
 
 
 def _tls(

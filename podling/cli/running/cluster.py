@@ -1,6 +1,8 @@
 """The commands `podling up` and `podling down`."""
 
 import os
+import re
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +27,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.network import addresses
 from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import Cluster
 from podling.cluster.waiting import Deadline
 from podling.launcher import new_addresses, outdated
 from podling.launcher.forking import running_code
@@ -53,7 +56,23 @@ STAND_IN_DATA = (
     callback=use_config_file,
     help="YAML file of settings. Its keys are the names of the flags, such as `max-pods: 50`; "
     "flags on the command line take precedence. It cannot set --dir, --timeout, "
-    "--require-isolation, --relocate or the options for restoring.",
+    "--require-isolation, --relocate, or the options for ACME and for restoring.",
+)
+@click.option(
+    "--acme-email",
+    cls=SectionOption,
+    section=Section.NETWORK.value,
+    metavar="ADDRESS",
+    help="Let the whole cluster get certificates by ACME, with this contact. This accepts the "
+    "authority's terms of service. '' turns it off (default: unchanged, and off at first).",
+)
+@click.option(
+    "--acme-server",
+    cls=SectionOption,
+    section=Section.NETWORK.value,
+    metavar="URL",
+    help="Directory of the authority. The cluster also trusts $SSL_CERT_FILE for it (default: "
+    "unchanged, and Let's Encrypt at first).",
 )
 @click.option(
     "--timeout",
@@ -125,6 +144,7 @@ def up(
     all of them again. Other settings are fixed at creation, unless their help says otherwise.
     """
     layout: Layout = context.obj
+    store_acme = _acme_change(options.pop("acme_email", None), options.pop("acme_server", None))
     given = given_settings(context, options)
     defaults = settings.DEFAULTS_WITH_ADVERTISE if options["advertise"] else {}
     if not (real_nodes.are_possible() or options["in_memory"] or layout.cluster_file.exists()):
@@ -158,6 +178,7 @@ def up(
     with announcing_enforcement(layout):
         cluster = local_cluster(layout).up(spec, timeout)
     _forget_substitutes(layout, spec)
+    store_acme(layout, cluster)
     if new_keys and layout.encryption.exists():
         from podling.cli.operating import encryption
 
@@ -172,6 +193,21 @@ def up(
         click.echo(f"  {Administration(layout, system_wall_clock, say).join_command(uses=2)}")
         if cluster.uses_vxlan:
             say(UNENCRYPTED)
+
+
+def _acme_change(email: str | None, server: str | None) -> Callable[[Layout, Cluster], None]:
+    """Check the options before anything starts, and return what stores them in the cluster."""
+    if email is None and server is None:
+        return lambda _layout, _cluster: None
+    if email and not re.fullmatch(r"[^\s@,]+@[^\s@,]+\.[^\s@,]+", email):
+        raise click.UsageError("--acme-email must be one address, such as admin@example.com")
+    if server and not re.fullmatch(r"https://[^\s/]+\S*", server):
+        raise click.UsageError("--acme-server must be a URL that begins with https://")
+    from podling.launcher import acme_settings
+
+    file = os.environ.get("SSL_CERT_FILE")
+    trusted = acme_settings.read_authorities(file) if server and file else ""
+    return lambda layout, cluster: say(acme_settings.store(layout, cluster, email, server, trusted))
 
 
 def _forget_substitutes(layout: Layout, spec: ClusterSpec) -> None:

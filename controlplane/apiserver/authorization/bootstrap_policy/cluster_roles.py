@@ -190,6 +190,8 @@ _FOR_NODES: Mapping[str, Sequence[Object]] = {
         allow("bind", "rbac.authorization.k8s.io", "clusterroles", "podling:pod-directory"),
         allow(f"{READ} create delete patch update", CORE, "services"),
         allow(READ, CORE, "configmaps secrets"),
+        allow("create delete update", CORE, "secrets"),
+        allow("patch", "networking.k8s.io", "ingresses"),
         allow("create delete update", "rbac.authorization.k8s.io", "rolebindings roles"),
         allow("create delete patch update", "networking.k8s.io", "ingressclasses"),
         allow("patch update", "networking.k8s.io", "ingresses/status"),

@@ -1,0 +1,167 @@
+"""Keeps a valid certificate in one Secret, and asks the authority only when nothing else helps."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from podling.kube import kinds
+from podling.kube.objects import meta, timestamps
+from podling.kube.objects.acme import Settings
+from podling.kube.objects.meta import Object
+from podling.proxy.acme import budget, obstacles, tls_files
+from podling.proxy.acme.ledger import Ledger
+from podling.proxy.acme.obstacles import Obstacle, View
+from podling.proxy.acme.ordering import Ordering
+from podling.proxy.acme.records import Order, Record
+from podling.proxy.acme.wishes import Problem, Wish
+from podling.proxy.routes.context import RoutesContext
+
+SPREAD_SECONDS = 10.0
+"""How long the nodes get to begin answering for a new host."""
+DOUBT_SECONDS = 600.0
+"""After this time, the authority is asked despite a plain obstacle, which it may not have."""
+REST_SECONDS = 600.0
+"""The longest wait. Timers miss a step of the wall clock, and a machine's sleep."""
+
+
+@dataclass(frozen=True, slots=True)
+class AcmeConfig:
+    """What the controller knows about the cluster's machines."""
+
+    has_machines: bool
+    """Whether each node serves Ingresses at an address that other machines can call."""
+    has_pool: bool
+    """Whether the load balancer has an address that other machines can call."""
+    low_ports: str
+    """The command that lets an ordinary user open port 80."""
+
+
+class Outcome(NamedTuple):
+    seconds: float
+    """The time until the next look."""
+    problem: Problem | None = None
+    is_known: bool = True
+    """False while the work goes on, so that the last report stays."""
+
+
+class Issuer:
+    """`look` returns what the cluster sees of a host."""
+
+    def __init__(
+        self,
+        context: RoutesContext,
+        config: AcmeConfig,
+        ledger: Ledger,
+        look: Callable[[str], Awaitable[View]],
+    ) -> None:
+        self._client = context.client
+        self._clock = context.clock
+        self._secrets = context.informers.informer(kinds.SECRET)
+        self._config = config
+        self._ledger = ledger
+        self._look = look
+        self._ordering = Ordering(ledger, context.clock)
+        self._busy: set[tuple[str, ...]] = set()
+        self._needed_since: dict[Wish, float] = {}
+
+    def forget(self, wish: Wish) -> None:
+        self._needed_since.pop(wish, None)
+
+    async def keep(self, wish: Wish, settings: Settings) -> Outcome:
+        secret = self._secrets.get(wish.secret)
+        if secret is not None and not tls_files.is_ours(secret):
+            return Outcome(REST_SECONDS, self._of_foreign(wish, secret))
+        if wish.hosts in self._busy:  # Another Secret is for the same hosts.
+            return Outcome(1.0, is_known=False)
+        self._busy.add(wish.hosts)
+        try:
+            record = self._ledger.get(settings.server, wish.hosts)
+            left = await self._fill(wish, secret, record) - self._clock()
+            if left <= 0:
+                return await self._obtain(wish, settings, record)
+        finally:
+            self._busy.remove(wish.hosts)
+        self.forget(wish)
+        return Outcome(min(left, REST_SECONDS))
+
+    def _of_foreign(self, wish: Wish, secret: Object) -> Problem | None:
+        if tls_files.validity(*tls_files.content(secret), ()).end > self._clock():
+            return None
+        cause = f"The Secret {wish.secret} has no valid certificate, but is not Podling's to renew."
+        return Problem(cause, f"Replace it, or delete it to get one for {wish.hosts[0]} by ACME.")
+
+    async def _fill(self, wish: Wish, secret: Object | None, record: Record) -> float:
+        """Store the record's certificate if it is the better one. Return when a new one is due."""
+        held = tls_files.Validity()
+        if secret and meta.annotations(secret).get(tls_files.SERVER) == record.server:
+            held = tls_files.validity(*tls_files.content(secret), wish.hosts)
+        copy = tls_files.validity(record.chain, record.key, wish.hosts)
+        is_usable = record.namespace == wish.namespace and copy.end > self._clock()
+        if not is_usable or copy.due <= held.due:
+            return held.due
+        namespace, name = meta.split_key(wish.secret)
+        base = secret or {"metadata": {"namespace": namespace, "name": name}}
+        new = tls_files.filled(base, record.chain, record.key, record.server)
+        await (self._client.update if secret else self._client.create)(kinds.SECRET, new)
+        return copy.due
+
+    async def _obtain(self, wish: Wish, settings: Settings, record: Record) -> Outcome:
+        running = asyncio.get_running_loop().time()
+        waited = running - self._needed_since.setdefault(wish, running)
+        again = min(max(2.0, waited / 10), 60.0)
+        views = await asyncio.gather(*map(self._look, wish.hosts))
+        is_spreading = all(one.public for one in views) and not all(e.is_everywhere for e in views)
+        if is_spreading and waited < SPREAD_SECONDS:
+            return Outcome(0.3, is_known=False)
+        obstacle = self._worst(views)
+        is_plain = obstacle is not None and obstacle.is_plain
+        if obstacle and is_plain and waited < DOUBT_SECONDS:
+            return Outcome(again, obstacle.problem)
+        now, seen = self._clock(), obstacle.problem.cause if obstacle else ""
+        copy = tls_files.validity(record.chain, record.key, wish.hosts)
+        order = Order(now, wish.namespace, is_renewal=0 < copy.due <= now)
+        if (shared := self._ledger.get(settings.server)).next_attempt() > now:
+            return Outcome(again, _of_login(wish, shared))
+        if record.next_attempt(None if is_plain else seen) > now:
+            return Outcome(again, _of_order(record, obstacle))
+        if not record.order_url and (
+            wait := budget.wait(order, record, self._ledger.records.values())
+        ):
+            is_failing = bool(record.failure)
+            return Outcome(
+                again,
+                _of_order(record, obstacle, wait.until) if is_failing else _of_budget(wish, wait),
+            )
+        await self._ordering.attempt(settings, record, order, seen)
+        return Outcome(0.0, is_known=False)
+
+    def _worst(self, views: list[View]) -> Obstacle | None:
+        low_ports, is_reachable = (
+            self._config.low_ports,
+            self._config.has_machines or self._config.has_pool,
+        )
+        found = (obstacles.find(one, low_ports, is_reachable=is_reachable) for one in views)
+        return max(filter(None, found), key=lambda one: one.is_plain, default=None)
+
+
+def _of_login(wish: Wish, shared: Record) -> Problem:
+    cause = f"Nothing can be ordered for {wish.hosts[0]} from {shared.server}: {shared.failure}."
+    remedy = "Check that the machines can call it, and the --acme-server and --acme-email of "
+    return Problem(cause, f"{remedy}`podling up`. A private authority also needs $SSL_CERT_FILE.")
+
+
+def _of_order(record: Record, obstacle: Obstacle | None, earliest: float = 0.0) -> Problem:
+    cause = f"The authority gave no certificate for {', '.join(record.hosts)}: {record.failure}."
+    time = timestamps.format_time(max(earliest, record.next_attempt()))
+    cause += f" It will be asked again by {time}."
+    if obstacle and record.obstacle:
+        return Problem(f"{obstacle.problem.cause} {cause}", obstacle.problem.remedy)
+    remedy = "Check that every A and AAAA record leads from the internet to port 80 of the cluster."
+    return Problem(cause, remedy)
+
+
+def _of_budget(wish: Wish, wait: budget.Wait) -> Problem:
+    cause = f"The order for {wish.hosts[0]} is held back, because there have been {wait.spent}."
+    time = timestamps.format_time(wait.until)
+    return Problem(cause, f"Wait until {time}, or bring your own certificate.")
