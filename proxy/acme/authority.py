@@ -6,10 +6,11 @@ import ssl
 from collections.abc import Iterator
 from typing import Any
 
-import josepy
 import requests
 from acme import challenges, client, crypto_util, errors, messages
 from cryptography import x509
+from josepy import errors as jose_errors
+from josepy import jwa, jwk
 from requests.adapters import HTTPAdapter
 
 from podling.aiokit.timing.clock import WallClock
@@ -41,9 +42,9 @@ class Authority:
     def __init__(self, settings: Settings, account_key: str, clock: WallClock) -> None:
         self._settings = settings
         self._clock = clock
-        self._key = josepy.JWKEC.load(account_key.encode())
+        self._key = jwk.JWKEC.load(account_key.encode())
         self._network = client.ClientNetwork(
-            self._key, alg=josepy.ES256, user_agent="podling", timeout=SECONDS
+            self._key, alg=jwa.ES256, user_agent="podling", timeout=SECONDS
         )
         self._network.session.hooks["response"].append(self._note)
         self._status = 0
@@ -131,7 +132,7 @@ class Authority:
             raise Refusal(f"its certificate is not trusted ({_root(error)})") from None
         except OSError as error:
             raise Refusal(f"it cannot be reached ({_root(error)})") from None
-        except (errors.Error, josepy.Error, ValueError, LookupError, TypeError) as error:
+        except (errors.Error, jose_errors.Error, ValueError, LookupError, TypeError) as error:
             detail = error.detail if isinstance(error, messages.Error) else ""
             text = detail or f"its response with the status {self._status} makes no sense"
             is_final = 400 <= self._status < 500 and self._status != 429

@@ -9,7 +9,7 @@ from podling.kube.control import cluster_clock
 from podling.kube.control.informer import Informer
 from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
 from podling.kube.objects import acme, meta
-from podling.kube.objects.errors import AlreadyExists, ApiError, Conflict, NotFound
+from podling.kube.objects.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound
 from podling.proxy.acme import probes, wishes
 from podling.proxy.acme.issuer import AcmeConfig, Issuer, Outcome
 from podling.proxy.acme.ledger import Ledger
@@ -115,8 +115,9 @@ class AcmeController:
             outcome = await self._issuer.keep(wish, self._settings)
         except AlreadyExists, Conflict:  # The cache has yet to see the last write.
             outcome = Outcome(1.0, is_known=False)
-        except ApiError as error:
+        except (Forbidden, Invalid) as error:
             cause = f"The certificate for {wish.hosts[0]} cannot be stored: {error}."
+            cause = " ".join(cause.split())
             outcome = Outcome(10.0, Problem(cause, f"Let Podling write the Secret {key}."))
         is_news = wish not in self._problems or self._problems[wish] != outcome.problem
         if outcome.is_known and is_news and self._wishes.get(key) == wish:

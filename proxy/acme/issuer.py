@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from podling.kube import kinds
-from podling.kube.objects import meta, timestamps
+from podling.kube.objects import acme, meta, timestamps
 from podling.kube.objects.acme import Settings
 from podling.kube.objects.meta import Object
 from podling.proxy.acme import budget, obstacles, tls_files
@@ -16,6 +16,7 @@ from podling.proxy.acme.ordering import Ordering
 from podling.proxy.acme.records import Order, Record
 from podling.proxy.acme.wishes import Problem, Wish
 from podling.proxy.routes.context import RoutesContext
+from podling.traffic.ports.low_ports import ALLOW_WEB_PORTS
 
 SPREAD_SECONDS = 10.0
 """How long the nodes get to begin answering for a new host."""
@@ -33,8 +34,6 @@ class AcmeConfig:
     """Whether each node serves Ingresses at an address that other machines can call."""
     has_pool: bool
     """Whether the load balancer has an address that other machines can call."""
-    low_ports: str
-    """The command that lets an ordinary user open port 80."""
 
 
 class Outcome(NamedTuple):
@@ -115,38 +114,42 @@ class Issuer:
         if is_spreading and waited < SPREAD_SECONDS:
             return Outcome(0.3, is_known=False)
         obstacle = self._worst(views)
-        is_plain = obstacle is not None and obstacle.is_plain
-        if obstacle and is_plain and waited < DOUBT_SECONDS:
+        if obstacle and obstacle.is_plain and waited < DOUBT_SECONDS:
             return Outcome(again, obstacle.problem)
-        now, seen = self._clock(), obstacle.problem.cause if obstacle else ""
-        copy = tls_files.validity(record.chain, record.key, wish.hosts)
+        now, copy = self._clock(), tls_files.validity(record.chain, record.key, wish.hosts)
         order = Order(now, wish.namespace, is_renewal=0 < copy.due <= now)
-        if (shared := self._ledger.get(settings.server)).next_attempt() > now:
-            return Outcome(again, _of_login(wish, shared))
-        if record.next_attempt(None if is_plain else seen) > now:
-            return Outcome(again, _of_order(record, obstacle))
-        if not record.order_url and (
-            wait := budget.wait(order, record, self._ledger.records.values())
-        ):
-            is_failing = bool(record.failure)
-            return Outcome(
-                again,
-                _of_order(record, obstacle, wait.until) if is_failing else _of_budget(wish, wait),
-            )
+        if problem := self._hindrance(order, record, obstacle):
+            return Outcome(again, problem)
+        seen = obstacle.problem.cause if obstacle else ""
         await self._ordering.attempt(settings, record, order, seen)
         return Outcome(0.0, is_known=False)
 
     def _worst(self, views: list[View]) -> Obstacle | None:
-        low_ports, is_reachable = (
-            self._config.low_ports,
-            self._config.has_machines or self._config.has_pool,
-        )
-        found = (obstacles.find(one, low_ports, is_reachable=is_reachable) for one in views)
+        is_reachable = self._config.has_machines or self._config.has_pool
+        found = (obstacles.find(one, ALLOW_WEB_PORTS, is_reachable=is_reachable) for one in views)
         return max(filter(None, found), key=lambda one: one.is_plain, default=None)
 
+    def _hindrance(self, order: Order, record: Record, obstacle: Obstacle | None) -> Problem | None:
+        """Return why the authority must not be asked now."""
+        key = meta.join_key(acme.NAMESPACE, record.name)
+        if record.name not in self._ledger.records and self._secrets.resource_version(key):
+            cause = f"The record of the orders for {record.hosts[0]} is damaged or too new."
+            return Problem(cause, f"Upgrade every machine, or delete the Secret {key}.")
+        if (shared := self._ledger.get(record.server)).next_attempt() > order.time:
+            return _of_login(record, shared)
+        seen = obstacle.problem.cause if obstacle else ""
+        if record.next_attempt(None if obstacle and obstacle.is_plain else seen) > order.time:
+            return _of_order(record, obstacle)
+        wait = budget.wait(order, record, self._ledger.records.values())
+        if wait is None or record.order_url:
+            return None
+        if record.failure:
+            return _of_order(record, obstacle, wait.until)
+        return _of_budget(record, wait)
 
-def _of_login(wish: Wish, shared: Record) -> Problem:
-    cause = f"Nothing can be ordered for {wish.hosts[0]} from {shared.server}: {shared.failure}."
+
+def _of_login(record: Record, shared: Record) -> Problem:
+    cause = f"Nothing can be ordered for {record.hosts[0]} from {shared.server}: {shared.failure}."
     remedy = "Check that the machines can call it, and the --acme-server and --acme-email of "
     return Problem(cause, f"{remedy}`podling up`. A private authority also needs $SSL_CERT_FILE.")
 
@@ -161,7 +164,7 @@ def _of_order(record: Record, obstacle: Obstacle | None, earliest: float = 0.0) 
     return Problem(cause, remedy)
 
 
-def _of_budget(wish: Wish, wait: budget.Wait) -> Problem:
-    cause = f"The order for {wish.hosts[0]} is held back, because there have been {wait.spent}."
+def _of_budget(record: Record, wait: budget.Wait) -> Problem:
+    cause = f"The order for {record.hosts[0]} is held back, because there have been {wait.spent}."
     time = timestamps.format_time(wait.until)
     return Problem(cause, f"Wait until {time}, or bring your own certificate.")

@@ -43,7 +43,7 @@ class View(NamedTuple):
 
 
 def find(view: View, low_ports: str, *, is_reachable: bool) -> Obstacle | None:
-    """`low_ports` says how a user gets port 80, and `is_reachable` whether others can call it."""
+    """The command `low_ports` lets users open port 80. `is_reachable` means from outside."""
     host = view.host
     failing = sorted(each for each, answer in view.public.items() if answer is not Answer.RIGHT)
     machines = ", ".join(sorted(view.own)) if is_reachable and view.own else "the cluster"
@@ -66,7 +66,8 @@ def find(view: View, low_ports: str, *, is_reachable: bool) -> Obstacle | None:
         return Obstacle(Problem(cause, remedy), is_plain=False)
     if answer is Answer.AT_HIGH_PORT or (not is_own and Answer.AT_HIGH_PORT in view.own.values()):
         cause = f"{host} leads to {address}, but the cluster may not open port 80, and has 10080."
-        return Obstacle(Problem(cause, f"Allow it on each machine: {low_ports}"), is_own)
+        remedy = f"Allow it on each machine: {low_ports} && podling down && podling up"
+        return Obstacle(Problem(cause, remedy), is_plain=is_own)
     if is_own:
         cause = f"{host} leads to the cluster at {address}, but port 80 is closed there."
         return Obstacle(Problem(cause, f"Open port 80 in the firewall of {address}."), True)

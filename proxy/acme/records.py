@@ -66,7 +66,9 @@ class Record:
         return self.retry_after if is_mended else max(self.retry_after, self.paused_until)
 
     def ordering(self, order: Order, key: str) -> Self:
-        recent = (each for each in self.orders if each.time > order.time - WEEK)
+        """Note a new order. One whose URL was never stored cannot have given a certificate."""
+        orders = self._last_failed() if self.next_key else self.orders
+        recent = (each for each in orders if each.time > order.time - WEEK)
         return replace(self, next_key=key, order_url="", orders=(*recent, order))
 
     def issued(self, chain: str) -> Self:
@@ -82,9 +84,11 @@ class Record:
 
     def lost(self, now: float, failure: str, seconds: float, obstacle: str = "") -> Self:
         """Note that the last order has come to nothing."""
-        orders = (*self.orders[:-1], replace(self.orders[-1], has_failed=True))
         paused = self._closed()._paused(now, failure, seconds, AFTER_LOST_ORDER)
-        return replace(paused, orders=orders, obstacle=obstacle)
+        return replace(paused, orders=self._last_failed(), obstacle=obstacle)
+
+    def _last_failed(self) -> tuple[Order, ...]:
+        return (*self.orders[:-1], replace(self.orders[-1], has_failed=True))
 
     def _closed(self) -> Self:
         return replace(self, next_key="", order_url="")

@@ -10,6 +10,7 @@ import pytest
 
 from podling.cluster.state import cluster_file
 from podling.kube.objects import acme
+from podling.launcher.forking import process_lock
 from tests.e2e.web_pods import web
 from tests.machines import pebble
 from tests.machines.lan import USER, until
@@ -166,7 +167,7 @@ def kill_leader_during(number, machines, authority):
     holder = machines[0](f"{lease} -o jsonpath='{{.spec.holderIdentity}}'")
     (leader,) = (each for each in machines if each.name in holder)
     (replica,) = cluster_file.load(leader.layout.cluster_file).replicas
-    pid = int(leader.layout.lock(replica.name).read_text().split()[0])
+    pid = process_lock.holder(leader.layout.lock(replica.name)).pid
     eventually(lambda: authority.log().count("Pulled a task") >= number, 300, authority.log)
     leader.root(f"kill -KILL {pid}")
     leader("podling up")

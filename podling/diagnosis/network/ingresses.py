@@ -9,11 +9,11 @@ from podling.diagnosis.network import remedies, similar
 from podling.diagnosis.network.scene import Backend, Scene, backends, protocol
 from podling.diagnosis.wording import kubectl
 from podling.kube import kinds
-from podling.kube.objects import meta
+from podling.kube.objects import acme, meta
 from podling.kube.objects.meta import Object
 
 ISSUING: Final = 600.0
-"""Seconds in which cert-manager may still be getting a certificate."""
+"""Seconds in which cert-manager or Podling may still be getting a certificate."""
 _BUILT_IN: Final = "podling.io/ingress"
 _DEFAULT: Final = "ingressclass.kubernetes.io/is-default-class"
 _ACTION: Final = "use-annotation"
@@ -36,7 +36,8 @@ def find(scene: Scene) -> Iterator[Finding]:
             found = _port(subject, service, same) if service else _service(scene, subject, same)
             if found:
                 yield Finding(found[0], subject, *found[1:], is_outage=len(places) == 1)
-        yield from _certificates(scene, subject, ingress)
+        is_ordered = meta.annotations(ingress).get(acme.WANTED) == "true"
+        yield from (_ordered if is_ordered else _certificates)(scene, subject, ingress)
 
 
 def _without_class(subject: Subject, classes: Sequence[Object]) -> Iterator[Finding]:
@@ -88,6 +89,26 @@ def _port(
     number = likely[0]["port"]
     command = remedies.patch(subject, {f"{each.pointer}/port": {"number": number} for each in same})
     return "ingress-port", summary, f"Lead it to port {number}: {command}"
+
+
+def _ordered(scene: Scene, subject: Subject, ingress: Object) -> Iterator[Finding]:
+    """Judge an Ingress that asks for certificates by ACME, by what the controller has written."""
+    settings = scene.facts.names(kinds.CONFIG_MAP, acme.NAMESPACE)
+    secrets = scene.facts.names(kinds.SECRET, subject.namespace)
+    if settings is None or secrets is None:
+        return
+    entries = (ingress.get("spec") or {}).get("tls") or ()
+    is_missing = not entries or any(each.get("secretName") not in secrets for each in entries)
+    lines = meta.annotations(ingress).get(acme.PROBLEM, "").splitlines()
+    if acme.SETTINGS not in settings:
+        turn_on = "Turn it on, which accepts the terms of Let's Encrypt, with your own address"
+        lines = ["ACME is off.", f"{turn_on}: podling up --acme-email ADDRESS"]
+    elif len(lines) < 2 and is_missing and scene.facts.age(ingress) >= ISSUING:
+        lines = ["None has come so far.", "Look for errors of ACME in the logs of the replicas."]
+    if len(lines) >= 2:
+        cause = "acme-certificate" if is_missing else "acme-renewal"
+        lack = "has no certificate" if is_missing else "cannot renew its certificate"
+        yield Finding(cause, subject, f"{subject} {lack}. {lines[0]}", lines[1], (*lines[2::2],))
 
 
 def _certificates(scene: Scene, subject: Subject, ingress: Object) -> Iterator[Finding]:

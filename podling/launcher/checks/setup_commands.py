@@ -120,13 +120,6 @@ class System:
             "pod": f"give the pod around Podling the sysctl {setting}",
         }[self.place]
 
-    def allow_web_ports(self) -> str:
-        """Return how to let Ingresses have the ports 80 and 443, now and after a reboot."""
-        if self.place != "machine":
-            return self.allow_low_ports()
-        add = f"echo net.ipv4.ip_unprivileged_port_start=80 | sudo tee -a {_SYSCTL_FILE}"
-        return f"{add} && sudo sysctl -p {_SYSCTL_FILE} && {RESTART}"
-
     def private_network(self, way: str) -> str:
         """Return how to get a cluster whose pods have network namespaces, given the way in which
         nodes create mount namespaces now.

@@ -66,13 +66,11 @@ class AcmeActivation(OnDemand):
             self.need()
 
     def _controllers(self) -> Iterator[Component]:
-        from podling.launcher.checks.setup_commands import System
         from podling.proxy.acme.controller import AcmeController
         from podling.proxy.acme.issuer import AcmeConfig
 
         config = AcmeConfig(
             has_machines=self._cluster.machine is not None,
             has_pool=bool(self._cluster.load_balancer_pool),
-            low_ports=System.detect().allow_web_ports(),
         )
         yield AcmeController(self._context, config)

@@ -15,6 +15,10 @@ if TYPE_CHECKING:
 
 PRIVILEGED_BELOW = 1024
 HIGH_PORT_OFFSET = 10_000
+ALLOW_WEB_PORTS = (
+    "sudo sysctl net.ipv4.ip_unprivileged_port_start=80 | sudo tee /etc/sysctl.d/podling.conf"
+)
+"""The command with which root lets every user have ports 80 and 443, also after a reboot."""
 
 
 class Moves(Protocol):

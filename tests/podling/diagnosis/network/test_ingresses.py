@@ -1,5 +1,6 @@
 import pytest
 
+from podling.kube.objects import acme
 from tests.podling.diagnosis.cluster_picture import made
 from tests.podling.diagnosis.network.shop import app, found, ingress, patched, service
 
@@ -46,6 +47,29 @@ def test_cert_manager_gets_time_to_issue(age, count):
     issued = {"cert-manager.io/issuer": "acme"}
     site = ingress("front", age=age, annotations=issued, tls=[{"secretName": "cert"}])
     assert len(found(FRONT, site, answers=secrets())) == count
+
+
+def ordered(problem="", *, age=100, has=(), is_on=True):
+    notes = {acme.WANTED: "true", acme.PROBLEM: problem}
+    site = ingress("front", age=age, annotations=notes, tls=[{"secretName": "cert"}])
+    settings = {"/configmaps?": {"rows": [{"cells": [acme.SETTINGS]}] * is_on}}
+    return found(FRONT, site, answers=secrets(*has) | settings)
+
+
+@pytest.mark.parametrize(("has", "cause"), [((), "acme-certificate"), (["cert"], "acme-renewal")])
+def test_a_problem_of_acme_is_a_finding_with_its_cause_and_remedy(has, cause):
+    (finding,) = ordered("Port 80 is closed.\nOpen it.\nIt has no address.\nAdd one.", has=has)
+    assert (finding.cause, finding.remedy) == (cause, "Open it.")
+    assert finding.summary.endswith("certificate. Port 80 is closed.")
+    assert finding.evidence == ("It has no address.",)
+    (finding,) = ordered(has=has, is_on=False)
+    assert (finding.cause, "--acme-email" in finding.remedy) == (cause, True)
+
+
+def test_acme_gets_time_to_issue():
+    assert not ordered()
+    assert not ordered(age=700, has=["cert"])
+    assert [each.cause for each in ordered(age=700)] == ["acme-certificate"]
 
 
 def test_an_ingress_without_a_class_needs_a_default():
