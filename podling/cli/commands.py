@@ -66,7 +66,7 @@ def _testing(name: str) -> click.Command:
     return command
 
 
-def _operating(name: str) -> click.Command:
+def _operating(name: str) -> click.Command:  # noqa: C901 - one case for each command
     command: click.Command
     match name:
         case "join":
@@ -85,6 +85,8 @@ def _operating(name: str) -> click.Command:
             from podling.cli.operating.maintenance import upgrade as command
         case "backup":
             from podling.cli.operating.backup import backup as command
+        case "alert":
+            from podling.cli.operating.alert import alert as command
         case "volume":
             from podling.cli.operating.volume import volume as command
         case "encryption":
@@ -126,7 +128,8 @@ SECTIONS = {
     ),
     "Operate machines": _section(
         _operating,
-        "join token machine install uninstall supervise upgrade backup volume encryption unshare",
+        "join token machine install uninstall supervise upgrade backup alert volume encryption "
+        "unshare",
     ),
     "Run one component in the foreground": _section(
         _components, "server node store apiserver kubelet runtime"

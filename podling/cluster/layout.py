@@ -25,6 +25,7 @@ run/NAME.ready               holds the pid of a process without a port, once it 
 run/NAME.busy                held briefly by a process that writes a shared file
 run/NAME.position.1          how far a replica has written its log, in format 1
 run/last-settings.yaml       a copy of cluster.yaml from the last `podling up`
+run/alerts.1.json            the webhooks, and what they were told without a quorum, in format 1
 run/faults.json              the faults that `podling chaos` has put in force
 run/taken-ports/             the ports that the cluster needs, and another program has
 run/*.sock                   sockets between processes of this machine
@@ -53,6 +54,8 @@ RESTORING = "restoring"
 """The name of the file that exists while `podling up --restore` writes the stores."""
 ADMIN = "admin"
 """The name of the administrator's certificate and key."""
+ALERTS = "kube-system", "podling-alerts"
+"""The namespace and name of the Secret of which `Layout.alerts` has a copy."""
 OWN_FILES = (
     "cluster.yaml",
     "kubeconfig",
@@ -130,6 +133,10 @@ class Layout:
     @property
     def last_backups(self) -> Path:
         return self.root / "logs" / "last-backups.1.json"
+
+    @property
+    def alerts(self) -> Path:
+        return self.root / "run" / "alerts.1.json"
 
     @property
     def rest_warning(self) -> Path:

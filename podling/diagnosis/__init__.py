@@ -7,6 +7,7 @@
     objects/     the rules about roles, ConfigMaps, autoscalers and finalizers
     diagnose     runs all rules; `causes` then drops the symptoms
     findings     the result
+    problems     the causes and objects of the cluster's own problems
 
 `volume_safety` judges the copies of volumes on several machines, which `local_volumes` reads.
 

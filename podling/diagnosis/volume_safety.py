@@ -8,7 +8,8 @@ from typing import NamedTuple
 from podling.aiokit.timing import durations
 from podling.diagnosis import wording
 from podling.diagnosis.local_volumes import Volume, machine_of
-from podling.kube.objects import volume_placement
+from podling.diagnosis.problems import Problem, Trouble
+from podling.kube.objects import meta, volume_placement
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_placement import DEFAULT_INTERVAL, Placement, State
 
@@ -44,6 +45,16 @@ class Concern(NamedTuple):
     """Whether the volume cannot be mounted. Nothing else may fail a watchdog's check."""
     is_exposed: bool = True
     """Whether the volume lacks a recent copy that could take its place."""
+
+    @property
+    def trouble(self) -> Trouble:
+        return Trouble(self.cause, "PersistentVolumeClaim", *meta.split_key(self.subject))
+
+    @property
+    def sentence(self) -> str:
+        """The text, as a `Problem` unless it will pass, is intended, or has another cause."""
+        is_urgent = self.is_problem or self.cause in ("late-copy", "no-copy")
+        return Problem.of(self.trouble, self.text) if is_urgent else self.text
 
 
 def concerns(situation: Situation) -> list[Concern]:

@@ -41,7 +41,13 @@ from podling.launcher import (
 )
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.fault_board import FaultBoard
-from podling.launcher.forking import fork_client, process_lock, process_logs, warm_client
+from podling.launcher.forking import (
+    alert_process,
+    fork_client,
+    process_lock,
+    process_logs,
+    warm_client,
+)
 from podling.launcher.pod_stopping import PodStopping
 from podling.launcher.startup import Startup
 from podling.node.runtime.shim.isolation.credentials import register_cluster
@@ -242,13 +248,17 @@ class LocalCluster:
             # Its ExecStop is another `down`, which knows neither our options nor our terminal. That
             # one must not come here: when this block ends, the kubelets would start the pods again.
             with (
+                alert_process.silenced(self.layout),
                 resting.relayed(self.layout, self._say),
                 self._pods.stopped(grace_period if graceful else 0),
                 reported(lambda: "systemd to stop the service", self._say),
             ):
                 supervision.stop_service(self.layout)
         # Root may stop any cluster: that leaves no files behind.
-        with self.one_at_a_time(Deadline(DOWN_SECONDS, self._say), any_owner=True):
+        with (
+            self.one_at_a_time(Deadline(DOWN_SECONDS, self._say), any_owner=True),
+            alert_process.silenced(self.layout),
+        ):
             supervision.stop(self.layout)
             if graceful:
                 self._stop_pods_and_nodes(grace_period)

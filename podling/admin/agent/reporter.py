@@ -107,6 +107,7 @@ class Reporter:
             disk_free=shutil.disk_usage(self.layout.root).free,
             pod_paths=node.pod_paths,
             taken_ports=node.taken_ports,
+            has_low_ports=node.has_low_ports,
             firewall=firewall,
             full_ports=FullPorts(self.layout.full_ports).recent(),
             store_health=health,

@@ -17,6 +17,7 @@ from podling.cluster.machines.machine_messages import (
 from podling.cluster.machines.roster import Machine
 from podling.cluster.machines.store_health import StoreHealth
 from podling.cluster.state.cluster_file import Cluster, member_of
+from podling.diagnosis.problems import NO_QUORUM, Problem, Trouble
 from podling.kube.objects import conditions, meta, timestamps
 from podling.launcher import hollow_nodes, status
 from podling.launcher.checks import health, stores
@@ -114,26 +115,29 @@ def problems(
     has_asked_api = not here or here in reports  # This machine's agent is its way to the API.
     is_alone = len(states) > 1 and reports.keys() == {here}
     if not served and is_alone and not any(link.flaw for link in reports[here].links.values()):
-        yield from _alone(states, now, here)
+        yield from (Problem.of(NO_QUORUM, each) for each in _alone(states, now, here))
         return
     if not served:
-        yield from _no_quorum(states, reports)
+        yield from (Problem.of(NO_QUORUM, each) for each in _no_quorum(states, reports))
     serving = {s.machine.replica.name for s in states if _serves(s)}
     yield from stores.problems(store_healths(states), serving)
     for state in states:
         name, report = state.machine.name, state.report
         if report is None:
-            yield _silent(state, now, here, reports, sum(s.machine.has_replica for s in states))
+            why = _silent(state, now, here, reports, sum(s.machine.has_replica for s in states))
+            yield Problem.of_machine("machine-lost", name, why)
             continue
         if report.stopped:
             stopped = ", ".join(report.stopped)
-            yield f"{stopped} stopped on {name}: run `podling up` there, and follow its advice"
+            text = f"{stopped} stopped on {name}: run `podling up` there, and follow its advice"
+            yield Problem.of_machine("process-stopped", name, text)
         elif served and not report.paused:
             yield from _out_of_service(state, report)
             has_node = state.machine.has_node and not state.lacks_node  # See `stray_nodes`.
             if has_node and state.ready != "True" and has_asked_api:
                 node = state.machine.node_name
-                yield f"{node} is not Ready; see: podling kubectl describe node {node}"
+                text = f"{node} is not Ready; see: podling kubectl describe node {node}"
+                yield Problem.of(Trouble("not-ready", "Node", name=node), text)
         if name != here:  # The command finds these itself for the local machine.
             yield from _of_host(name, report)
         yield from _neglected(name, report, now)
@@ -141,9 +145,10 @@ def problems(
     yield from _pod_paths(states) if served else ()
     yield from _different_keys(reports)
     if backup_makers and not any(s.report and s.machine.uid in backup_makers for s in states):
-        yield (
+        yield Problem.of(
+            Trouble("late-backup"),
             "the machine that made scheduled backups is gone: on one with a replica, run `podling "
-            "backup FOLDER --every DURATION` (or `--every 0` if you want none)"
+            "backup FOLDER --every DURATION` (or `--every 0` if you want none)",
         )
     if len({report.version for report in reports.values()}) > 1:
         yield "the machines run different versions; see: podling upgrade --plan"
@@ -265,7 +270,8 @@ def _wrong_clock(state: MachineState, now: float) -> str:
 def _of_host(name: str, report: Report) -> Iterator[str]:
     if report.disk_free is not None and report.disk_free < health.DISK_FREE_MIN:
         free = f"{report.disk_free >> 20} MiB are free"
-        yield f"the disk of {name} is full or nearly so ({free}): free some space there"
+        text = f"the disk of {name} is full or nearly so ({free}): free some space there"
+        yield Problem.of_machine("disk-full", name, text)
     if report.firewall:
         yield f"on {name}, {report.firewall}"
     for problem in report.lost_keys:
@@ -337,12 +343,15 @@ def _listed(ports: Iterable[int]) -> str:
 def _neglected(name: str, report: Report, now: float) -> Iterator[str]:
     if report.certificates_expire - now < EXPIRY_WARNING:
         when = timestamps.format_time(report.certificates_expire)
-        yield f"the certificates of {name} expire at {when}; see logs/machine.log there"
+        text = f"the certificates of {name} expire at {when}; see logs/machine.log there"
+        yield Problem.of_machine("certificate-expiring", name, text)
     if report.taken_ports:
         yield (
             f"another program on {name} uses {', '.join(report.taken_ports)}, which Services, "
             "Ingresses or hostPorts need: stop it, or have it listen on another address or port"
         )
     if report.backup_overdue:
-        yield f"scheduled backups fail on {name}; see the log of its store"
-    yield from (f"on {name}, {failure}" for failure in report.backup_failures)
+        text = f"scheduled backups fail on {name}; see the log of its store"
+        yield Problem.of_machine("late-backup", name, text)
+    for failure in report.backup_failures:
+        yield Problem.of_machine("incomplete-backup", name, f"on {name}, {failure}")

@@ -3,11 +3,12 @@
 import dataclasses
 import json
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import click
 
 import podling
+from podling.admin.alerts import examination
 from podling.admin.backups import schedule
 from podling.admin.machines import diagnosis
 from podling.admin.machines.diagnosis import MachineState
@@ -30,11 +31,15 @@ from podling.cluster.network import pod_paths
 from podling.cluster.state import clock_file, cluster_file
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
 from podling.diagnosis import volume_safety
+from podling.diagnosis.problems import NOT_CHECKED as UNCHECKED
+from podling.diagnosis.problems import Problem, Trouble
+from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.launcher import other_hosts, strays
 from podling.launcher.chaos import api_rules
 from podling.launcher.checks import (
     applications,
+    early_warnings,
     expiring_certificates,
     health,
     machine_limits,
@@ -59,7 +64,9 @@ from podling.traffic.ports.full_ports import FullPorts
 
 ALL_AS_TEXT = "all"
 """The output that is text with every finding."""
-OVERDUE = "scheduled backups are overdue; see the log of the first replica's store"
+OVERDUE = Problem.of_machine(
+    "late-backup", "", "scheduled backups are overdue; see the log of the first replica's store"
+)
 NOT_CHECKED = (
     "most checks were not made, because the cluster's fork server cannot be reached from here"
 )
@@ -76,6 +83,17 @@ class _Whole:
     notes: Sequence[str] = ()
     full_ports: Sequence[str] = ()
     resilience: str = ""
+    concerns: Sequence[volume_safety.Concern] = ()
+    warnings: Sequence[str] = ()
+    """What alerts must know, although the text has it in another place or leaves it out."""
+
+
+class Examined(NamedTuple):
+    """The results of all checks: for people, for programs, and for alerts."""
+
+    text: str
+    content: dict[str, Any]
+    alerts: examination.Examination
 
 
 @click.command()
@@ -83,12 +101,15 @@ class _Whole:
 @output_format
 @click.option(
     "--check",
-    is_flag=True,
-    help="Exit with status 1 if something is wrong with the cluster itself.",
+    type=click.Choice(["cluster", "all"]),
+    is_flag=False,
+    flag_value="cluster",
+    help="Exit with status 1 if something is wrong with the cluster itself, or with 'all', for "
+    "any cause of an alert (default: no check).",
 )
 @click.option("--all", "shows_all", is_flag=True, help="Show all findings about applications.")
 @click.pass_obj
-def status(layout: Layout, output: str, check: bool, shows_all: bool) -> None:
+def status(layout: Layout, output: str, check: str | None, shows_all: bool) -> None:
     """Show what is wrong with the cluster or an application.
 
     Each problem comes with its remedy.
@@ -98,7 +119,7 @@ def status(layout: Layout, output: str, check: bool, shows_all: bool) -> None:
     found = other_hosts.find(layout)
     text, content = _of_other_host(layout, found, output) if found else of_this_host(layout, output)
     click.echo(json.dumps(content, indent=2) if output == "json" else text)
-    if check and content["problems"]:
+    if (check and content["problems"]) or (check == "all" and content["alerts"]):
         raise click.exceptions.Exit(1)
 
 
@@ -114,7 +135,7 @@ def _of_other_host(
         content |= {"directory": str(layout.root), "runs_elsewhere": found.place}
         if "findings" not in content:
             content |= findings.fields(applications.not_checked(where))
-        return f"{where}\n\n{text}", content
+        return f"{where}\n\n{text}", {"alerts": [UNCHECKED._asdict()]} | content
     seen = without_pids(observe(layout)) if is_reachable else unobserved(layout, cluster)
     problems = []
     if is_reachable:
@@ -130,7 +151,7 @@ def _of_other_host(
     )
     content |= {"version": podling.__version__, "problems": problems, "not_checked": [where]}
     content |= {"limits": machine_limits.limits(None), "runs_elsewhere": found.place}
-    content |= {"stores": {}, "notes": []}
+    content |= {"stores": {}, "notes": [], "alerts": [UNCHECKED._asdict()]}
     content |= {"full_ports": [], **findings.fields(applications.not_checked(where))}
     return "\n".join([_text(seen), "", *problems] if is_reachable else problems), content
 
@@ -152,6 +173,11 @@ def _strictness(cluster: Cluster) -> dict[str, Any]:
 def of_this_host(
     layout: Layout, output: str, *, shows_pids: bool = True
 ) -> tuple[str, dict[str, Any]]:
+    return examine(layout, output, shows_pids=shows_pids)[:2]
+
+
+def examine(layout: Layout, output: str = "json", *, shows_pids: bool = True) -> Examined:
+    """Make all checks, and print nothing."""
     cluster = cluster_file.load(layout.cluster_file)
     seen = _observe(layout, cluster)
     host = health.observe(layout, cluster)
@@ -173,6 +199,7 @@ def of_this_host(
     # These are not problems, or any client could fail the check that a watchdog relies on.
     content |= {"full_ports": sorted(full), "moved_ports": [], "expiring_certificates": []}
     diagnosed = applications.not_checked(_without_api(cluster))
+    notices: list[str] = []
     if any(replica.serves for replica in seen.replicas):
         fields, notices = _notices(layout, cluster, system_wall_clock() + offset)
         content |= fields
@@ -186,7 +213,12 @@ def of_this_host(
     problems += _faults_in_api(layout, seen)
     abilities = machine_limits.of_nodes(layout, cluster)
     problems += machine_limits.problems(abilities)
+    here = cluster.machine.name if cluster.machine else ""
+    content["not_checked"] = not_checked = [paths.not_checked] if paths.not_checked else []
+    warnings = *notes, *notices, *whole.warnings, *(Problem.of(UNCHECKED, e) for e in not_checked)
+    alerts = examination.summarize(problems, warnings, diagnosed, whole.concerns, here)
     content |= {
+        "alerts": [each._asdict() for each in sorted(alerts.troubles)],
         "version": podling.__version__,
         "problems": problems,
         "limits": machine_limits.limits(abilities),
@@ -195,10 +227,8 @@ def of_this_host(
     lines += findings.lines(diagnosed, shows_all=output == ALL_AS_TEXT)
     well = _all_is_well(len(diagnosed.findings), has_full_ports=bool(full)) + whole.resilience
     lines += [*machine_limits.remind(abilities), *sorted(full)[: stuck_objects.LISTED_MAX]]
-    content["not_checked"] = not_checked = [paths.not_checked] if paths.not_checked else []
-    return "\n".join(
-        [*lines, *notes, *health.notes(host), *not_checked, *(problems or [well])]
-    ), content
+    lines += [*notes, *health.notes(host), *not_checked, *(problems or [well])]
+    return Examined("\n".join(lines), content, alerts)
 
 
 def _observe(layout: Layout, cluster: Cluster) -> ClusterStatus:
@@ -257,16 +287,16 @@ def _one(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health.Hos
         *stores.problems(found, [each.name for each in replicas if each.serves]),
         *port_status.problems(layout, cluster),
         *([OVERDUE] if schedule.is_overdue(layout, system_wall_clock()) else []),
-        *schedule.failures(layout),
+        *(Problem.of_machine("incomplete-backup", "", each) for each in schedule.failures(layout)),
     ]
-    return _Whole(problems, found)
+    return _Whole(problems, found, notes=[*early_warnings.low_disks({"": host.disk_free})])
 
 
 def _several(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health.Host) -> _Whole:
     machines = diagnosis.observe(layout, cluster)
     version = diagnosis.cluster_version(machines)
     verdict, concerns = _volumes(layout, cluster, seen, machines)
-    unusable = stuck_objects.first((e.text for e in concerns if e.is_problem), "volumes")
+    unusable = stuck_objects.first((e.sentence for e in concerns if e.is_problem), "volumes")
     remarks = [each.text for each in concerns if not each.is_problem]
     if len(remarks) > (shown := stuck_objects.LISTED_MAX):
         remarks[shown:] = ["there are more notes about volumes; see: podling status -o json"]
@@ -285,10 +315,19 @@ def _several(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health
             *([f"the cluster version is {version}"] if version else []),
             *filter(None, [verdict]),
         ],
-        notes=[*diagnosis.slow_links(machines), *remarks],
+        notes=[*diagnosis.slow_links(machines), *_early_warnings(cluster, machines), *remarks],
+        concerns=concerns,
+        warnings=[verdict, *(each.sentence for each in concerns)],
         full_ports=[port for each in machines if each.report for port in each.report.full_ports],
         resilience=_resilience(cluster, machines),
     )
+
+
+def _early_warnings(cluster: Cluster, machines: list[MachineState]) -> Iterator[str]:
+    reports = {each.machine.name: each.report for each in machines if each.report}
+    yield from early_warnings.low_disks({name: each.disk_free for name, each in reports.items()})
+    if optional_parts.INGRESS not in optional_parts.parse(cluster.disable):
+        yield from early_warnings.different_ports({n: r.has_low_ports for n, r in reports.items()})
 
 
 def _volumes(
@@ -301,7 +340,7 @@ def _volumes(
         direct = through_serving_replica(cluster, seen.replicas)
         situation = survey.situation(layout, direct, machines, system_wall_clock())
     except ProbeError as error:
-        return f"not checked: the copies of volumes: {error}", []
+        return Problem.of(UNCHECKED, f"not checked: the copies of volumes: {error}"), []
     concerns = volume_safety.concerns(situation)
     return volume_safety.verdict(situation, concerns), concerns
 
@@ -358,7 +397,11 @@ def _notices(layout: Layout, cluster: Cluster, now: float) -> tuple[dict[str, ob
         "moved_ports": list(map(dataclasses.asdict, moved)),
         "expiring_certificates": [each._asdict() for each in expiring],
     }
-    return content, [*port_status.describe(moved), *map(str, expiring)]
+    warnings = (
+        Problem.of(Trouble("certificate-expiring", "Secret", *meta.split_key(e.secret)), str(e))
+        for e in expiring
+    )
+    return content, [*port_status.describe(moved), *warnings]
 
 
 def _clock_offset(layout: Layout, cluster: Cluster) -> float:

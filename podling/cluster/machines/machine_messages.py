@@ -137,6 +137,8 @@ class Report:
     """A message with the remedy for each of the cluster's keys that it has lost."""
     token_key_id: str = ""
     """Identifies the key with which its replica signs tokens."""
+    has_low_ports: bool | None = None
+    """Whether its node may listen on the ports of HTTP and HTTPS, or None if it has not said."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,6 +147,7 @@ class NodeReport:
 
     pod_paths: dict[str, str] = field(default_factory=dict)
     taken_ports: tuple[str, ...] = ()
+    has_low_ports: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)

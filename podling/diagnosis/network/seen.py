@@ -14,6 +14,7 @@ from podling.kube.objects.observations import Failure, Listener, Observations, R
 
 RECENT: Final = 90.0
 """Seconds for which a failure says something about a program that is still running."""
+ONLY_A_KUBELET: Final = "that node runs only a kubelet"
 _HOLLOW: Final = "podling.io/hollow"
 _NOTHING: Final = Observations({}, {})
 
@@ -98,5 +99,5 @@ class Seen:
             except ValueError, KeyError, TypeError, AttributeError:
                 facts.not_checked[topic] = "its answer cannot be read"
         elif (answer := facts.answers.get(question)) and answer.status == HTTPStatus.NOT_FOUND:
-            facts.not_checked[topic] = "that node runs only a kubelet"
+            facts.not_checked[topic] = ONLY_A_KUBELET
         return _NOTHING

@@ -9,6 +9,7 @@ from podling.cluster.machines import membership
 from podling.cluster.state import faults
 from podling.cluster.state.cluster_file import NETWORK, Cluster, member_of, store_of
 from podling.cluster.state.faults import Fault
+from podling.diagnosis.problems import NO_QUORUM, Problem, Trouble
 from podling.launcher import outdated, supervision
 from podling.launcher.checks import stores
 from podling.launcher.cluster_processes import ClusterProcesses
@@ -102,9 +103,11 @@ def host_problems(host: Host, directory: str) -> Iterator[str]:
             f"what is installed. Restart them with: {host.upgrade_command}"
         )
     if host.disk_free < DISK_FREE_MIN:
-        yield (
+        yield Problem.of_machine(
+            "disk-full",
+            "",
             f"the disk of {directory} is full or nearly so ({host.disk_free >> 20} MiB are free). "
-            "Free some space; processes that crashed then come back by themselves"
+            "Free some space; processes that crashed then come back by themselves",
         )
     for name in host.restarting:
         yield f"{name} crashed and is being restarted; the cause is in {directory}/logs/{name}.log"
@@ -132,18 +135,18 @@ def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> It
     """Yield the problems of a single-machine cluster. No I/O."""
     running = any(each.pid for each in seen.replicas) or any(each.pid for each in seen.nodes)
     if not running and not host.restarting:
-        yield "the cluster is down; start it with: podling up"
+        yield Problem.of(NO_QUORUM, "the cluster is down; start it with: podling up")
         return
     if NETWORK in host.stopped:  # Without it, no replica can be asked.
-        yield _stopped(host.stopped)
+        yield Problem.of(NO_QUORUM, _stopped(host.stopped))
         return
     serving = any(replica.serves for replica in seen.replicas)
     slow_disks = "" if serving else stores.outage_by_disks({r.name: r.store for r in seen.replicas})
     if not serving:
-        yield slow_disks or _no_api(seen, host, has_stores=has_stores)
+        yield Problem.of(NO_QUORUM, slow_disks or _no_api(seen, host, has_stores=has_stores))
     # With old code, what seems stopped may be a process that its version does not have.
     if host.stopped and not host.outdated:
-        yield _stopped(host.stopped)
+        yield Problem.of_machine("process-stopped", "", _stopped(host.stopped))
     if slow_disks:
         return
     explained = set(map(member_of, (*host.stopped, *host.restarting, *host.paused)))
@@ -169,7 +172,9 @@ def _node_problems(
         return
     for node in seen.nodes:
         if node.name not in explained and node.ready != "True":
-            yield _unready(node, host, hit)
+            yield Problem.of(
+                Trouble("not-ready", "Node", name=node.name), _unready(node, host, hit)
+            )
     if (hollow := seen.hollow_nodes) and hollow.pid and hollow.ready < hollow.count:
         yield (
             f"only {hollow.ready} of {hollow.count} hollow nodes are known to be Ready; "

@@ -22,6 +22,10 @@ _NAMESPACE_SYSCTLS: Final = {
 }
 """For each sysctl, the value that forbids user namespaces and one that allows them."""
 _SYSCTL_FILE: Final = "/etc/sysctl.d/60-podling.conf"
+ALLOW_WEB_PORTS: Final = (
+    f"echo net.ipv4.ip_unprivileged_port_start=80 | sudo tee -a {_SYSCTL_FILE} && "
+    f"sudo sysctl -p {_SYSCTL_FILE}"
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -93,6 +93,10 @@ class ForkClient:
             return False
         return True
 
+    def start_alerts(self) -> None:
+        """Have the process started that sends alerts, unless it runs. Raises ForkServerError."""
+        self._request({"op": "alerts"})
+
     def _request(self, request: dict[str, Any], timeout: float = TIMEOUT) -> dict[str, Any]:
         return self._exchange(request, timeout)[0]
 

@@ -23,6 +23,7 @@ process (`shared_listeners`), which sends two unbound sockets along with `listen
     {"op": "keep-warm", "address": "..."}                 {}  see `warm_server`
     {"op": "ping"}                                        {"protocol": 2, "restarting": ["node-1"]}
     {"op": "status", "output": "text"}                    ["...", {...}]  see `cli/status.py`
+    {"op": "alerts"}                                      {}  see `alert_process`
     {"op": "exit"}                                        {}
     anything that fails                                   {"error": "...", "errno": 13}
 
@@ -266,6 +267,11 @@ class ForkServer:
                 return {}, listener.fileno() if listener else None
             case "check-nodes":
                 self._check_nodes()
+                return {}, None
+            case "alerts":
+                from podling.launcher.forking import alert_process
+
+                alert_process.start(self._layout)
                 return {}, None
             case "exit":
                 self._exit = True

@@ -12,6 +12,7 @@ import msgspec
 from podling.aiokit.sockets.unix_server import UnixServer
 from podling.cluster.machines.machine_messages import NodeReport
 from podling.node.network.peers.peer_network import PeerNetwork
+from podling.traffic.ports import low_ports
 from podling.traffic.ports.taken_ports import TakenPorts
 
 
@@ -27,6 +28,7 @@ class PathServer(UnixServer):
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer):
-            report = NodeReport(await self._peers.check(), self._taken.current())
+            has_low_ports = not low_ports.is_denied(80)
+            report = NodeReport(await self._peers.check(), self._taken.current(), has_low_ports)
             if not writer.is_closing():
                 writer.write(msgspec.json.encode(report))

@@ -99,15 +99,15 @@ class Managers:
         }
         self._scheduler_client = self.client(SCHEDULER, SCHEDULER_LEASE)
         self._controller_client = self.client(CONTROLLERS, CONTROLLERS_LEASE)
-        self._informers = InformerFactory(self._controller_client, rng, on_death=fail)
-        self._standby = StandbyInformers(self._informers, STANDBY_SECONDS, fail)
+        self.informers = InformerFactory(self._controller_client, rng, on_death=fail)
+        self._standby = StandbyInformers(self.informers, STANDBY_SECONDS, fail)
         self._scheduler_events = self._recorder(SCHEDULER, "default-scheduler")
         self._controller_events = events = self._recorder(CONTROLLERS, "kube-controller-manager")
-        routes = RoutesContext(self.client(TRAFFIC), self._informers, events, clock, rng)
+        routes = RoutesContext(self.client(TRAFFIC), self.informers, events, clock, rng)
         self._always = config.always(routes)
         leading = replace(routes, client=self.client(TRAFFIC, CONTROLLERS_LEASE))
         self._scheduler_metrics = SchedulerMetrics(core.metrics.registry)
-        context = ControllerContext(self._controller_client, self._informers, events, clock, rng)
+        context = ControllerContext(self._controller_client, self.informers, events, clock, rng)
         core.metrics.registry.register(context.queues)
         self._controllers = ControllerManager(
             config.controllers,
@@ -176,7 +176,7 @@ class Managers:
             config,
             begin,
             wall_clock=self._clock,
-            leases=self._informers.informer(kinds.LEASE),
+            leases=self.informers.informer(kinds.LEASE),
             has_ended=election.has_ended,
             is_slow=election.is_slow,
         )
@@ -185,7 +185,7 @@ class Managers:
         scheduler = Scheduler(
             config,
             self._scheduler_client,
-            self._informers,
+            self.informers,
             self._scheduler_events,
             rng=self._rng,
             wall_clock=self._clock,

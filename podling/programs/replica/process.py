@@ -49,6 +49,7 @@ from podling.programs.replica import (
     node_liveness,
     type_tables,
 )
+from podling.programs.replica.alerts import Alerts
 from podling.programs.replica.external_etcd import ExternalEtcd
 from podling.programs.replica.managers import CONTROLLERS, Election, Managers, ManagersConfig
 from podling.programs.replica.packed_images import PackedImages
@@ -107,6 +108,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         faults,
         LoopLag(metrics),
         machines,
+        Alerts(layout, managers.informers),  # The next ones may wait for a quorum.
         store,
         *controls.install(layout, cluster, name, server.core),
         server,

@@ -1,0 +1,60 @@
+"""Reduces the results of `podling status` to causes and objects. It has no rules of its own."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+
+from podling.diagnosis.findings import Diagnosis
+from podling.diagnosis.network.seen import ONLY_A_KUBELET
+from podling.diagnosis.problems import MACHINE, NOT_CHECKED, OTHER, Problem, Trouble
+from podling.diagnosis.volume_safety import Concern
+
+type Place = tuple[str, str, str]
+"""The kind, namespace and name of an object."""
+
+
+@dataclass(frozen=True, slots=True)
+class Examination:
+    troubles: frozenset[Trouble] = frozenset()
+    hidden: frozenset[Place] = frozenset()
+    """The objects whose own troubles could not be seen, such as the disk of a lost machine."""
+
+    def clears(self, trouble: Trouble) -> bool:
+        """Return whether the checks have looked for this trouble, and not found it."""
+        return self.troubles.isdisjoint((trouble, NOT_CHECKED)) and trouble[1:] not in self.hidden
+
+
+BLIND = Examination(frozenset({NOT_CHECKED}))
+
+
+def summarize(
+    problems: Iterable[str],
+    notes: Iterable[str],
+    diagnosis: Diagnosis,
+    concerns: Iterable[Concern],
+    here: str,
+) -> Examination:
+    """Every problem and finding counts, but only the notes that are a `Problem`.
+
+    `here` is the name of this machine, or empty if the cluster has no other.
+    """
+    sentences = [*problems, *(each for each in notes if isinstance(each, Problem))]
+    troubles = {_trouble(each, here) for each in sentences}
+    troubles |= {Trouble(each.cause, *each.subject) for each in diagnosis.findings}
+    # Such a node never tells more, so waiting for it would silence the heartbeat for good.
+    if any(not each.endswith(ONLY_A_KUBELET) for each in diagnosis.not_checked):
+        troubles.add(NOT_CHECKED)
+    return Examination(frozenset(troubles), frozenset(_hidden(troubles, diagnosis, concerns)))
+
+
+def _trouble(sentence: str, here: str) -> Trouble:
+    trouble = sentence.trouble if isinstance(sentence, Problem) else OTHER
+    return trouble._replace(name=trouble.name or here) if trouble.kind == MACHINE else trouble
+
+
+def _hidden(
+    troubles: Iterable[Trouble], diagnosis: Diagnosis, concerns: Iterable[Concern]
+) -> Iterator[Place]:
+    yield from (each[1:] for each in troubles if each.cause == "machine-lost")
+    yield from (each.trouble[1:] for each in concerns if each.is_exposed)
+    for finding in diagnosis.findings:  # These still fail, but the diagnosis names only the cause.
+        yield from finding.affects

@@ -1,0 +1,41 @@
+"""The program that a fork server starts to send alerts. See `alert_process.start`."""
+
+import asyncio
+import logging
+import os
+import socket
+import sys
+from pathlib import Path
+
+from podling.admin.alerts import delivery
+from podling.admin.alerts.records import Records
+from podling.admin.alerts.watcher import Post, Watcher
+from podling.cli.running.status import examine
+from podling.cluster.clients.admin_client import AdminClient
+from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
+from podling.launcher.cluster_processes import ClusterProcesses
+from podling.launcher.forking import fork_client
+
+
+def main(layout: Layout) -> None:
+    logging.basicConfig(format="%(asctime)s alerts: %(message)s")
+    cluster, parent = cluster_file.load(layout.cluster_file), os.getppid()
+
+    def is_wanted() -> bool:
+        """A new fork server has new code or certificates, and starts another of these."""
+        fork_server = ClusterProcesses(layout).pid(fork_client.NAME)
+        return layout.cluster_file.exists() and fork_server in (parent, None)
+
+    post = Post(
+        cluster.machine.name if cluster.machine else socket.gethostname(),
+        str(cluster.cluster_id),
+        {each.name for each in cluster.replicas} if cluster.machine else None,
+    )
+    api = Records(lambda: AdminClient.of(layout))
+    watcher = Watcher(layout, post, api, lambda: examine(layout).alerts, delivery.call)
+    asyncio.run(watcher.run(is_wanted))
+
+
+if __name__ == "__main__":
+    main(Layout.at(Path(sys.argv[1])))

@@ -1,0 +1,90 @@
+"""Alerts of a real cluster on one machine."""
+
+import contextlib
+import json
+import os
+import signal
+from collections.abc import Iterator
+
+import pytest
+
+from podling.admin.alerts.records import Records, Settings, Webhook
+from podling.cluster.clients.admin_client import AdminClient
+from podling.cluster.layout import Layout
+from podling.launcher.forking import alert_process, process_lock
+from tests.e2e.shell import Shell
+from tests.inbox import SECRET, Inbox
+from tests.waiting import eventually
+
+pytestmark = pytest.mark.timeout(400)
+
+
+@pytest.fixture
+def inbox() -> Iterator[Inbox]:
+    with contextlib.closing(Inbox()) as made:
+        yield made
+
+
+def begin(podling: Shell, inbox: Inbox, *options: str) -> Layout:
+    """Start a cluster in which an alert takes two seconds, and wait for its first heartbeat."""
+    layout = Layout(podling.root)
+    podling("up", "--replicas", "1", *options)
+    assert not layout.busy(alert_process.NAME).exists()
+    settings = Settings(webhooks=(Webhook("chat", inbox.url),), patience=2)
+    Records(lambda: AdminClient.of(layout)).save_settings(settings, "")
+    assert SECRET not in podling("alert", "add", "--heartbeat", f"{inbox.url}/beat")
+    eventually(lambda: inbox.beats > 0, 60, lambda: podling("status"))
+    return layout
+
+
+def hears(inbox: Inbox, change: str) -> None:
+    eventually(lambda: change in " ".join(inbox.told()), 90, lambda: f"{change} in {inbox.told()}")
+
+
+@pytest.mark.ci
+def test_a_late_backup_and_the_end_of_the_api_are_reported(podling: Shell, inbox: Inbox) -> None:
+    layout = begin(podling, inbox, "--nodes", "0")
+    layout.backup_schedule.write_text("unreadable")
+    hears(inbox, "+late-backup:")
+    layout.backup_schedule.unlink()
+    hears(inbox, "-late-backup:")
+
+    podling("chaos", "kill", "replica-1")
+    hears(inbox, "+no-quorum:")
+    podling("down")
+    assert not alert_process.is_running(layout)
+    assert inbox.told() == ["+late-backup:", "-late-backup:", "+no-quorum:"]
+
+
+@pytest.mark.release
+def test_an_application_s_alert_outlasts_restarts_and_ends_with_a_restore(
+    podling: Shell, inbox: Inbox
+) -> None:
+    layout = begin(podling, inbox, "--nodes", "1")
+    crash = "echo password=hunter2; exit 1"
+    podling("kubectl", "create", "deployment", "web", "--image=busybox", "--", "sh", "-c", crash)
+    hears(inbox, "+crash:web")
+    assert "hunter2" in podling("status", "--check")
+    assert "hunter2" not in json.dumps(inbox.messages)
+    podling("status", "--check=all", fails=True)
+    podling("backup", backup := str(podling.root.with_name("backup")))
+
+    holder = process_lock.holder(layout.busy(alert_process.NAME))
+    assert holder
+    os.kill(holder.pid, signal.SIGKILL)
+    podling("kubectl", "delete", "deployment", "web")
+    hears(inbox, "-crash:web")
+    podling("down")
+    podling("up")
+    beats = inbox.beats
+    eventually(lambda: inbox.beats > beats, 60, lambda: podling("status"))
+    podling("status", "--check=all")
+    assert inbox.told() == ["+crash:web", "-crash:web"]
+
+    podling("down", "--purge")
+    podling("up", "--restore", backup)
+    eventually(lambda: any(each["restored"] for each in inbox.messages), 60, lambda: "the news")
+    podling("alert", "remove", inbox.url)
+    podling("alert", "remove", f"{inbox.url}/beat")
+    eventually(lambda: not alert_process.is_running(layout), 60, lambda: "the process to end")
+    assert not layout.alerts.exists()

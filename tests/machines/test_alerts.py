@@ -1,0 +1,57 @@
+"""Alerts of three machines, whose webhook is on the switch between them."""
+
+import contextlib
+import json
+import shlex
+
+import pytest
+
+from tests.inbox import Inbox
+from tests.machines.lan import USER, Lan
+from tests.waiting import eventually
+
+pytestmark = [pytest.mark.release, pytest.mark.timeout(900)]
+
+PATIENCE = 20
+
+
+@pytest.mark.parametrize("lan", [USER], indirect=True)
+def test_a_lost_machine_is_one_message_and_each_reports_a_lost_quorum(lan: Lan) -> None:
+    machines = {each.name: each for each in lan.cluster("replica", "replica")}
+    lan.switch.root("ip address add 192.168.77.200/24 dev switch")
+    with contextlib.closing(lan.switch.call(Inbox, "192.168.77.200")) as inbox:
+
+        def hears(count: int) -> list[str]:
+            eventually(lambda: len(inbox.told()) >= count, 180, lambda: str(inbox.told()))
+            return inbox.told()
+
+        def beats() -> None:
+            before = inbox.beats
+            eventually(lambda: inbox.beats > before + 1, 120, lambda: str(inbox.told()))
+
+        webhooks = [
+            {"name": "chat", "url": inbox.url},
+            {"name": "beat", "url": inbox.url, "is_heartbeat": True},
+        ]
+        settings = shlex.quote(json.dumps({"webhooks": webhooks, "patience": PATIENCE}))
+        kubectl = "podling kubectl -n kube-system"
+        lan[1].wait_until_well()
+        lan[1](
+            f"{kubectl} create secret generic podling-alerts --from-literal=alerts.json={settings}"
+        )
+        assert "delivered" in lan[2]("podling alert test")
+        beats()
+
+        holder = "get lease kube-controller-manager -o jsonpath={.spec.holderIdentity}"
+        leader = machines.pop(lan[1](f"{kubectl} {holder}").removeprefix("replica-"))
+        leader.power_off()
+        assert hears(1) == [f"+machine-lost:{leader.name}"]
+        leader.boot()
+        leader("podling up")
+        assert hears(2)[1:] == [f"-machine-lost:{leader.name}"]
+        beats()
+
+        for each in machines.values():
+            each.power_off()
+        assert hears(3)[2:] == ["+no-quorum:"]
+        assert inbox.messages[-1]["sender"] == leader.name
