@@ -104,8 +104,10 @@ class Watcher:
     def _without_api(self) -> Examination:
         if NO_QUORUM in self._examined().troubles:
             return Examination(frozenset({NO_QUORUM}))
-        # Among several machines, the leader's reports what is the matter with this one.
-        return BLIND if self._post.replicas is None else Examination()
+        if self._post.replicas is None:
+            return BLIND
+        # The leader's watcher reports what is the matter with this machine.
+        return Examination(hidden=frozenset({NO_QUORUM[1:]}))
 
     def _examined(self) -> Examination:
         try:

@@ -1,0 +1,34 @@
+"""Webhooks that fail, and what is said about them."""
+
+import socket
+
+import pytest
+
+from podling.admin.alerts import delivery, messages
+from tests.inbox import SECRET
+
+MESSAGE = messages.trial("vm1")
+
+
+@pytest.mark.parametrize(
+    ("status", "why"),
+    [(200, ""), (500, "it answered 500"), (307, "it answered 307, and redirects are not followed")],
+)
+async def test_only_success_is_a_delivery(inbox, status, why):
+    inbox.status = status
+    assert await delivery.call(inbox.url, MESSAGE) == why
+    assert len(inbox.messages) + inbox.refused == 1
+
+
+async def test_a_server_that_is_silent_or_gone_is_a_failure_without_the_url():
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        url = f"http://127.0.0.1:{silent.getsockname()[1]}/{SECRET}"
+        assert await delivery.call(url, MESSAGE, 0.05) == "it did not answer within 0.05 s"
+    assert await delivery.call(url, MESSAGE) == "the connection failed: Connection refused"
+
+
+@pytest.mark.parametrize(
+    "url", ["", "hooks.test/a", "ftp://a/", "http://", "http://a:x/", "http://[/", "http://a/\n"]
+)
+def test_what_is_no_web_address_is_refused(url):
+    assert not delivery.is_valid(url)
