@@ -48,7 +48,9 @@ def test_a_lost_machine_is_one_message_and_each_reports_a_lost_quorum(lan: Lan) 
         assert hears(1) == [f"+machine-lost:{leader.name}"]
         leader.boot()
         leader("podling up")
-        assert hears(2)[1:] == [f"-machine-lost:{leader.name}"]
+        assert hears(2)[1:] == [f"-machine-lost:{leader.name}"], [
+            each("podling status") for each in (leader, *machines.values())
+        ]
         beats()
 
         for each in machines.values():
