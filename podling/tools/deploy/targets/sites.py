@@ -71,7 +71,8 @@ class Sites:
                     stored = set(map(meta.name, live.all(kinds.SECRET)))
                     ingresses = domains.among(live.all(kinds.INGRESS))
                     for name in sorted(waiting):
-                        problem = meta.annotations(ingresses.get(name, {})).get(acme.PROBLEM)
+                        notes = meta.annotations(ingresses.get(name, {}))
+                        problem = " ".join(notes.get(acme.PROBLEM, "").split())
                         if ordered[name] in stored or problem:
                             waiting.remove(name)
                         if problem and ordered[name] in stored:
