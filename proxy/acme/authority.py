@@ -48,6 +48,7 @@ class Authority:
         )
         self._network.session.hooks["response"].append(self._note)
         self._status = 0
+        self._triggered: set[str] = set()
         self.pause = 0.0
         """The seconds of `Retry-After` in the last response."""
 
@@ -102,8 +103,14 @@ class Authority:
             raise Refusal("it offers no challenge by HTTP", is_final=True)
         if error := offered[0].error:
             raise Refusal(error.detail or str(error), is_final=True)
-        if trigger and offered[0].status == messages.STATUS_PENDING:
-            self._post(offered[0].uri, offered[0].chall.response(self._key))
+        if trigger and offered[0].status == messages.STATUS_PENDING and url not in self._triggered:
+            self._triggered.add(url)
+            try:
+                self._post(offered[0].uri, offered[0].chall.response(self._key))
+            except messages.Error as refusal:
+                # The validation that a former leader began may just have ended.
+                if refusal.code != "malformed":
+                    raise
 
     def _post(self, url: str, body: Any = None) -> requests.Response:
         """The library repeats a request with a bad nonce only once."""

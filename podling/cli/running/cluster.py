@@ -189,10 +189,14 @@ def up(
     if cluster.nodes:
         say("to run a folder with a compose file or a Procfile: podling deploy DIR")
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
-        click.echo("to add up to two more machines, run this on each within an hour:")
-        click.echo(f"  {Administration(layout, system_wall_clock, say).join_command(uses=2)}")
-        if cluster.uses_vxlan:
-            say(UNENCRYPTED)
+        _invite_machines(layout, cluster)
+
+
+def _invite_machines(layout: Layout, cluster: Cluster) -> None:
+    click.echo("to add up to two more machines, run this on each within an hour:")
+    click.echo(f"  {Administration(layout, system_wall_clock, say).join_command(uses=2)}")
+    if cluster.uses_vxlan:
+        say(UNENCRYPTED)
 
 
 def _acme_change(email: str | None, server: str | None) -> Callable[[Layout, Cluster], None]:

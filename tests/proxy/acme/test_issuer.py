@@ -88,7 +88,8 @@ class Stage:
 
 
 @pytest.fixture
-async def stage(api):
+async def stage(api, monkeypatch):
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
     made = Stage(api)
     async with contextlib.AsyncExitStack() as stack:
         await stack.enter_async_context(made.server)
