@@ -19,6 +19,8 @@ from podling.proxy.acme.refusals import Refusal
 
 SECONDS = 15
 NONCE_ATTEMPTS = 5
+_MALFORMED = ValueError, LookupError, TypeError, AttributeError
+"""What the library raises for a response that is not the expected JSON."""
 
 
 class _Trusting(HTTPAdapter):
@@ -139,7 +141,7 @@ class Authority:
             raise Refusal(f"its certificate is not trusted ({_root(error)})") from None
         except OSError as error:
             raise Refusal(f"it cannot be reached ({_root(error)})") from None
-        except (errors.Error, jose_errors.Error, ValueError, LookupError, TypeError) as error:
+        except (errors.Error, jose_errors.Error, *_MALFORMED) as error:
             detail = error.detail if isinstance(error, messages.Error) else ""
             text = detail or f"its response with the status {self._status} makes no sense"
             is_final = 400 <= self._status < 500 and self._status != 429

@@ -15,7 +15,7 @@ from tests.e2e.web_pods import web
 from tests.machines import pebble
 from tests.machines.lan import USER, until
 from tests.proxy.ingress.objects import ingress
-from tests.waiting import eventually
+from tests.waiting import eventually, wait_for
 
 HOST = "shop.example.com"
 SECRET = "podling kubectl get secret tls-shop -o jsonpath='{.data.tls\\.crt}'"
@@ -121,7 +121,7 @@ def test_a_cluster_that_cannot_call_its_public_address_gets_a_certificate(lan):
 def test_ten_renewals_break_no_connection_although_leaders_are_killed_during_orders(lan):
     with pebble.running(lan[9], lifetime=60) as authority:
         authority.serve(lan[1], lan[2], lan[3])
-        machines = lan.cluster("replica", "replica")
+        machines = lan.cluster("both", "both")
         one = machines[0]
         authority.point(HOST, *(each.address for each in machines))
         machines[1](f"podling up {authority.options}")
@@ -133,7 +133,7 @@ def test_ten_renewals_break_no_connection_although_leaders_are_killed_during_ord
             )
         serials, failures, done = set(), [], threading.Event()
 
-        def call() -> None:
+        def call():
             try:
                 with closing(connect(lan[9], authority, machines[2].address)) as lasting:
                     while not done.wait(0.5):
@@ -168,6 +168,6 @@ def kill_leader_during(number, machines, authority):
     (leader,) = (each for each in machines if each.name in holder)
     (replica,) = cluster_file.load(leader.layout.cluster_file).replicas
     pid = process_lock.holder(leader.layout.lock(replica.name)).pid
-    eventually(lambda: authority.log().count("Pulled a task") >= number, 300, authority.log)
+    wait_for(lambda: authority.log().count("Pulled a task") >= number, 300, authority.log)
     leader.root(f"kill -KILL {pid}")
     leader("podling up")
