@@ -6,6 +6,7 @@ from random import Random
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -15,7 +16,7 @@ from podling.proxy.acme import records, tls_files
 from podling.proxy.acme.issuer import AcmeConfig, Issuer
 from podling.proxy.acme.ledger import Ledger
 from podling.proxy.acme.obstacles import Answer, View
-from podling.proxy.acme.records import Record
+from podling.proxy.acme.records import Order, Record
 from podling.proxy.acme.wishes import Wish
 from podling.proxy.routes.context import RoutesContext
 from tests.proxy.certificates import secret, self_signed
@@ -45,6 +46,13 @@ class Stage:
         if request.path == self.refused:
             body = {"type": "urn:ietf:params:acme:error:rateLimited", "detail": "slow\ndown"}
             return web.json_response(body, status=429, headers=headers | {"Retry-After": "9000"})
+        if request.path == "/placed":
+            body = {"status": "valid", "certificate": str(url("/chain"))}
+            return web.json_response(body, headers=headers)
+        if request.path == "/chain":
+            key = self.ledger.get(self.settings.server, (HOST,)).next_key.encode()
+            made = self.certificate(load_pem_private_key(key, None))
+            return web.Response(body=made[0], headers=headers)
         links = {
             f"new{each.title()}": str(url(f"/{each}")) for each in ("nonce", "account", "order")
         }
@@ -75,8 +83,8 @@ class Stage:
         await self.ledger.save(Record(self.settings.server, (HOST,), namespace, chain, key))
         return chain
 
-    def certificate(self):
-        made = self_signed(HOST, since=START, until=START + 90 * DAY)
+    def certificate(self, key=None):
+        made = self_signed(HOST, key=key, since=START, until=START + 90 * DAY)
         return made.chain, made.key
 
     async def held(self):
@@ -132,6 +140,21 @@ async def test_nothing_is_ordered_before_every_machine_answers_or_without_an_add
     assert not await stage.keep()
     stage.view = stage.view._replace(public={})
     assert "no IPv4 address" in (await stage.keep()).cause
+    assert not stage.requests
+
+
+async def test_a_certificate_that_arrives_old_is_used_but_not_ordered_again_at_once(stage):
+    stage.refused, stage.now = "", START + 70 * DAY
+    assert "already old" in (await stage.keep()).cause
+    assert await stage.held()
+    assert stage.requests.count("/order") == 1
+
+
+async def test_the_authority_is_not_called_while_the_budget_is_spent(stage):
+    orders = Order(START, "other"), Order(START, "third")
+    await stage.ledger.save(Record(stage.settings.server, (HOST,), orders=orders))
+    await stage.lead()
+    assert "held back" in (await stage.keep()).cause
     assert not stage.requests
 
 
