@@ -160,14 +160,38 @@ def test_ten_renewals_break_no_connection_although_leaders_are_killed_during_ord
         assert not one.status()["expiring_certificates"]
 
 
-def kill_leader_during(number, machines, authority):
-    """Kill the leader as soon as the authority validates the order with that number."""
-    eventually(lambda: authority.certificates() >= number - 1, 300, authority.log)
+@pytest.mark.release
+def test_another_machine_finishes_the_order_of_a_leader_that_is_lost(lan):
+    with pebble.running(lan[9]) as authority:
+        authority.serve(lan[1], lan[2], lan[3])
+        machines = lan.cluster("both", "both", options=authority.options)
+        leader, _ = leading(machines)
+        other = next(each for each in machines if each is not leader)
+        other.apply(shop())
+        wait_for_problem(other, "no IPv4 address")
+        authority.point(HOST, other.address)
+        wait_for_validation(1, authority)
+        leader.power_off()
+        eventually(lambda: serial(lan[9], authority, other.address), 120, authority.log)
+        assert (authority.orders(), authority.certificates()) == (1, 1)
+
+
+def leading(machines):
+    """Return the machine that runs the controllers, and the ID of that process there."""
     lease = "podling kubectl -n kube-system get lease kube-controller-manager"
     holder = machines[0](f"{lease} -o jsonpath='{{.spec.holderIdentity}}'")
     (leader,) = (each for each in machines if each.name in holder)
     (replica,) = cluster_file.load(leader.layout.cluster_file).replicas
-    pid = process_lock.holder(leader.layout.lock(replica.name)).pid
+    return leader, process_lock.holder(leader.layout.lock(replica.name)).pid
+
+
+def wait_for_validation(number, authority):
     wait_for(lambda: authority.log().count("Pulled a task") >= number, 300, authority.log)
+
+
+def kill_leader_during(number, machines, authority):
+    eventually(lambda: authority.certificates() >= number - 1, 300, authority.log)
+    leader, pid = leading(machines)
+    wait_for_validation(number, authority)
     leader.root(f"kill -KILL {pid}")
     leader("podling up")
