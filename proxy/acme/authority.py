@@ -19,6 +19,8 @@ from podling.proxy.acme.refusals import Refusal
 
 SECONDS = 15
 NONCE_ATTEMPTS = 5
+_MALFORMED = ValueError, LookupError, TypeError, AttributeError
+"""What the library raises for a response that is not the expected JSON."""
 
 
 class _Trusting(HTTPAdapter):
@@ -48,6 +50,7 @@ class Authority:
         )
         self._network.session.hooks["response"].append(self._note)
         self._status = 0
+        self._triggered: set[str] = set()
         self.pause = 0.0
         """The seconds of `Retry-After` in the last response."""
 
@@ -102,8 +105,14 @@ class Authority:
             raise Refusal("it offers no challenge by HTTP", is_final=True)
         if error := offered[0].error:
             raise Refusal(error.detail or str(error), is_final=True)
-        if trigger and offered[0].status == messages.STATUS_PENDING:
-            self._post(offered[0].uri, offered[0].chall.response(self._key))
+        if trigger and offered[0].status == messages.STATUS_PENDING and url not in self._triggered:
+            self._triggered.add(url)
+            try:
+                self._post(offered[0].uri, offered[0].chall.response(self._key))
+            except messages.Error as refusal:
+                # The validation that a former leader began may just have ended.
+                if refusal.code != "malformed":
+                    raise
 
     def _post(self, url: str, body: Any = None) -> requests.Response:
         """The library repeats a request with a bad nonce only once."""
@@ -132,7 +141,7 @@ class Authority:
             raise Refusal(f"its certificate is not trusted ({_root(error)})") from None
         except OSError as error:
             raise Refusal(f"it cannot be reached ({_root(error)})") from None
-        except (errors.Error, jose_errors.Error, ValueError, LookupError, TypeError) as error:
+        except (errors.Error, jose_errors.Error, *_MALFORMED) as error:
             detail = error.detail if isinstance(error, messages.Error) else ""
             text = detail or f"its response with the status {self._status} makes no sense"
             is_final = 400 <= self._status < 500 and self._status != 429
