@@ -7,7 +7,7 @@ import shlex
 import pytest
 
 from tests.inbox import Inbox
-from tests.machines.lan import USER, Lan
+from tests.machines.lan import USER, Lan, until
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.release, pytest.mark.timeout(900)]
@@ -57,3 +57,15 @@ def test_a_lost_machine_is_one_message_and_each_reports_a_lost_quorum(lan: Lan) 
             each.power_off()
         assert hears(3)[2:] == ["+no-quorum:"]
         assert inbox.messages[-1]["sender"] == leader.name
+
+
+@pytest.mark.parametrize("lan", [USER], indirect=True)
+def test_status_names_the_machine_that_lacks_the_ports_of_the_web(lan: Lan) -> None:
+    allow = "echo 80 >/proc/sys/net/ipv4/ip_unprivileged_port_start"
+    lan[1].root(allow)
+    first, second = lan.cluster("node")
+    until(first, "podling status --check", "vm2 serves Ingresses on ports 10080 and 10443")
+    assert first.run("podling status --check=all").returncode == 1
+    second.root(allow)
+    second("podling down; podling up")
+    until(first, "podling status --check=all")

@@ -85,6 +85,25 @@ def test_the_leader_alone_tells_and_the_next_one_resolves(stage):
     assert stage.run(*watchers) == ["b -crash"] and stage.beats == 1
 
 
+def test_a_watcher_that_slept_through_another_s_term_repeats_nothing(stage):
+    first, second = stage.watcher(), stage.watcher()
+    stage.run(first)
+    stage.troubles = {CRASH}
+    assert stage.run(second) + stage.run(first) == [" +crash"]
+
+
+def test_heartbeats_are_rarer_than_rounds(stage):
+    stage.run(stage.watcher())
+    assert stage.beats == 2
+
+
+def test_checks_that_found_no_quorum_resolve_nothing(stage):
+    stage.troubles = {CRASH}
+    stage.run(watcher := stage.watcher())
+    stage.troubles = {NO_QUORUM}
+    assert stage.run(watcher) == [" +not-checked"]
+
+
 def test_a_machine_that_restarts_without_a_quorum_remembers_the_url_and_what_it_told(stage):
     assert stage.run(stage.watcher("a")) == []
     stage.served.front.close()
