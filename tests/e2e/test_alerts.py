@@ -88,3 +88,17 @@ def test_an_application_s_alert_outlasts_restarts_and_ends_with_a_restore(
     podling("alert", "remove", f"{inbox.url}/beat")
     eventually(lambda: not alert_process.is_running(layout), 60, lambda: "the process to end")
     assert not layout.alerts.exists()
+
+
+@pytest.mark.release
+def test_a_new_fork_server_as_after_an_upgrade_gets_a_new_sender(
+    podling: Shell, inbox: Inbox
+) -> None:
+    layout = begin(podling, inbox, "--nodes", "0")
+    lock = layout.busy(alert_process.NAME)
+    old = process_lock.holder(lock)
+    process_lock.send(layout.lock("forkserver"), signal.SIGKILL)
+    hears(inbox, "+process-stopped:")
+    podling("up")
+    eventually(lambda: process_lock.holder(lock) not in (old, None), 60, lambda: "a new process")
+    hears(inbox, "-process-stopped:")
