@@ -14,7 +14,6 @@ from podling.aiokit.system.ids import random_uuid
 from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.controlplane.apiserver.storage.interface import TooLarge
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
-from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube.kinds import EVENT
 from podling.kube.versions import Version
 from podling.tools.simulate.api_server import ADMIN, STANDALONE, MemoryApiServer
@@ -80,9 +79,7 @@ class OwnServer:
 
     async def _handle(self, request):
         """A caller without an address would get the newest version."""
-        name = request.header("impersonate-user")
-        user = User(name, (AUTHENTICATED,)) if name else ADMIN
-        as_by_http = {"source": "127.0.0.1", "user": user, "raw_query": urlencode(request.query)}
+        as_by_http = {"source": "127.0.0.1", "raw_query": urlencode(request.query)}
         request = msgspec.structs.replace(request, **as_by_http)
         return await self.api.core.handler.handle(request)
 

@@ -13,6 +13,7 @@ from packaging.requirements import InvalidRequirement, Requirement
 from packaging.specifiers import SpecifierSet
 from packaging.utils import canonicalize_name
 
+from podling.aiokit.files import input_files
 from podling.cluster.platforms import Platform
 from podling.kube.encoding import config_files
 from podling.tools.deploy.dependencies.inputs import Inputs
@@ -95,7 +96,7 @@ class PythonProject:
 
     def _pinned(self) -> str:
         path = self._directory / ".python-version"
-        text = config_files.decode(path.read_bytes()) if path.is_file() else ""
+        text = config_files.decode(input_files.read(path)) if path.is_file() else ""
         found = re.search(r"(?m)^(?:c?python[-@]?)?(\d\.\d+)", text)
         return f"python{found[1]}" if found else ""
 
@@ -130,7 +131,7 @@ class PythonProject:
         path = Path(os.path.normpath(path))
         is_new = path not in self.inputs.paths
         self.inputs.paths.add(path)
-        text = config_files.decode(path.read_bytes()) if is_new and path.is_file() else ""
+        text = config_files.decode(input_files.read(path)) if is_new and path.is_file() else ""
         for whole in re.sub(r"\\\r?\n", " ", text).splitlines():
             line = re.sub(r"(^|\s)#.*", "", whole).strip()
             option, value = found.groups() if (found := _OPTION.fullmatch(line)) else ("", line)
@@ -176,6 +177,6 @@ def _parsed(lines: Iterable[str]) -> list[Requirement]:
 
 def _toml(path: Path) -> dict[str, Any]:
     try:
-        return tomllib.loads(config_files.decode(path.read_bytes())) if path.is_file() else {}
+        return tomllib.loads(config_files.decode(input_files.read(path))) if path.is_file() else {}
     except ValueError as error:
         raise ValueError(f"{path.name}: {error}") from None
