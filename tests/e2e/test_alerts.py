@@ -66,7 +66,7 @@ def test_an_application_s_alert_outlasts_restarts_and_ends_with_a_restore(
     hears(inbox, "+crash:web")
     assert "hunter2" in podling("status", "--check")
     assert "hunter2" not in json.dumps(inbox.messages)
-    podling("status", "--check=all", fails=True)
+    assert "causes for alerts: crash" in podling("status", "--check=all", fails=True)
     podling("backup", backup := str(podling.root.with_name("backup")))
 
     holder = process_lock.holder(layout.busy(alert_process.NAME))

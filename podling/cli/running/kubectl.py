@@ -31,6 +31,8 @@ def kubectl(layout: Layout, arguments: tuple[str, ...]) -> None:
     if program is None:
         raise click.ClickException(kubectl_program.MISSING)
     if not layout.kubeconfig.exists():
+        if any(each.partition("=")[0] in ("--kubeconfig", "--context") for each in arguments):
+            os.execv(program, ["kubectl", *arguments])  # This is a laptop, which names a cluster.
         strays.check_none(layout)
         raise click.ClickException(f"no cluster in {layout.root}; make one with: podling up")
     # A store alone, which has a lock of its own, answers no kubectl.

@@ -119,8 +119,10 @@ def status(layout: Layout, output: str, check: str | None, shows_all: bool) -> N
     found = other_hosts.find(layout)
     text, content = _of_other_host(layout, found, output) if found else of_this_host(layout, output)
     click.echo(json.dumps(content, indent=2) if output == "json" else text)
-    if (check and content["problems"]) or (check == "all" and content["alerts"]):
+    if check and content["problems"]:
         raise click.exceptions.Exit(1)
+    if check == "all" and (causes := sorted({each["cause"] for each in content["alerts"]})):
+        raise click.ClickException(f"there are causes for alerts: {', '.join(causes)}")
 
 
 def _of_other_host(

@@ -27,7 +27,8 @@ def of(ingress: Object, project: str, others: Iterable[Object]) -> Iterator[Brea
     yield from breaches.of_metadata(ingress, _KEYS)
     if spec.get("defaultBackend"):
         yield Breach("spec.defaultBackend", "have a default backend, which serves others' hosts")
-    for field, host in _hosts(ingress):
+    fields = {host: field for field, host in reversed([*_hosts(ingress)])}  # Each is named once.
+    for host, field in sorted(fields.items()):
         if why := objection(host, project, taken):
             # An older Ingress takes a host over when it changes to the class that serves it.
             of_class = f" in the class {name}" if (name := spec.get("ingressClassName")) else ""

@@ -226,3 +226,9 @@ def test_no_builder_gets_the_kubeconfig(run, tmp_path, monkeypatch):
     assert "prod.yaml could end up in the image" in run(deploy, fails=True)
     write(tmp_path / "shop", {".dockerignore": "prod.*"})
     assert "PODLING_BUILDER must be one of" in run(deploy, fails=True)
+
+
+def test_kubectl_needs_no_cluster_here_if_it_is_told_of_another(admin, tmp_path):
+    laptop, file = Shell(tmp_path / "none"), save(tmp_path / "config", admin)
+    assert "kube-system" in laptop("kubectl", "get", "namespaces", f"--kubeconfig={file}")
+    assert "no cluster in" in laptop("kubectl", "get", "namespaces", fails=True)
