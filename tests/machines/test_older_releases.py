@@ -92,3 +92,27 @@ def test_a_volume_of_the_previous_release_gets_a_copy_and_can_move(lan):
     first("podling kubectl uncordon node-vm1 && podling volume move default/data-db-0 vm1")
 
     until(first, f"{PSQL} 'select count(*) from orders'", "1000")
+
+
+def test_a_project_of_the_previous_release_takes_an_edit_and_goes_back(lan):
+    page = f"curl -sf -H Host:shop.localhost http://{lan[2].address}/"
+    for number in (1, 2):
+        install(lan[number], PREVIOUS_RELEASE)
+    machines = lan.cluster("node")
+    lan[1](
+        """mkdir shop; echo old >shop/index.html
+        echo 'web: python3 -m http.server $PORT' >shop/Procfile
+        podling deploy shop --scale web=2"""
+    )
+    for machine in machines:
+        machine.profile = "cd"
+    assert "podling upgrade" in lan[1].refuses("podling deploy shop")
+    for machine in machines:
+        until(machine, "podling upgrade")
+    lan[1].wait_until_well()
+    until(lan[1], page, "old")
+
+    lan[1]("echo new >shop/index.html; podling deploy shop")
+    until(lan[1], page, "new")
+    lan[1]("podling project rollback shop")
+    until(lan[1], page, "old")
