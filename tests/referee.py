@@ -9,12 +9,12 @@ import json
 import os
 import ssl
 import subprocess
-import urllib.request
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 from tests.controlplane.apiserver.server import HOST, Certificates
+from tests.e2e.waiting import fetch_directly
 from tests.ports import free_ports
 from tests.waiting import PatientDeadline
 
@@ -137,10 +137,7 @@ def _write_kubeconfig(folder: Path, url: str) -> Path:
 def _is_ready(referee: Referee) -> bool:
     url = f"https://{referee.host}:{referee.port}/readyz"
     try:
-        with urllib.request.urlopen(url, context=referee.context, timeout=5):
-            return True
-    except urllib.request.HTTPError as error:
-        error.close()
+        fetch_directly(url, referee.context, timeout=5)
     except OSError:
-        pass
-    return False
+        return False
+    return True

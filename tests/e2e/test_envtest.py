@@ -8,7 +8,6 @@ import shlex
 import signal
 import ssl
 import subprocess
-import urllib.request
 from pathlib import Path
 
 import pytest
@@ -20,6 +19,7 @@ from podling.kube.objects import errors
 from podling.tools.harness.objects import ObjectHelpers
 from tests.e2e.shell import PODLING
 from tests.e2e.simulated_objects import config_map, workload
+from tests.e2e.waiting import fetch_directly
 from tests.ports import free_ports
 from tests.waiting import eventually
 
@@ -215,11 +215,11 @@ def test_what_concerns_security_and_cannot_be_honored_is_refused(plane, flag):
 def test_both_programs_end_when_their_parent_is_killed(plane, variables):
     url = f"http://127.0.0.1:{free_ports(1)[0]}"
     etcd = [variables["TEST_ASSET_ETCD"], f"--listen-client-urls={url}", "--data-dir=unused"]
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
     def health():
-        with contextlib.suppress(OSError), direct.open(f"{url}/health", timeout=10) as response:
-            return response.status == 200, plane.is_healthy()
+        with contextlib.suppress(OSError):
+            fetch_directly(f"{url}/health")
+            return True, plane.is_healthy()
         return False, plane.is_healthy()
 
     script = f"{shlex.join(etcd)} & {shlex.join(plane.command)} & wait"

@@ -3,7 +3,6 @@
 import os
 import subprocess
 import time
-import urllib.request
 
 import pytest
 
@@ -12,6 +11,7 @@ from podling.kube.objects import errors, meta
 from podling.testing import ManifestError, UnknownKind, WaitError
 from tests import manifests
 from tests.e2e.simulated_objects import CRD, GREETING, config_map, pod, workload
+from tests.e2e.waiting import fetch_directly
 
 pytestmark = pytest.mark.e2e
 
@@ -50,9 +50,7 @@ spec: {selector: {app: web}, ports: [{port: 80, targetPort: http}]}
 
 
 def fetch(port):
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with direct.open(f"http://127.0.0.1:{port}/?forwarded", timeout=30) as response:
-        return response.read()
+    return fetch_directly(f"http://127.0.0.1:{port}/?forwarded", timeout=30)
 
 
 @pytest.mark.ci
@@ -167,7 +165,7 @@ def test_a_port_forward_reaches_a_real_pod_by_its_service(podling_namespace):
     podling_namespace.wait_for("pod/web", "Ready", timeout=60)
     with podling_namespace.port_forward("service/web", 80) as port:
         for _ in range(2):
-            assert b"Directory listing" in fetch(port)
+            assert "Directory listing" in fetch(port)
     podling_namespace.wait_for(
         "pod/web", lambda _: "?forwarded" in podling_namespace.logs("pod/web")
     )

@@ -18,6 +18,7 @@ from podling.cluster.private_files import locked
 from podling.node import user_home
 from tests import manifests
 from tests.e2e.shell import PODLING, Shell
+from tests.e2e.waiting import fetch_directly
 from tests.node.images import made_images
 from tests.ports import free_ports
 from tests.waiting import eventually
@@ -60,10 +61,10 @@ def sh(tmp_path: Path):
 def answers(port: int, host: str) -> bool:
     request = urllib.request.Request(f"http://127.0.0.1:{port}/", headers={"Host": host})
     try:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=5):
-            return True
+        fetch_directly(request, timeout=5)
     except OSError:
         return False
+    return True
 
 
 def echoes(port: int) -> bool:

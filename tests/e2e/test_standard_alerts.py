@@ -13,7 +13,6 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from urllib.parse import quote
-from urllib.request import ProxyHandler, build_opener
 
 import pytest
 import yaml
@@ -21,6 +20,7 @@ import yaml
 from podling.cluster.layout import Layout
 from tests.docs.guide_runner import File, steps
 from tests.e2e.monitored import run_workload
+from tests.e2e.waiting import fetch_directly
 from tests.ports import free_ports
 from tests.waiting import eventually
 
@@ -113,8 +113,8 @@ def prometheus(objects, podling, directory):
 
     def query(text):
         url = f"http://{address}/api/v1/query?query={quote(text)}"
-        with build_opener(ProxyHandler({})).open(url, timeout=60) as response:
-            return [result["metric"] for result in json.load(response)["data"]["result"]]
+        answer = json.loads(fetch_directly(url, timeout=60))
+        return [result["metric"] for result in answer["data"]["result"]]
 
     flags = "--config.file=prometheus.yml", "--storage.tsdb.path=data"
     command = ["prometheus", *flags, f"--web.listen-address={address}"]

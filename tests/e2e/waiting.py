@@ -1,6 +1,11 @@
-"""Fetches pages, each on a new connection, and waits until a steady load is answered."""
+"""Fetches pages, each on a new connection, and waits until a steady load is answered.
+
+Poll with these functions, not with urllib itself. Its errors hold their connection, and one that is
+dropped without being closed fails whichever test runs when it is collected.
+"""
 
 import contextlib
+import ssl
 import threading
 import urllib.error
 import urllib.request
@@ -15,11 +20,12 @@ def fetch(url: str, timeout: float = 30, post: bytes | None = None) -> str:
     return _read(urllib.request.urlopen, url, post, timeout)
 
 
-def fetch_directly(request: str | urllib.request.Request) -> str:
+def fetch_directly(
+    request: str | urllib.request.Request, tls: ssl.SSLContext | None = None, timeout: float = 10
+) -> str:
     """Like `fetch`, past any proxy that the test has set."""
-    return _read(
-        urllib.request.build_opener(urllib.request.ProxyHandler({})).open, request, None, 10
-    )
+    handlers = urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=tls)
+    return _read(urllib.request.build_opener(*handlers).open, request, None, timeout)
 
 
 def _read(opening, *arguments) -> str:

@@ -21,6 +21,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.e2e.waiting import fetch_directly
 from tests.machines.lan import HOME, Machine
 from tests.waiting import eventually
 
@@ -72,10 +73,8 @@ class Pebble:
 
     def _call(self, url: str, body: object = None) -> str:
         def there() -> str:
-            handlers = urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
             data = json.dumps(body).encode() if body else None
-            with urllib.request.build_opener(*handlers).open(url, data, timeout=60) as response:
-                return str(response.read().decode())
+            return fetch_directly(urllib.request.Request(url, data), context, timeout=60)
 
         context = self.trusting()
         return self._host.call(there)

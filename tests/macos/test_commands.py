@@ -17,6 +17,7 @@ from podling.aiokit.system import portable
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
 from podling.launcher.cluster_processes import ClusterProcesses
+from tests.e2e.waiting import fetch_directly
 from tests.ports import free_ports
 from tests.waiting import eventually
 
@@ -131,11 +132,7 @@ def test_the_store_serves_and_syncs_its_log_fully(mac):
     flags += f" --advertise-client-urls={clients}"
 
     def is_healthy():
-        try:
-            with urllib.request.urlopen(f"{http}/health", timeout=10) as response:
-                return json.load(response)["health"] == "true"
-        except OSError:
-            return False
+        return json.loads(fetch_directly(f"{http}/health"))["health"] == "true"
 
     with mac.start(mac.python, "-m", "podling", "store", "--data-dir=d", *flags.split()) as store:
         try:

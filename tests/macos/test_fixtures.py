@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from podling.aiokit.system import portable
+from tests.e2e.waiting import fetch_directly
 from tests.ports import free_ports
 from tests.waiting import eventually
 
@@ -88,8 +89,7 @@ def test_the_programs_of_envtest_serve(mac):
     def get(address):
         request = urllib.request.Request(address, headers={"Authorization": "Bearer secret"})
         try:
-            with urllib.request.urlopen(request, context=tls, timeout=10) as response:
-                return json.load(response)
+            return json.loads(fetch_directly(request, tls))
         except OSError:
             return {}
 
