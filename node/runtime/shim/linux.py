@@ -14,7 +14,6 @@ import resource
 import signal
 import struct
 import sys
-import traceback
 from collections.abc import Iterable, Iterator
 from typing import NoReturn
 
@@ -403,10 +402,13 @@ def describe(error: BaseException) -> str:
     text += f": {error.filename}" if error.filename else ""
     # This file also runs as a script, so it imports nothing from Podling.
     is_plain = isinstance(error.errno, int) and error.strerror == os.strerror(error.errno)
-    if is_plain and (frames := [*traceback.walk_tb(error.__traceback__)]):
-        # Not `os_errors.describe`, which would read source files from the container's root.
-        code = frames[-1][0].f_code
-        text += f" (in {code.co_name}, {os.path.basename(code.co_filename)}:{frames[-1][1]})"
+    if is_plain and (last := error.__traceback__):
+        # Not `os_errors.describe`, which would read source files from the container's root, and
+        # not `traceback`, whose import every cluster's start would wait for.
+        while last.tb_next:
+            last = last.tb_next
+        code = last.tb_frame.f_code
+        text += f" (in {code.co_name}, {os.path.basename(code.co_filename)}:{last.tb_lineno})"
     return text
 
 
