@@ -3,13 +3,14 @@
 * A block that starts with a comment such as `# web.yaml` is saved under that name.
 * In a `console` block, `$ ` starts a command, which must succeed. Each line after it must appear
   in its output, apart from what differs between runs (`VARYING`); `...` stands for anything.
-* A command whose output shows a finding must exit with 1 instead.
+* A command whose output shows a finding, or a line that starts with `Error:`, must exit with 1 instead.
 * The verdict `passed` may be missing only if the command has measured that the machine starved.
 * Other blocks are illustrations.
 """
 
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 from collections import Counter
@@ -30,6 +31,7 @@ VARYING = {
     "RESTARTS": r"(?<=BackOff) +\d+( \(\w+ ago\))?",
     "VISITOR": r"(?<=visitor )\d+",
     "PROJECT": r"(?<=watching )\S*/",
+    "PORT": r"(?<=\.localhost:)\d+",
     "ADDRESS": r"\b\d+(\.\d+){3}\b",
     "AGE": r"\b(\d+m)?[\d.]+s\b( \(\d+:\d\d:\d\d\))?",
     "COUNT": r"\b[1-9]\d*(?= of \d+ requests| requests| failed the| times)|\b[\d.]+(?= s\b)",
@@ -40,7 +42,8 @@ VARYING = {
 }
 KEEP_VARIABLES = ". ./.variables; trap 'export -p >.variables' EXIT; set -a"
 PATIENCE_SECONDS = 120
-SCRIPTS_UP = Path(__file__).resolve().parents[2] / "scripts/up"
+CHECKOUT = Path(__file__).resolve().parents[2]
+SCRIPTS_UP = CHECKOUT / "scripts/up"
 
 
 @dataclass(frozen=True)
@@ -56,7 +59,7 @@ class Command:
 
     @property
     def exit_status(self) -> int:
-        return 1 if "Finding 1:" in self.expected else 0
+        return 1 if re.search(r"Finding 1:|^Error:", self.expected, re.MULTILINE) else 0
 
 
 def steps(markdown: str) -> Iterator[File | Command]:
@@ -110,6 +113,10 @@ class Reader:
         command = shlex.join(("env", f"PODLING_VENV={sys.prefix}", str(SCRIPTS_UP)))
         problem = self._attempt(Command(command, "The guestbook answers at ..."))
         assert not problem, problem
+
+    def copy_example(self, name: str) -> None:
+        """Give the reader a copy of this folder of `examples`, which a guide may then edit."""
+        shutil.copytree(CHECKOUT / "examples" / name, self._directory / "examples" / name)
 
     def follow(self, markdown: str, *, repeat_queries: bool = True) -> None:
         for step in steps(markdown):

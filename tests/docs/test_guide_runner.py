@@ -20,6 +20,7 @@ def test_files_are_saved_and_variables_last_between_commands(tmp_path):
         ("$ false", "exited with 1"),
         ("$ echo version 1\nversion 2", "did not print"),
         ("$ echo Finding 1: a bug\nFinding 1: a bug", "exited with 0"),
+        ("$ echo Error: a bug\nError: a bug", "exited with 0"),
     ],
 )
 def test_a_guide_that_is_wrong_fails(tmp_path, block, problem):
@@ -51,8 +52,9 @@ def test_only_a_starved_machine_excuses_a_verdict_other_than_passed():
     assert missing_lines(shown, f"{starved}FAILED; repeat with: --seed 1")
 
 
-def test_a_command_that_shows_a_finding_exits_with_1(tmp_path):
-    block = "$ echo Finding 1: a bug; exit 1\nFinding 1: a bug"
+@pytest.mark.parametrize("line", ["Finding 1: a bug", "Error: a bug"])
+def test_a_command_that_shows_a_finding_or_an_error_exits_with_1(tmp_path, line):
+    block = f"$ echo {line}; exit 1\n{line}"
     Reader(tmp_path, os.environ).follow(f"```console\n{block}\n```\n")
 
 

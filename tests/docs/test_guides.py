@@ -63,7 +63,15 @@ def needs(program, source):
 @pytest.mark.first_tier
 @pytest.mark.timeout(400)
 def test_getting_started(reader):
+    reader.copy_example("greeter")
     reader.follow(guide("getting-started"))
+
+
+@pytest.mark.release
+@pytest.mark.timeout(400)
+def test_the_readme_s_folder_is_deployed_edited_broken_and_rolled_back(reader):
+    reader.copy_example("greeter")
+    reader.follow(guide("../../README", "Deploy a folder"))
 
 
 @pytest.mark.ci

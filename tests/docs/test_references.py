@@ -10,7 +10,7 @@ import click
 import pytest
 
 from podling.cli.main import main
-from tests.docs.guide_runner import BLOCK
+from tests.docs.guide_runner import BLOCK, steps
 from tests.releases import manual
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -116,7 +116,7 @@ def test_the_chart_shows_the_figures_of_its_page():
 
 def test_the_figures_of_the_readme_are_those_of_the_performance_page():
     rows = re.findall(r"^\|[^|]+\| \d[^|]+\| \d[^|]+\|$", prose(ROOT / "README.md"), re.M)
-    assert len(rows) == 4
+    assert len(rows) == 2
     assert all(row in prose(ROOT / "docs/reference/performance.md") for row in rows)
 
 
@@ -128,6 +128,20 @@ def test_every_page_is_linked_from_another():
 def test_the_example_of_the_readme_is_one_that_the_testing_guide_runs():
     (example,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
     assert example in (ROOT / "docs/guide/testing.md").read_text()
+
+
+def test_the_deploys_of_the_readme_are_those_that_getting_started_runs():
+    def commands(page):
+        texts = (step.text for step in steps((ROOT / page).read_text()))
+        return [text for text in texts if re.match(r"(podling|sed) .*greeter", text)]
+
+    assert commands("README.md")
+    assert commands("README.md") == commands("docs/guide/getting-started.md")
+
+
+def test_the_index_lists_every_guide_and_reference():
+    pages = {ROOT / page for page in PAGES if re.match(r"docs/(guide|reference)/", page)}
+    assert not pages - {target for target, _ in links("docs/README.md")}
 
 
 def test_a_wrong_command_line_is_noticed():

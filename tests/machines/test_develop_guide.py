@@ -49,8 +49,7 @@ def test_an_app_is_edited_debugged_and_then_run_as_an_image(lan):
     environment = {"HOME": HOME, "PATH": f"{Path(sys.executable).parent}:/usr/sbin:{os.defpath}"}
     user = [f"--setuid={lan.user}", f"--setgid={lan.user}"]
     reader = Reader(machine.home, environment, [*machine.enter(), *user, "env", "-C", HOME])
-    (machine.home / "hello").mkdir()
-    for path in (project, machine.home / "hello", machine.home / ".variables"):
+    for path in (project, machine.home / ".variables"):
         os.chown(path, lan.user, lan.user)
     developing, shipping = GUIDE.read_text().split("## Run the built image")
 

@@ -69,12 +69,14 @@ def place(request):
 def reader(place, tmp_path):
     with visit(place, [tmp_path]) as prefix:
         reader = Reader(tmp_path, {}, prefix)
-        for path in (tmp_path, *tmp_path.iterdir()):
+        reader.copy_example("greeter")
+        for path in (tmp_path, *tmp_path.rglob("*")):
             os.chown(path, place.user, place.user)
         yield reader
 
 
 @pytest.mark.ci_root(only=["container-user", "ubuntu"])
+@pytest.mark.timeout(400)
 def test_getting_started(place, reader):
     reader.follow(GUIDE if place.home else GUIDE.replace(USUAL_EXPORT, PRINTED_EXPORT))
 

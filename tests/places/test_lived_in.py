@@ -22,7 +22,9 @@ from tests.waiting import eventually
 pytestmark = pytest.mark.e2e
 
 GUIDE = (CHECKOUT / "docs/guide/getting-started.md").read_text()
-DEPLOY, STOP = GUIDE.index("## Deploy a web server"), GUIDE.index("## Stop the cluster")
+DEPLOY, APPLY, STOP = map(
+    GUIDE.index, ("## Deploy a folder", "## Apply manifests", "## Stop the cluster")
+)
 PROBE = {"periodSeconds": 1, "timeoutSeconds": 30}
 
 
@@ -146,7 +148,7 @@ def test_an_in_cluster_client_reaches_the_api(machine):
 @pytest.mark.ci_root(only=["lived-in-user"])
 def test_getting_started(machine):
     port = 8080 if machine.place.is_privileged else 18080
-    machine.reader.follow(GUIDE[DEPLOY:STOP].replace("$WEB:8080", f"$WEB:{port}"))
+    machine.reader.follow(GUIDE[APPLY:STOP].replace("$WEB:8080", f"$WEB:{port}"))
 
 
 @pytest.mark.ci_root
