@@ -3,7 +3,7 @@
 * A block that starts with a comment such as `# web.yaml` is saved under that name.
 * In a `console` block, `$ ` starts a command, which must succeed. Each line after it must appear
   in its output, apart from what differs between runs (`VARYING`); `...` stands for anything.
-* A command whose output shows a finding, or a line that starts with `Error:`, must exit with 1 instead.
+* A command whose output shows a finding, or starts a line with `Error:`, must exit with 1 instead.
 * The verdict `passed` may be missing only if the command has measured that the machine starved.
 * Other blocks are illustrations.
 """
