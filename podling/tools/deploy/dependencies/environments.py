@@ -50,6 +50,8 @@ class Environments:
                 "shows no sign of Python, such as a requirements.txt"
             )
             venv = None
+        if venv and self._is_podlings(venv) and self._has_enough_without(venv):
+            venv = None
         why = self._misfit(venv) if venv else ""
         if venv and not (why or self._install or self._is_incidental(venv)):
             return str(venv)
@@ -114,6 +116,13 @@ class Environments:
 
     def _is_podlings(self, venv: Path) -> bool:
         return venv == Path(sys.prefix).resolve() and not venv.is_relative_to(self._directory)
+
+    def _has_enough_without(self, venv: Path) -> bool:
+        with contextlib.suppress(ValueError):
+            return not self._python.file and python_use.has_enough_without(
+                self._directory, self._usage.words, venv
+            )
+        return False
 
     def _is_incidental(self, venv: Path) -> bool:
         """Whether an environment is conda's, or is active only to run Podling."""

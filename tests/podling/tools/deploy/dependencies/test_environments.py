@@ -166,3 +166,48 @@ def test_the_key_covers_what_a_requirement_names(tmp_path, line, edited):
 def test_podlings_own_environment_serves_if_it_has_the_requirements(tmp_path, text, has):
     project = PythonProject(write(tmp_path, {"requirements.txt": text}))
     assert project.is_satisfied_by(Path(sys.prefix)) == has
+
+
+def active_for_podling(tmp_path, monkeypatch):
+    """Make a small environment the active one, and the one from which Podling runs."""
+    files = venv() | {".venv/bin/gunicorn": ""}
+    own = write(tmp_path / "podling", files) / ".venv"
+    monkeypatch.setenv("VIRTUAL_ENV", str(own))
+    monkeypatch.setattr(sys, "prefix", str(own))
+
+
+def test_podlings_own_environment_is_left_out_if_the_standard_library_is_enough(
+    tmp_path, monkeypatch
+):
+    active_for_podling(tmp_path, monkeypatch)
+    files = {
+        "app.py": "import os.path, lib\nfrom http import server\n",
+        "lib/__init__.py": "from . import pages\nfrom .pages import front\nimport helper\n",
+        "lib/helper.py": "",
+        "node_modules/gyp/main.py": "import own",
+        ".hooks/check.py": "import own",
+    }
+    assert not Staged(write(tmp_path / "shop", PYTHON | files)).files(".venv")
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"app.py": "import os, own"},
+        {"app.py": "import lib", "lib/deep/pages.py": "def f():\n    from own.sub import a"},
+        {"app.py": "import importlib"},
+        {"app.py": "import subprocess"},
+        {"app.py": "import os\nos.system('gunicorn')"},
+        {"app.py": "__import__('own')"},
+        {"app.py": "print 'not for this Python'"},
+        {"Procfile": "web: python -m own"},
+        {"Procfile": "web: python -m own.server"},
+        {"Procfile": "web: gunicorn app:app", "app.py": ""},
+        {"Procfile": "web: ./run.sh", "run.sh": "gunicorn app:app", "app.py": ""},
+        {"Procfile": "web: ./run", "run": "#!/usr/bin/env python\nimport own", "app.py": ""},
+    ],
+    ids=str,
+)
+def test_podlings_own_environment_is_packed_if_the_project_may_use_it(tmp_path, monkeypatch, files):
+    active_for_podling(tmp_path, monkeypatch)
+    assert Staged(write(tmp_path / "shop", PYTHON | files)).files(".venv/lib/*/*/own.py")
