@@ -64,7 +64,7 @@ def sync_file_system(folder: Path) -> None:
     """Write out the file system that holds `folder`, which is faster than syncing many files."""
     library = ctypes.CDLL(None, use_errno=True)
     with _opened(folder) as descriptor:
-        if not hasattr(library, "syncfs"):  # as on macOS
+        if not portable.IS_LINUX:
             os.sync()
             portable.sync(descriptor)
         elif library.syncfs(descriptor):

@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -69,6 +70,33 @@ def test_a_backup_from_linux_is_restored_without_its_real_nodes(mac):
     assert "needs Linux" in mac.podling("up --restore backup", fails=True)
     mac.podling("up --restore backup --nodes 0")
     assert "kept" in mac.podling("kubectl get services")
+
+
+@pytest.mark.ci_root
+@pytest.mark.skipif(not portable.IS_LINUX, reason="needs a cluster on Linux")
+def test_a_folder_is_deployed_to_a_cluster_on_linux(mac):
+    def on_linux(line):
+        return mac.run(sys.executable, "-m", "podling", "--dir=server", *line.split())
+
+    shutil.copytree(UP.parents[1] / "examples/greeter", mac.home / "greeter")
+    on_linux("up --replicas 1 --nodes 1 --network loopback")
+    # The imitation reaches no other loopback address than 127.0.0.1.
+    [port] = free_ports(1)
+    proxy = "-m", "podling", "--dir=server", "kubectl", "proxy", f"--port={port}"
+    kubeconfig = {
+        "current-context": "server",
+        "clusters": [{"name": "server", "cluster": {"server": f"http://127.0.0.1:{port}"}}],
+        "contexts": [{"name": "server", "context": {"cluster": "server"}}],
+    }
+    (mac.home / "server.yaml").write_text(json.dumps(kubeconfig))
+    with mac.start(sys.executable, *proxy) as forwarder:
+        try:
+            assert "Starting to serve" in forwarder.stdout.readline()
+            assert "greeter is deployed" in mac.podling("deploy greeter --kubeconfig server.yaml")
+            assert "current" in mac.podling("project history greeter --kubeconfig server.yaml")
+        finally:
+            forwarder.terminate()
+            on_linux("down --purge")
 
 
 @pytest.mark.release
