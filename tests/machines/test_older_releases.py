@@ -14,6 +14,14 @@ pytestmark = [pytest.mark.release, pytest.mark.timeout(600)]
 
 TOO_OLD = "0.2.2754"
 CONTAINER = "podling kubectl get pod stays -o jsonpath={..containerID}"
+CONTAINERS = "podling kubectl get pods -A -o jsonpath={..containerID}"
+LOAD = """
+: >failed; n=0
+until test -e stop; do
+    n=$((n + 1))
+    {insert} "insert into orders values (-$n)" 2>>failed && echo $n >>acknowledged
+    {page} -S >/dev/null 2>>failed
+done"""
 
 
 def install(machine: Machine, version: str) -> None:
@@ -94,25 +102,43 @@ def test_a_volume_of_the_previous_release_gets_a_copy_and_can_move(lan):
     until(first, f"{PSQL} 'select count(*) from orders'", "1000")
 
 
-def test_a_project_of_the_previous_release_takes_an_edit_and_goes_back(lan):
-    page = f"curl -sf -H Host:shop.localhost http://{lan[2].address}/"
-    for number in (1, 2):
+@pytest.mark.timeout(900)
+@pytest.mark.skipif(not HAS_PROGRAMS, reason="this needs restic and postgresql")
+def test_a_site_and_its_database_serve_through_the_upgrade_and_then_take_an_edit(lan):
+    page = f"curl -sf -m 60 -H Host:shop.localhost http://{lan[2].address}/"
+    for number in (1, 2, 3):
         install(lan[number], PREVIOUS_RELEASE)
-    machines = lan.cluster("node")
-    lan[1](
-        """mkdir shop; echo old >shop/index.html
+    machines = first, *_ = lan.cluster("both", "both")
+    start_database(first, first)
+    first(
+        """podling kubectl uncordon node-vm1
+        podling kubectl create service clusterip db --tcp 5432
+        mkdir shop; echo old >shop/index.html
         echo 'web: python3 -m http.server $PORT' >shop/Procfile
         podling deploy shop --scale web=2"""
     )
+    database = first("podling kubectl get service db -o jsonpath={.spec.clusterIP}")
+    insert = f"PGPASSWORD=swordfish psql -h {database} -U postgres -qc"
+    until(first, f"{page} && {insert} ''")
+    containers = first(CONTAINERS)
     for machine in machines:
         machine.profile = "cd"
-    assert "podling upgrade" in lan[1].refuses("podling deploy shop")
-    for machine in machines:
-        until(machine, "podling upgrade")
-    lan[1].wait_until_well()
-    until(lan[1], page, "old")
+    assert "podling upgrade" in first.refuses("podling deploy shop")
 
-    lan[1]("echo new >shop/index.html; podling deploy shop")
-    until(lan[1], page, "new")
-    lan[1]("podling project rollback shop")
-    until(lan[1], page, "old")
+    with first.started(LOAD.format(page=page, insert=insert)) as load:
+        until(first, "test -s acknowledged")
+        for machine in machines:
+            until(machine, "podling upgrade")
+        first.wait_until_well()
+        until(first, "podling status", "the data survives")
+        first("touch stop")
+        load.wait(120)
+
+    assert first("cat failed") == ""
+    stored = first(f"{PSQL} 'select -generate_series from orders where generate_series < 0'")
+    assert stored.split() == first("cat acknowledged").split()
+    assert first(CONTAINERS) == containers
+    first("echo new >shop/index.html; podling deploy shop")
+    until(first, page, "new")
+    first("podling project rollback shop")
+    until(first, page, "old")
