@@ -9,15 +9,21 @@ and DIRECTORY is removed. With `--ahead`, the other arguments arrive later, thro
 """
 
 import sys
+import threading
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from podling import version
 from podling.launcher.forking.preloading import fast_imports
 
 
 def main(root: str, *descriptors: str) -> int:
+    # In a checkout this runs git, for which the cluster should not wait.
+    asking = threading.Thread(target=version.current)
+    asking.start()
     with fast_imports("fork-server"):
         from podling.programs.fork_server import processes
+    asking.join()  # No thread may run during a fork.
     return processes.main(_load_command_line, root, *descriptors)
 
 

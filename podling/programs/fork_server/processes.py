@@ -9,7 +9,6 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from podling import version
 from podling.aiokit.files.file_trees import remove_tree
 from podling.aiokit.monitoring import logs
 from podling.aiokit.system import portable
@@ -167,7 +166,6 @@ def serve(load_command: LoadCommand, root: Path, descriptors: Descriptors) -> in
 def main(load_command: LoadCommand, root: str, *descriptors: str) -> int:
     """Call `serve` with the arguments that `podling.cli.fork_server` describes."""
     if root == warm_client.AHEAD:
-        version.current()  # In a checkout this runs git, for which the cluster should not wait.
         warm_server.serve_ahead(
             socket.socket(fileno=int(descriptors[0])), partial(serve, load_command)
         )
