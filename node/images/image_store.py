@@ -209,14 +209,19 @@ class ImageStore:
 
     def damaged(self) -> list[str]:
         """Return the names of damaged images, after checking the size of every file in them."""
-        intact = set[str]()
-        for image in self.images():
-            with contextlib.suppress(OSError, InvalidImage):
-                sealed = filter(self._layers.is_sealed, image.layers)
-                blobs = (blob for part in self._parts(image.manifest) for blob in part.blobs)
-                if all(map(self._layers.matches_seal, sealed)) and all(map(self._is_whole, blobs)):
-                    intact.update(image.names)
-        return [name for name in map(_name, self._entries()) if name not in intact]
+        suspects = [entry for entry in self._entries() if not self._is_intact(entry)]
+        with self.reading():  # Meanwhile, a suspect may have been removed, or stored anew.
+            listed = (entry for entry in self._entries() if entry in suspects)
+            return [_name(entry) for entry in listed if not self._is_intact(entry)]
+
+    def _is_intact(self, entry: Mapping[str, Any]) -> bool:
+        with contextlib.suppress(OSError, InvalidImage):
+            image = self._image(descriptors.descriptor(entry), {})
+            sealed = filter(self._layers.is_sealed, image.layers)
+            blobs = (blob for part in self._parts(image.manifest) for blob in part.blobs)
+            if all(map(Path.exists, image.layers)) and all(map(self._is_whole, blobs)):
+                return all(map(self._layers.matches_seal, sealed))
+        return False
 
     def has_damaged_index(self) -> bool:
         return self._index_path.exists() and _parse_index(self._index_bytes()) is None

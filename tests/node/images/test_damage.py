@@ -1,7 +1,9 @@
 """Image stores as a power cut leaves them, also those of releases that synced nothing."""
 
 import json
+import os
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -170,3 +172,22 @@ async def test_the_root_of_an_image_has_the_usual_mode_whatever_its_archive_says
     store.recover(print)
     assert root.stat().st_mode & 0o7777 == 0o755
     assert store.damaged() == []
+
+
+@pytest.mark.parametrize("change", ["stored", "removed"])
+def test_an_image_that_comes_or_goes_during_a_check_is_not_damaged(store, shop, tmp_path, change):
+    if change == "stored":
+        store.remove(shop)
+    manifest, pipe = store.blob(BANK.digest), tmp_path / "pipe"
+    content = manifest.read_bytes()
+    os.mkfifo(pipe)
+    manifest.unlink()
+    manifest.symlink_to(pipe)
+    with ThreadPoolExecutor() as pool:
+        check = pool.submit(ImageStore(store.folder).damaged)
+        with pipe.open("wb") as holding_the_check:
+            manifest.unlink()
+            manifest.write_bytes(content)
+            archives.load(store, tmp_path / "shop") if change == "stored" else store.remove(shop)
+            holding_the_check.write(content)
+        assert check.result() == []
