@@ -208,9 +208,7 @@ class PackedContainer:
                 and Path(APP) in target.parents
                 and path.parent.resolve() == path.parent
             ):
-                if path.is_dir() and not path.is_symlink():
-                    remove_tree(path)
-                path.unlink(missing_ok=True)
+                _clear(path)
                 path.parent.mkdir(parents=True, exist_ok=True)
                 path.symlink_to(mount.host_path)
                 self._config.mounts.remove(mount)
@@ -231,9 +229,8 @@ class PackedContainer:
         for place, source in self._image.environments.items():
             if (app / place).resolve() != app.resolve() / place:
                 raise CriError("invalid_argument", f"the image has a link on the way to {place}")
-            shutil.copytree(
-                source, app / place, True, copy_function=copy_of_environment, dirs_exist_ok=True
-            )
+            _clear(app / place)
+            shutil.copytree(source, app / place, True, copy_function=copy_of_environment)
         return app
 
     def _link_python(self, folder: Path) -> Path:
@@ -243,12 +240,20 @@ class PackedContainer:
         settings = (
             f"home = {os.path.dirname(interpreter)}\ninclude-system-site-packages = {system}\n"
         )
+        _clear(folder)
         (folder / "bin").mkdir(parents=True)
         (folder / "bin/python").symlink_to(interpreter)
         (folder / "pyvenv.cfg").write_bytes(os.fsencode(settings))
         for name, mode in (("", 0o755), ("bin", 0o755), ("pyvenv.cfg", 0o644)):
             (folder / name).chmod(mode)
         return folder
+
+
+def _clear(path: Path) -> None:
+    """Remove what an image has at a path, as a mount would hide it. It may hold links."""
+    if path.is_dir() and not path.is_symlink():
+        remove_tree(path)
+    path.unlink(missing_ok=True)
 
 
 def _link_or_copy(source: str, target: str) -> None:

@@ -3,6 +3,7 @@
 import grpc
 import pytest
 
+from podling.aiokit.files.file_trees import remove_tree
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images import packed_names, references
 from podling.node.images.image_store import ImageStore
@@ -64,3 +65,19 @@ async def test_the_label_under_another_name_gives_no_access_to_the_node_s_files(
     store.name(references.parse("example.com/app:1"), store.find(image.image).manifest)
     with pytest.raises(grpc.RpcError, match="/bin/sh"):
         await node.run("/bin/sh")
+
+
+@pytest.mark.parametrize(
+    ("layer", "link"), [(0, ".venv/bin"), (0, ".venv/bin/show"), (-1, ".venv/.machine")]
+)
+async def test_no_link_in_an_environment_leads_the_node_out_of_the_copy(
+    node, store, image, layer, link
+):
+    (outside := node.folder / "outside").mkdir()
+    path = store.find(image.image).layers[layer] / "app" / link
+    path.parent.mkdir(parents=True, exist_ok=True)
+    remove_tree(path)
+    path.symlink_to(outside / "show" if link.endswith("show") else outside)
+    inside = await start(node, image, "web", "process")
+    assert list(outside.iterdir()) == []
+    assert await inside("show") == "old found"
