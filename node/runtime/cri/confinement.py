@@ -27,7 +27,7 @@ def check_level(sandbox: SandboxRecord) -> None:
 
 
 def check_mounts(mounts: Iterable[cri.Mount], grants: Grants) -> None:
-    """Raise CriError for a mount in a secret path of the node, which the shim would not mask."""
+    """Raise CriError for a mount in a secret path of the node."""
     secret = credentials.located() + credentials.default_directories()
     secret += [*credentials.of_other_clusters(""), *grants.hidden]
     for path in (each.container_path for each in mounts):

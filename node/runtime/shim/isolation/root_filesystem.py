@@ -73,6 +73,10 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles, live: LiveOverla
     for path in reserved:  # A mask needs a mount point, to hide a cluster that is created later.
         with contextlib.suppress(OSError):
             os.mkdir(path)
+    around_volumes = [path for path in masked if _holds_a_volume(path, spec)]
+    for path in mount_plan.outermost(around_volumes):  # A mask on top would hide the volumes too.
+        linux.mount("tmpfs", path, "tmpfs", data="mode=755")
+        layers.writable.append(os.open(path, os.O_PATH))
     declared_volumes.attach(declared, spec)
     shared = [bind.target for bind in spec.binds if bind.propagation == "shared"]
     # Outer volumes come first, or they would cover those that are mounted inside them.
@@ -81,7 +85,7 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles, live: LiveOverla
     _make_home_and_cwd(spec, sandbox)
     for path in filter(os.path.exists, spec.root.read_only_paths):
         linux.bind(path, path, read_only=True)
-    for path in (*spec.root.masked_paths, *masked):
+    for path in (*spec.root.masked_paths, *(each for each in masked if each not in around_volumes)):
         _mask(path)
     # This comes last, since the steps above create mount points. It is not recursive, so that
     # volumes stay writable.
@@ -123,11 +127,12 @@ def _to_mask(spec: ProcessSpec, node: NodeFiles, paths: list[str]) -> list[str]:
         return []
     targets = [bind.target for bind in spec.binds]
     return [
-        path
-        for path in paths
-        if mount_plan.is_seen(path, node)
-        and not any(is_in(path, each) or is_in(each, path) for each in targets)
+        path for path in paths if mount_plan.is_seen(path, node) and not is_among(path, targets)
     ]
+
+
+def _holds_a_volume(path: str, spec: ProcessSpec) -> bool:
+    return os.path.isdir(path) and any(is_in(bind.target, path) for bind in spec.binds)
 
 
 def _node_volume(bind: Bind, spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> _Volume:

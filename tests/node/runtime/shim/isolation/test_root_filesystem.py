@@ -401,3 +401,21 @@ def test_a_volume_of_the_nodes_devices_has_no_disks(container):
         return [path for path in Path(folder).iterdir() if stat.S_ISBLK(path.lstat().st_mode)]
 
     assert inside(container(Bind("/dev", "/host")), lambda: disks("/host")) == []
+
+
+@pytest.mark.parametrize("read_only", [False, True])
+@pytest.mark.parametrize("place", [".ssh/more", ".ssh/../.ssh/more", ".podling/pki/more"])
+def test_a_volume_in_a_masked_directory_reveals_nothing_beside_it(
+    container, node, data, place, read_only
+):
+    (home,) = node.shown
+    target = f"{home}/{place}"
+    folder = os.path.dirname(target)
+
+    def look():
+        return read(folder, f"{target}/file"), writable(folder, target)
+
+    spec = container(Bind(data, target), layers=(), read_only=read_only)
+    may_write = [target] if read_only else [folder, target]
+    assert inside(spec, look, node=node) == ([["more"], "data"], may_write)
+    assert read(folder) == [["key"]]
