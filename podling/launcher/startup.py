@@ -13,7 +13,7 @@ from podling.cluster.state.cluster_file import Cluster, member_of
 from podling.cluster.state.faults import ChaosError
 from podling.cluster.waiting import POLL_SECONDS, Deadline, WaitTimeout
 from podling.kube.objects import conditions, meta
-from podling.launcher import hollow_nodes
+from podling.launcher import hollow_nodes, ingress_start
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.drill_traces import DrillTraces
 from podling.launcher.fault_board import FaultBoard
@@ -128,6 +128,7 @@ class Startup:
             with ApiProbe.of(self._layout).session(patience) as session:
                 interval = 0.2 if cluster.machine else POLL_SECONDS
                 deadline.wait_for(ready, lambda: f"{waiting_for}; the logs are {logs}", interval)
+                ingress_start.wait(self._layout, cluster, session, self._say, deadline.remaining)
         except WaitTimeout as error:
             self._check_alive()  # One may have ended during the last probe.
             remedy = "the processes keep starting: to wait longer, run `podling up` again"

@@ -56,7 +56,7 @@ def test_it_waits_for_every_replica_and_kubelet(served, up, name, path):
 def test_it_waits_for_a_node_to_become_ready(served, stand_ins, up):
     served.front.answers[NODES] = in_turn(listing(node("node-1", "False")), READY)
     up()
-    assert len(served.front.requests) == 2
+    assert served.front.asked("GET").count("/api/v1/nodes") == 2
     assert not stand_ins.ended, "a node that has just started needs time to register"
 
 
