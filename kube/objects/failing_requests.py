@@ -13,3 +13,10 @@ RECENT_SECONDS: Final = 600.0
 
 A node that has used up its burst of Events about a pod writes only one in five minutes.
 """
+EXPECTS_HTTPS: Final = "ExpectsHTTPS"
+"""The pod rejects the plain requests of an Ingress or a Gateway, and accepts a TLS handshake."""
+
+
+def expects_https(port: int, route: str) -> str:
+    """Return the message of EXPECTS_HTTPS. `route` is such as "the Ingress shop"."""
+    return f"The pod expects HTTPS on port {port}, but {route} sends it plain HTTP"

@@ -68,6 +68,8 @@ class Observations(NamedTuple):
     """By a Service's UID and host port, why that is not served, or "" if it is. It is None if
     another node serves the host ports of this machine.
     """
+    unserved: Mapping[str, str] = {}
+    """By the key of a Service, why the node does not serve all of its ports."""
 
     def to_json(self) -> dict[str, object]:
         return {
@@ -83,6 +85,7 @@ class Observations(NamedTuple):
             },
             "requests": {pod: each._asdict() for pod, each in self.requests.items()},
             "host_ports": self.host_ports,
+            "unserved": self.unserved,
         }
 
     @classmethod
@@ -99,6 +102,7 @@ class Observations(NamedTuple):
                 for pod, each in body.get("requests", {}).items()
             },
             body.get("host_ports"),
+            dict(body.get("unserved", {})),
         )
 
 

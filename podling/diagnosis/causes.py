@@ -49,4 +49,5 @@ def _with_followers(cause: Finding, followers: set[Subject], found: Sequence[Fin
     if others := sorted(map(str, followers - {cause.subject})):
         more = f" and {len(others) - NAMED_MAX} more" if len(others) > NAMED_MAX else ""
         evidence += (f"Probably failing because of this: {', '.join(others[:NAMED_MAX])}{more}",)
+        cause = replace(cause, excuse="")  # Otherwise their failures would go unreported.
     return replace(cause, is_outage=cause.is_outage or is_outage, evidence=evidence)

@@ -8,7 +8,13 @@ from podling.diagnosis.facts import Facts
 from podling.diagnosis.findings import Diagnosis, Finding, Subject
 from podling.diagnosis.network import dependencies, requests
 from podling.diagnosis.network import rules as network_rules
-from podling.diagnosis.objects import autoscalers, held_deletions, permissions, stale_settings
+from podling.diagnosis.objects import (
+    autoscalers,
+    claim_annotations,
+    held_deletions,
+    permissions,
+    stale_settings,
+)
 from podling.diagnosis.pods import open_databases, workers
 from podling.diagnosis.pods import rules as pod_rules
 from podling.diagnosis.wording import printable
@@ -32,11 +38,12 @@ def diagnose(facts: Facts) -> Diagnosis:
             calls = dependencies.failing_calls(facts, grouped)
     except _UNEXPECTED as error:  # No user's object may keep `status` from judging the cluster.
         facts.not_checked["some applications"] = f"{RULE_FAILED} {error!r}"
-    kept = sorted(causes.without_symptoms(found, calls), key=_rank)
+    kept = [*map(_printable, sorted(causes.without_symptoms(found, calls), key=_rank))]
     reasons = {each.topic: "it was not read" for each in facts.questions} | facts.not_checked
     return Diagnosis(
-        tuple(map(_printable, kept)),
+        tuple(each for each in kept if not each.excuse),
         tuple(printable(f"not checked: {topic}: {why}") for topic, why in sorted(reasons.items())),
+        tuple(each for each in kept if each.excuse),
     )
 
 
@@ -45,6 +52,7 @@ def _find(facts: Facts, grouped: Sequence[Workload]) -> Iterator[Finding]:
         yield from rules.find(facts, grouped)
     yield from open_databases.find(facts, grouped)
     yield from autoscalers.find(facts)
+    yield from claim_annotations.find(facts)
 
 
 def _rank(finding: Finding) -> tuple[bool, bool]:

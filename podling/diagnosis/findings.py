@@ -1,10 +1,14 @@
 """The result of a diagnosis."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import NamedTuple, Self
+from typing import Final, NamedTuple, Self
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+
+STARTING: Final = "starting"
+STANDBY: Final = "standby"
 
 
 class Subject(NamedTuple):
@@ -40,6 +44,8 @@ class Finding:
     """Whether it only says that a program fails, so that another finding may tell why."""
     affects: frozenset[Subject] = frozenset()
     """The workloads whose symptoms it explains."""
+    excuse: str = ""
+    """STARTING or STANDBY, if a healthy pod may look just like this."""
 
     def to_json(self) -> dict[str, object]:
         return {
@@ -52,7 +58,22 @@ class Finding:
         }
 
 
+def gravest(found: Iterable[Finding | None]) -> Finding | None:
+    """Return the first that has no excuse, or else the first."""
+    first = None
+    for each in filter(None, found):
+        if not each.excuse:
+            return each
+        first = first or each
+    return first
+
+
 class Diagnosis(NamedTuple):
     findings: tuple[Finding, ...] = ()
     """Outages come first."""
     not_checked: tuple[str, ...] = ()
+    excused: tuple[Finding, ...] = ()
+    """What is no finding yet, but tells someone who waits for a workload why it is not ready."""
+
+    def without_excuses(self) -> Diagnosis:
+        return Diagnosis((*self.findings, *self.excused), self.not_checked)

@@ -380,6 +380,7 @@ class Exchange:
             call.attempts if call else 0,
             problem,
             call.tried if call else (),
+            is_tls=bool(self._backend and self._backend.tls),
         )
         for observer in forwarding.observers:
             observer(record)

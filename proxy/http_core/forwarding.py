@@ -40,6 +40,8 @@ class Finished(NamedTuple):
     """Why the proxy responded itself or broke off; empty otherwise."""
     tried: tuple[Address, ...] = ()
     """The endpoint of each attempt."""
+    is_tls: bool = False
+    """Whether the route asks for TLS to the endpoint."""
 
 
 class Steering(Protocol):

@@ -33,7 +33,7 @@ def failure(finished: Finished) -> str | None:
     return f"{status} ({finished.problem[:SHOWN_MAX]})" if finished.problem else str(status)
 
 
-def _route(name: str) -> str:
+def route_of(name: str) -> str:
     """Describe a rule's name, such as `ingress/shop/web:example.com/`."""
     kind, _, key = name.partition(":")[0].partition("/")
     return f"the {_ROUTE_KINDS.get(kind, kind)} {meta.split_key(key)[1]}"
@@ -86,7 +86,7 @@ class FailingPods:
         return ""
 
     def _failed(self, pod: Object, finished: Finished, how: str) -> None:
-        route, last = _route(finished.route), f"{_request(finished)}: {how}"
+        route, last = route_of(finished.route), f"{_request(finished)}: {how}"
         if verdict := self._outcomes.failed(meta.uid(pod), route, last, self._now()):
             self._events.event(pod, WARNING, failing_requests.REASON, verdict)
         elif self._outcomes.is_in_doubt(meta.uid(pod)):

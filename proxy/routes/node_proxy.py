@@ -25,6 +25,7 @@ from podling.proxy.http_core.table import Site
 from podling.proxy.routes.backends import Backends
 from podling.proxy.routes.external_names import ExternalNames, is_host, look_up
 from podling.proxy.routes.failing_pods import FailingPods
+from podling.proxy.routes.https_pods import HttpsPods
 from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.routes.settling import Settling
 from podling.proxy.services.listeners import ProxySockets, listening_place, separate
@@ -92,6 +93,8 @@ class NodeProxy:
         self._pruned_at = 0
         self._settling = Settling(self._apply)
         self._tasks = TaskSet(self.name, context.on_death)
+        https = HttpsPods(context.events, self._backends.pods, self._dial, self._tasks)
+        self.forwarding.observers.append(https.observe)
 
     def publish(self, owner: str, sites: Mapping[Frontend, Published]) -> None:
         """Replace all sites of `owner`. Without root, a port below 1024 is opened 10000 higher."""

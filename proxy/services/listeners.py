@@ -197,6 +197,8 @@ class Listeners:
         """The frontends that have been given their own port, and have not failed since."""
         self._failed: dict[Frontend, int] = {}
         """The number of failed attempts to open each frontend."""
+        self._errors: dict[Frontend, tuple[str, str]] = {}
+        """The Service of each of those, and why its last attempt failed."""
         self._relays = Relays("service-proxy")
         self._tasks = TaskSet("service-proxy")
 
@@ -246,6 +248,11 @@ class Listeners:
         await self._close(obsolete[first:], is_outdated)
         return self._open.keys() == wanted.keys()
 
+    def unopened(self) -> dict[str, str]:
+        """Return for each Service why a port of it could not be opened, even on a retry."""
+        lasting = (at for at, count in self._failed.items() if count > 1 and at not in self._open)
+        return dict(self._errors[at] for at in lasting if at in self._errors)
+
     async def close(self) -> None:
         """Close the listeners, and then all open connections."""
         while self._open:
@@ -274,6 +281,7 @@ class Listeners:
         missing = [frontend for frontend in wanted if frontend not in self._open]
         sizes = Counter(wanted[each].service for each in missing)
         self._failed = {each: self._failed.get(each, 0) for each in missing}
+        self._errors = {at: each for at, each in self._errors.items() if at in self._failed}
         missing.sort(key=lambda each: (self._failed[each], sizes[wanted[each].service]))
         slow = 0
         async for frontend in _in_batches(missing):
@@ -298,6 +306,7 @@ class Listeners:
                 await self._listen(frontend, wanted, HIGH_PORT_OFFSET)
             else:
                 text = f"cannot listen on {frontend}: {error.strerror}"
+                self._errors[frontend] = route.service, text
                 self._report(frontend, route, "ListenFailed", text)
             return
         if route.service == DNS_SERVICE:  # Every cluster has it, and only pods use it.

@@ -103,6 +103,10 @@ class ServiceProxy:
         await self._health_checks.apply({})
         await self._listeners.close()
 
+    def unserved(self) -> dict[str, str]:
+        """Return for each Service why some of its ports are not served now."""
+        return self._listeners.unopened() | self._left_out
+
     async def _follow(self) -> None:
         await self._services.wait_synced()
         await self._slices.wait_synced()

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from podling.diagnosis.findings import Diagnosis
+from podling.diagnosis.findings import STARTING, Diagnosis
 from podling.diagnosis.network.seen import ONLY_A_KUBELET
 from podling.diagnosis.problems import MACHINE, NOT_CHECKED, OTHER, Problem, Trouble
 from podling.diagnosis.volume_safety import Concern
@@ -35,11 +35,14 @@ def summarize(
 ) -> Examination:
     """Every problem and finding counts, but only the notes that are a `Problem`.
 
+    A slow start counts too while its workload serves nothing.
+
     `here` is the name of this machine, or empty if the cluster has no other.
     """
     sentences = [*problems, *(each for each in notes if isinstance(each, Problem))]
     troubles = {_trouble(each, here) for each in sentences}
-    troubles |= {Trouble(each.cause, *each.subject) for each in diagnosis.findings}
+    outages = (each for each in diagnosis.excused if each.is_outage)
+    troubles |= {Trouble(each.cause, *each.subject) for each in (*diagnosis.findings, *outages)}
     # Such a node never tells more, so waiting for it would silence the heartbeat for good.
     if any(not each.endswith(ONLY_A_KUBELET) for each in diagnosis.not_checked):
         troubles.add(NOT_CHECKED)
@@ -58,3 +61,4 @@ def _hidden(
     yield from (each.trouble[1:] for each in concerns if each.is_exposed)
     for finding in diagnosis.findings:  # These still fail, but the diagnosis names only the cause.
         yield from finding.affects
+    yield from (each.subject for each in diagnosis.excused if each.excuse == STARTING)

@@ -164,7 +164,7 @@ def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
             click.echo(_manifests(runner, request, layout, options["timeout"]), nl=False)
         else:
             release, addresses = runner.deploy(request)
-            releases.say(f"release {release.number} is serving")
+            releases.say(f"release {release.number} {release.state}")
             click.echo("\n  ".join([f"{name} is deployed", *addresses]))
         if options["follow"]:
             with contextlib.suppress(KeyboardInterrupt, asyncio.CancelledError):

@@ -128,6 +128,9 @@ def _explain(failure: DeployFailed) -> None:
         say(line)
     for line in failure.log:
         say(f"  | {line}")
+    for note in failure.notes:
+        say("")
+        say(f"note: {note}")
     if failure.remedy:
         say("")
         say(failure.remedy[0].upper() + failure.remedy[1:])

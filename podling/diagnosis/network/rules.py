@@ -8,6 +8,7 @@ from podling.diagnosis.findings import Finding
 from podling.diagnosis.network import (
     dependencies,
     dns_policies,
+    https_backends,
     ingresses,
     lookups,
     policies,
@@ -15,6 +16,7 @@ from podling.diagnosis.network import (
     service_ports,
     service_selectors,
     target_ports,
+    unserved_ports,
 )
 from podling.diagnosis.network.scene import Scene
 from podling.diagnosis.workloads import Workload
@@ -27,5 +29,7 @@ def find(facts: Facts, workloads: Sequence[Workload]) -> Iterator[Finding]:
         for each in of_services:
             callers = (caller for caller, called in calls.items() if str(each.subject) in called)
             yield replace(each, affects=frozenset(callers))
-    for rules in (probe_ports, ingresses, lookups, dns_policies, service_ports, policies):
+    for rules in (probe_ports, ingresses, https_backends, unserved_ports):
+        yield from rules.find(scene)
+    for rules in (lookups, dns_policies, service_ports, policies):
         yield from rules.find(scene)

@@ -66,6 +66,14 @@ class Scene:
         pods = (pod for each in self.behind(service) for pod in each.pods)
         return [p for p in pods if pod_state.is_active(p) and wanted <= meta.labels(p).items()]
 
+    def targets(self, service: Object, port: Object) -> set[int]:
+        """Return the numbers that the `targetPort` of a Service's port has in its pods."""
+        target = port.get("targetPort") or port["port"]
+        if isinstance(target, int):
+            return {target}
+        declared = (each for pod in self.pods(service) for each in declared_ports(pod))
+        return {each["containerPort"] for each in declared if each.get("name") == target}
+
     def entrances(self, service: Object) -> Sequence[tuple[Object, Backend]]:
         """Return the Ingresses that lead to a Service."""
         return self._entrances.get(meta.key(service), ())

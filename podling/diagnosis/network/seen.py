@@ -77,6 +77,14 @@ class Seen:
         nodes = map(self._of, self._facts.in_namespace(kinds.NODE, ""))
         return [each for node in nodes if (each := node.requests.get(meta.uid(pod)))]
 
+    def unserved(self) -> dict[str, dict[str, str]]:
+        """Return by Service and node why not all ports are served."""
+        found: dict[str, dict[str, str]] = {}
+        for node in sorted(self._facts.in_namespace(kinds.NODE, "")):
+            for service, why in self._of(node).unserved.items():
+                found.setdefault(service, {})[node] = why
+        return found
+
     def answers(self, node: str) -> bool:
         return self._of(node) is not _NOTHING
 

@@ -20,6 +20,9 @@ _HOST: Final = re.compile(
     re.IGNORECASE,
 )
 _CALLED: Final = re.compile(r"://([a-z0-9.-]{1,253})|(?<![\w.-])([a-z][a-z0-9.-]{0,252}):\d")
+_WITH_PORT: Final = re.compile(
+    r"(?<![\w.-])([a-z][a-z0-9.-]{0,252})(?::| (?:-p |--port[= ])?)(\d{1,5})(?![\w.])"
+)
 _NAMES_A_HOST: Final = re.compile(
     r"(HOST(NAME)?|ADDR(ESS)?|SERVER|SERVICE|SVC|ENDPOINT|UR[LI]|BROKER|BACKEND|UPSTREAM)S?$",
     re.IGNORECASE,
@@ -29,14 +32,19 @@ _PLAIN: Final = re.compile(r"([a-z+:]+://)?[\w.-]+(:\d+)?(,[\w.-]+(:\d+)?)*(/[a-
 
 
 class Mention(NamedTuple):
-    """A host in the value of a variable."""
+    """A host in the value of a variable, or in a command."""
 
     container: str
     variable: str
+    """Empty for a command."""
     value: str
     host: str
     port: int
     """The port that follows it, or 0."""
+
+    @property
+    def place(self) -> str:
+        return f"the variable {self.variable}" if self.variable else "the command"
 
 
 def variables(facts: Facts, namespace: str, container: Object) -> dict[str, str]:
@@ -74,9 +82,23 @@ def mentions(facts: Facts, pod: Object) -> Iterator[Mention]:
 def hosts_in_commands(pod: Object) -> Iterator[str]:
     """Yield what a pod's commands and arguments name in a URL, or with a port."""
     for container in containers(pod):
-        words = (*(container.get("command") or ()), *(container.get("args") or ()))
-        for match in _CALLED.finditer(" ".join(words)[:10_000]):
+        for match in _CALLED.finditer(_command(container)):
             yield match[1] or match[2]
+
+
+def in_commands(pod: Object | None) -> Iterator[Mention]:
+    """Yield what commands and arguments name in a URL, or with a port. It may be no address."""
+    for container in containers(pod):
+        name, text = container["name"], _command(container)
+        for match in _WITH_PORT.finditer(text):
+            yield Mention(name, "", text, match[1], int(match[2]))
+        for match in _CALLED.finditer(text):
+            if match[1] and not text.startswith(":", match.end()):
+                yield Mention(name, "", text, match[1], 0)
+
+
+def _command(container: Object) -> str:
+    return " ".join((*(container.get("command") or ()), *(container.get("args") or ())))[:10_000]
 
 
 def service_key(host: str, namespace: str) -> tuple[str, str]:
@@ -115,9 +137,10 @@ def is_current(workload: Workload, pod: Object) -> bool:
 
 
 def correction(workload: Workload, mention: Mention, old: str, new: str) -> str:
-    """Return the remedy that replaces a part of a variable. It shows no possible secret."""
-    if not (_PLAIN.fullmatch(mention.value) and remedies.can_roll_out(workload)):
-        where = f"the variable {mention.variable} of the container {mention.container}"
+    """Return the remedy that replaces a part of a setting. It shows no possible secret."""
+    is_plain = mention.variable and _PLAIN.fullmatch(mention.value)
+    if not (is_plain and remedies.can_roll_out(workload)):
+        where = f"{mention.place} of the container {mention.container}"
         return f"Change {old} to {new} in {where}, and apply the manifest again."
     pattern = rf"(^|//|,){re.escape(old)}\.?(?=$|[/,]|:\d)"
     value = re.sub(pattern, rf"\g<1>{new}", mention.value, flags=re.IGNORECASE)

@@ -95,11 +95,11 @@ def explain(container: Container, trouble: str = "keeps crashing") -> Finding:
     if ended.get("exitCode") == 0:
         predicate = f"keeps restarting: its {container} ends with code 0, but has to keep running"
         remedy = case.edit("Mend what makes it end, or run it in the foreground, or use a Job")
-        return case.finding("exits", predicate, remedy, [fallback, *lines], is_symptom=True)
+        return case.finding("exits", predicate, remedy, [*lines, fallback], is_symptom=True)
     if not lines and ended.get("message"):
         lines = [pod_summary.with_cause("Its last message", ended["message"])]
     remedy = f"Read its log: {container.logs(of_last_end=True)}"
-    return case.finding("crash", f"{trouble}: {how}", remedy, [fallback, *lines], is_symptom=True)
+    return case.finding("crash", f"{trouble}: {how}", remedy, [*lines, fallback], is_symptom=True)
 
 
 def _out_of_memory(container: Container) -> Finding:

@@ -1,10 +1,12 @@
 """Containers that a probe kills, and pods that stay unready."""
 
 import re
+from collections.abc import Iterator
+from dataclasses import replace
 from typing import Final
 
-from podling.diagnosis.findings import Finding
-from podling.diagnosis.pods import refused_writes
+from podling.diagnosis.findings import Finding, gravest
+from podling.diagnosis.pods import excuses, refused_writes
 from podling.diagnosis.pods.case import LIKELY, Case, listing
 from podling.diagnosis.pods.containers import LACKS_SERVER, Container, containers
 from podling.diagnosis.pods.crashes import LONG_RUN
@@ -61,17 +63,20 @@ def _is_killed(container: Container, kind: str, probe: Object) -> bool:
 def unready(case: Case) -> Finding | None:
     if conditions.status_of(case.pod, "Ready") == "True":
         return None
+    return gravest(_why_unready(case))
+
+
+def _why_unready(case: Case) -> Iterator[Finding]:
     for container in containers(case):
         if container.is_running and (found := _endless(container) or _fails_probe(container)):
-            return refused_writes.find(container, of_last_end=False) or found
+            yield refused_writes.find(container, of_last_end=False) or found
     is_waiting = conditions.status_of(case.pod, "ContainersReady") == "True"
     if is_waiting and case.seconds_in("ContainersReady") >= 1.5 * LIKELY:
         for gate in case.spec.get("readinessGates") or ():
             if conditions.status_of(case.pod, name := gate["conditionType"]) != "True":
                 predicate = f"is not ready: nothing has opened its readiness gate {name}"
                 remedy = case.edit("Start the controller for that gate, or remove the gate")
-                return case.finding("readiness-gate", predicate, remedy)
-    return None
+                yield case.finding("readiness-gate", predicate, remedy)
 
 
 def _endless(container: Container) -> Finding | None:
@@ -108,7 +113,8 @@ def _fails_probe(container: Container) -> Finding | None:
     logs = container.logs(of_last_end=False)
     remedy = f"Correct the probe, or find in the log why the program fails it: {logs}"
     evidence = [_answer(container, "readiness"), *container.last_lines(of_last_end=False)]
-    return case.finding("readiness-probe", predicate, remedy, evidence, is_symptom=True)
+    found = case.finding("readiness-probe", predicate, remedy, evidence, is_symptom=True)
+    return replace(found, excuse=excuses.of(container))
 
 
 def _first_request(container: Container) -> Finding | None:
@@ -123,7 +129,8 @@ def _first_request(container: Container) -> Finding | None:
     predicate = f"is not ready: its {container} {does}"
     remedy = f"Find the reason in its log: {container.logs(of_last_end=False)}"
     lines = container.error_lines(of_last_end=False)
-    return case.finding("first-request", predicate, remedy, lines, is_symptom=True)
+    found = case.finding("first-request", predicate, remedy, lines, is_symptom=True)
+    return found if status else replace(found, excuse=excuses.of(container))
 
 
 def _allowance(probe: Object) -> float:

@@ -7,9 +7,10 @@ from typing import Final
 
 from podling.diagnosis import owner_summary
 from podling.diagnosis.facts import Facts
-from podling.diagnosis.findings import Finding
+from podling.diagnosis.findings import Finding, gravest
 from podling.diagnosis.pods import (
     crashes,
+    excuses,
     failed_pods,
     images,
     nodes,
@@ -66,7 +67,7 @@ def _of_workload(case: Case) -> Iterator[Finding]:
         found.append(failed_pods.of_job(case, maker) if kind == "Job" else None)
     troubled: set[str] = set()
     for alike in _suspects(case, maker):
-        if first := next(filter(None, map(_of_pod, alike[:SAMPLE])), None):
+        if first := gravest(map(_of_pod, alike[:SAMPLE])):
             found.append(first)
             troubled.update(meta.uid(each.pod) for each in alike)
     if workload.subject.kind == "CronJob" and not any(found):
@@ -76,7 +77,8 @@ def _of_workload(case: Case) -> Iterator[Finding]:
     is_outage = workload.subject.kind not in _BATCH and not any(
         pod_state.is_active(each) and pod_state.is_ready(each) for each in serving
     )
-    by_cause = {each.cause: each for each in reversed(found) if each}
+    ranked = sorted(filter(None, found), key=lambda each: bool(each.excuse))
+    by_cause = {each.cause: each for each in reversed(ranked)}
     for each in reversed(by_cause.values()):
         yield replace(each, is_outage=is_outage)
 
@@ -121,10 +123,11 @@ def _restarts(pod: Object) -> int:
 
 
 def _state(case: Case) -> Hashable:
-    each_container = tuple(
+    each_container: tuple[Hashable, ...] = tuple(
         (each.state("waiting").get("reason"), each.last_end.get("exitCode"), each.has_recovered)
         for each in containers(case)
     )
+    each_container += tuple(excuses.of(each) for each in containers(case) if each.is_running)
     is_lost = nodes.is_down(nodes.named(case.facts, pod_state.node_name(case.pod)))
     why = (conditions.of(case.pod, "PodScheduled") or {}).get("message")
     return pod_state.is_ready(case.pod), meta.is_deleting(case.pod), is_lost, why, each_container

@@ -156,6 +156,7 @@ class NodeNetwork:
         self._set_up_host_ports(dns)
         self._proxy_node = self._place()._replace(dns=dns)
         self._kernel: KernelServices | None = None
+        self._service_proxy: ServiceProxy | None = None
         if isinstance(self.pods, BridgeNetwork):
             self._sockets.socket_for = self.pods.router.socket_for
             self.pods.range_watchers.append(self._hide_machine)
@@ -176,6 +177,10 @@ class NodeNetwork:
         ports.taken = self._sockets.taken = TakenPorts(layout.taken_ports)
         ports.full = FullPorts(layout.full_ports, self._node.name, _more_connections)
         ports.warn_full = partial(self._warn, full_ports.REASON)
+
+    def unserved(self) -> dict[str, str]:
+        """Return the value of `Observations.unserved`."""
+        return self._service_proxy.unserved() if self._service_proxy else {}
 
     def inheritance(self, end_process: Callable[[], None]) -> Iterator[Component]:
         """Yield the components that take over from the previous process, and so start early."""
@@ -297,7 +302,7 @@ class NodeNetwork:
 
             yield kernel
             callers = replace(callers, offload=offload)
-        proxy = ServiceProxy(
+        proxy = self._service_proxy = ServiceProxy(
             context.node,
             context.informers,
             self._sockets,

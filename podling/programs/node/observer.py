@@ -1,7 +1,7 @@
 """Puts together what a node's runtime and proxies have seen of its pods, when it is asked."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from podling.kube.objects.observations import LOOKUP, Listener, Observations
 from podling.node.listen_records import ListenRecords
@@ -18,6 +18,7 @@ async def observe(
     failed: FailureRecords,
     outcomes: Outcomes,
     host_ports: Mapping[str, Mapping[str, str]] | None = None,
+    unserved: Callable[[], Mapping[str, str]] = dict,
 ) -> object:
     """Return the node's `Observations` as JSON."""
     now = asyncio.get_running_loop().time()
@@ -41,4 +42,4 @@ async def observe(
         # Without its search domains, a client's failed queries mean nothing.
         if calls := [each for each in found if each.attempt.kind != LOOKUP]:
             failures[client] = calls
-    return Observations(listening, failures, outcomes.read(now), host_ports).to_json()
+    return Observations(listening, failures, outcomes.read(now), host_ports, unserved()).to_json()

@@ -110,6 +110,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
                 network.failures,
                 network.outcomes,
                 network.host_ports,
+                network.unserved,
             ),
         ),
     )

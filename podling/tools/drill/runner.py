@@ -148,7 +148,7 @@ class Runner:
         layout = self._launcher.layout
         now = self._clock() + clock_file.load(layout)
         found = applications.examine(layout, self._launcher.load(), now)
-        for each in applications.aimed_at(layout, found).findings:
+        for each in applications.aimed_at(layout, found.without_excuses()).findings:
             if each.subject.namespace == self._scenario.namespace:
                 yield f"{each.summary} {each.remedy}"
 

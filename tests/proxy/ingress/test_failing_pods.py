@@ -4,10 +4,12 @@ import pytest
 from aiohttp import web
 
 from podling.kube import kinds
-from podling.kube.objects.failing_requests import REASON
+from podling.kube.objects.failing_requests import EXPECTS_HTTPS, REASON, expects_https
+from podling.proxy.http_core import tls_contexts
 from podling.proxy.http_core.forwarding import Finished
 from podling.proxy.http_core.messages import Request
 from podling.proxy.routes.failing_pods import failure
+from tests.proxy.certificates import self_signed
 from tests.proxy.http_core.rig import HOST
 from tests.proxy.ingress.objects import ingress
 from tests.proxy.objects import endpoint, endpoint_slice, service
@@ -120,3 +122,11 @@ async def test_a_new_pod_that_rejects_what_the_old_one_served_gets_the_event(wor
     [event] = await until(is_reported, "the Event")
     assert event["involvedObject"]["name"] == "new"
     assert event["message"].endswith("GET /cart: 404, which was served before")
+
+
+async def test_a_pod_that_drops_plain_requests_but_accepts_tls_gets_an_event(world):
+    port = await world.rig.endpoint(tls=tls_contexts.serving(self_signed("web"), None))
+    await behind_ingress(world, port, first=HOST)
+    for _ in range(3):
+        await world.expect("shop/", 502)
+    assert await world.event("first", EXPECTS_HTTPS) == expects_https(port, "the Ingress shop")

@@ -73,6 +73,9 @@ class Proxy:
     def event(self, obj, type_, reason, message):
         self.events.append((meta.key(obj), type_, reason, message))
 
+    def unserved(self):
+        return self._proxy.unserved()
+
     async def __aenter__(self):
         await self._proxy.start()
         return self

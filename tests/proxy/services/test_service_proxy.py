@@ -127,6 +127,19 @@ async def test_a_port_in_use_gets_one_warning_and_is_tried_every_two_seconds():
     assert len(proxy.offloaded) == 3
 
 
+@in_virtual_time
+async def test_a_port_counts_as_unserved_from_its_second_failure_while_it_is_wanted():
+    async with Proxy(cluster := with_web(), NODE) as proxy:
+        proxy.sockets.errors[80] = errno.EADDRINUSE
+        await asyncio.sleep(1)
+        assert proxy.unserved() == {}
+        await asyncio.sleep(2)
+        assert proxy.unserved() == {"default/web": f"cannot listen on {WEB}: EADDRINUSE"}
+        cluster.put(kinds.SERVICE, service("web", "None"))
+        await asyncio.sleep(2)
+        assert proxy.unserved() == {}
+
+
 async def test_a_shifted_port_is_no_reason_for_a_warning():
     async with Proxy(with_web(), NODE) as proxy:
         proxy.sockets.errors[80] = errno.EACCES
@@ -207,6 +220,7 @@ async def test_a_large_service_gives_way_to_small_ones_when_open_files_are_few()
         ((key, _, reason, text),) = proxy.events
         assert (key, reason) == ("default/media", "PortsNotServed")
         assert "40 of the Service's ports, from 127.23.0.20:2060/TCP" in text
+        assert proxy.unserved() == {key: text}
         put_ports(cluster, "web", "127.23.0.21", 2)
         await until(lambda: Frontend("127.23.0.21", 2001) in proxy.sockets.held)
         await until(lambda: len(proxy.sockets.held) == 60)

@@ -76,6 +76,12 @@ class Release(Entry):
     def workloads(self) -> dict[str, Object]:
         return {meta.name(it): it for it in self.objects if it["kind"] in own_objects.WORKLOADS}
 
+    @property
+    def state(self) -> str:
+        """What to say of it once it is in place, after its name."""
+        counts = [it["spec"]["replicas"] for it in self.objects if it["kind"] == "Deployment"]
+        return "is serving" if any(counts) else "is in place, but has no replicas to serve"
+
 
 def encode(project: str, release: Release) -> tuple[Object, Object]:
     """Return the Secret and the ConfigMap, in the order of their creation. Raises ProjectError."""

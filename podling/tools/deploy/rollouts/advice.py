@@ -17,6 +17,7 @@ from podling.tools.deploy.live import Live
 _ABOUT_OBJECTS: Final = re.compile(
     r"kubectl -n \S+ (logs|(rollout )?\w+ (deployment|job|service|ingress|pod)\b)|\bmanifest\b"
 )
+_FAILED_PULL: Final = re.compile(r'Image "\S+" cannot be pulled')
 _PORT: Final = (
     "Have the program listen on 0.0.0.0 and the port in $PORT",
     "Have the program listen on 0.0.0.0 and the port that `ports` or `expose` gives it",
@@ -31,6 +32,7 @@ _BY_CAUSE: Final = {
         "`healthcheck`",
         "Have the program answer `GET /` with a status below 500, or give it a `healthcheck`",
     ),
+    "ingress-protocol": ("Have the program serve plain HTTP",) * 2,
     "command": ("Correct the command", "Correct the service's `command` or `entrypoint`"),
     "exits": (
         "Keep the program in the foreground. Only `release` may end",
@@ -73,8 +75,15 @@ def for_folder(finding: Finding, live: Live, *, is_compose: bool) -> Finding:
 
 
 def without_log(finding: Finding, service: str) -> Finding:
-    """Leave out the few lines of a service's log that a finding quotes, since more are shown."""
+    """Leave out what a finding quotes of a service, since its log and `failed_pulls` follow."""
     if finding.subject.name != service:
         return finding
-    evidence = tuple(each for each in finding.evidence if not each.startswith("log: "))
-    return dataclasses.replace(finding, evidence=evidence)
+    pulls = failed_pulls([finding], service)
+    kept = (each for each in finding.evidence if not each.startswith("log: ") and each not in pulls)
+    return dataclasses.replace(finding, evidence=tuple(kept))
+
+
+def failed_pulls(findings: Sequence[Finding], service: str) -> list[str]:
+    """Return the evidence that a service runs on a stand-in, where that is not the cause."""
+    symptoms = (each for each in findings if each.is_symptom and each.subject.name == service)
+    return [line for each in symptoms for line in each.evidence if _FAILED_PULL.match(line)]

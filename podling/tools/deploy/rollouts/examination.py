@@ -41,7 +41,7 @@ class Examination:
             if not facts.questions:
                 break
             facts.answers |= await self._answers(sorted(facts.questions))
-        found = self._target.aimed(diagnosis).findings
+        found = self._target.aimed(diagnosis.without_excuses()).findings
         return [
             it for it in found if not self._forbidden or it.subject.kind in own_objects.WORKLOADS
         ]

@@ -173,9 +173,11 @@ class Rollout:
         found = failure.findings or await self._watch.findings()
         origin = release.summary.origin
         is_compose = origin is not None and origin.kind == "compose file"
+        found = advice.relevant(found, live.project, unstarted)
+        failure.notes = advice.failed_pulls(found, logged)
         failure.findings = [
             advice.for_folder(advice.without_log(each, logged), live, is_compose=is_compose)
-            for each in advice.relevant(found, live.project, unstarted)
+            for each in found
             if each.subject.kind != "Job" or each.subject.name in failure.services
         ]
 
@@ -192,7 +194,7 @@ class Rollout:
         wanted = (it for it in previous.objects if it["kind"] == "Deployment")
         if missing := [name for name in map(meta.name, wanted) if name not in running]:
             return f"the previous version is back, but somebody has deleted {', '.join(missing)}"
-        return "the previous version is serving"
+        return f"the previous version {previous.state}"
 
 
 def _is_same(old: Release, new: Release) -> bool:

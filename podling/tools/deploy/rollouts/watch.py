@@ -37,6 +37,8 @@ class DeployFailed(Exception):
         self.findings: Sequence[Finding] = ()
         self.log: Sequence[str] = ()
         """What one of these services has logged about its failure."""
+        self.notes: Sequence[str] = ()
+        """What may matter too, and is shown after the log."""
         self.outcome = ""
         """What runs now."""
 

@@ -3,6 +3,7 @@
 import pytest
 
 from podling.kube.objects.first_request import ANNOTATION
+from tests.podling.diagnosis.cluster_picture import diagnosed
 from tests.podling.diagnosis.pods.pod_picture import (
     MAIN,
     causes,
@@ -42,22 +43,23 @@ def test_an_unready_pod_shows_the_answer_of_its_probe():
 )
 def test_each_kind_of_probe_says_what_it_asks(probe, asks):
     web = owner(containers=[MAIN | {"readinessProbe": probe}])
-    found = only(web, pod(web, status(running(70))))
+    found = only(web, pod(web, status(running())))
     assert found.evidence == (f"probe ({asks}): its answer is not recorded",)
 
 
 def test_a_slow_starter_gets_the_time_that_its_probes_allow():
-    web = probed("readiness", initialDelaySeconds=60)
-    assert causes(web, pod(web, status(running(85)))) == []
-    web = owner(containers=[MAIN | {"readinessProbe": PROBE, "startupProbe": PROBE}])
+    web = probed("readiness", initialDelaySeconds=260)
+    assert causes(web, pod(web, status(running(285)))) == []
+    startup = PROBE | {"failureThreshold": 23}
+    web = owner(containers=[MAIN | {"readinessProbe": PROBE, "startupProbe": startup}])
     assert causes(web, pod(web, status(running(), started=False))) == []
-    assert causes(web, pod(web, status(running(50), started=True))) == []
-    assert causes(web, pod(web, status(running(70), started=True))) == ["readiness-probe"]
+    assert causes(web, pod(web, status(running(250), started=True))) == []
+    assert causes(web, pod(web, status(running(270), started=True))) == ["readiness-probe"]
 
 
 def test_the_last_probe_of_the_allowance_has_time_to_be_reported():
     web = probed("readiness")
-    assert causes(web, pod(web, status(running(32)))) == []
+    assert causes(web, pod(web, status(running()), age=32)) == []
 
 
 @pytest.mark.parametrize("kind", ["liveness", "startup"])
@@ -139,7 +141,9 @@ def awaiting(message, *, seconds=25, at=1, probe=None):
     ],
 )
 def test_a_first_request_that_fails_is_the_program_s_fault(message, at, does):
-    found = only(*awaiting(message, at=at), answers={"/log": "Error: no table\n" + "  at a\n" * 9})
+    log = {"/log": "Error: no table\n" + "  at a\n" * 9}
+    diagnosis = diagnosed(*awaiting(message, at=at), answers=log)
+    (found,) = diagnosis.excused if "no answer" in message else diagnosis.findings
     assert (found.cause, found.is_symptom) == ("first-request", True)
     assert found.summary == f"shop/web is not ready: its container main {does}."
     assert found.evidence[0] == "log: Error: no table"
@@ -147,6 +151,6 @@ def test_a_first_request_that_fails_is_the_program_s_fault(message, at, does):
 
 
 def test_a_first_request_gets_some_time_and_is_not_blamed_for_other_failures():
-    assert causes(*awaiting("GET / has no answer yet", seconds=15)) == []
-    assert causes(*awaiting("dial tcp: connection refused", seconds=60)) == ["readiness-probe"]
-    assert causes(*awaiting("", seconds=60, at=99, probe=PROBE)) == ["readiness-probe"]
+    assert diagnosed(*awaiting("GET / has no answer yet", seconds=15)).excused == ()
+    assert causes(*awaiting("dial tcp: connection refused", seconds=200)) == ["readiness-probe"]
+    assert causes(*awaiting("", seconds=200, at=299, probe=PROBE)) == ["readiness-probe"]

@@ -329,3 +329,12 @@ async def test_a_service_that_completes_runs_once_for_each_change_unless_it_kept
     with pytest.raises(DeployFailed, match="kept running before") as failure:
         await shop.deploy(seed("4"), ending=["seed"])
     assert failure.value.outcome == "the previous version is serving" and shop.pods("seed")
+
+
+@simulated()
+async def test_a_release_without_replicas_is_not_said_to_serve(user):
+    shop = Shop(user)
+    await shop.deploy(service("web", replicas=0))
+    with pytest.raises(DeployFailed) as failure:
+        await shop.deploy(broken("web", replicas=1))
+    assert failure.value.outcome == "the previous version is in place, but has no replicas to serve"
