@@ -26,7 +26,7 @@ def secure_site():
 
 
 def test_an_empty_cluster_has_no_findings_and_nothing_unchecked(served):
-    assert applications.examine(served.layout, served.cluster, NOW) == ((), ())
+    assert applications.examine(served.layout, served.cluster, NOW) == Diagnosis()
 
 
 def test_a_missing_secret_is_found_by_a_question_and_no_value_is_read(served):
@@ -57,7 +57,7 @@ def test_a_question_that_is_refused_leads_to_no_finding_and_is_said(served):
 def test_without_all_objects_nothing_is_judged(served, is_down):
     if is_down:
         served.front.close()
-    found, (why,) = examine(served, *secure_site(), cut=True)
+    found, (why,), _ = examine(served, *secure_site(), cut=True)
     assert not found
     assert ("does not answer" if is_down else "there are more than 10000 pods") in why
 
