@@ -105,6 +105,8 @@ def _more_connections() -> str:
 class NodeNetwork:
     """Builds the networking components of a node. Its `pods` is the pod network for the runtime."""
 
+    _service_proxy: ServiceProxy | None = None
+
     def __init__(
         self,
         layout: Layout,
@@ -156,7 +158,6 @@ class NodeNetwork:
         self._set_up_host_ports(dns)
         self._proxy_node = self._place()._replace(dns=dns)
         self._kernel: KernelServices | None = None
-        self._service_proxy: ServiceProxy | None = None
         if isinstance(self.pods, BridgeNetwork):
             self._sockets.socket_for = self.pods.router.socket_for
             self.pods.range_watchers.append(self._hide_machine)

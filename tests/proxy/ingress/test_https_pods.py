@@ -1,5 +1,8 @@
 """Which pods are offered a TLS handshake."""
 
+import asyncio
+import socket
+
 import pytest
 
 from podling.aiokit.concurrency.tasks import TaskSet
@@ -39,3 +42,19 @@ async def test_only_a_pod_that_has_rejected_everything_gets_one(statuses, is_tls
     await until(lambda: 2 in dialed)
     await tasks.close()
     assert dialed == [1] * is_offered + [2]
+
+
+async def test_a_server_that_answers_the_handshake_in_plain_text_gets_no_event():
+    async def dial(_endpoint):
+        return near
+
+    near, far = socket.socketpair()
+    with near, far:
+        far.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+        tasks = TaskSet("test")
+        pods = HttpsPods(None, lambda _: {HOST: {"metadata": {"uid": "1"}}}, dial, tasks)
+        answered = 400, 0, 0, 0, ServicePort("shop/web", 80), (HOST, 1), 1, ""
+        for _ in range(3):
+            pods.observe(Finished(None, None, "ingress/shop/site", *answered))
+        (task,) = (each for each in asyncio.all_tasks() if each.get_name() == "test/tls")
+        await task  # An Event would raise, since there is no recorder.

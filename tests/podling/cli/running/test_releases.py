@@ -1,0 +1,15 @@
+"""What the commands of a project print about a failure."""
+
+import click
+import pytest
+
+from podling.cli.running import releases
+from podling.tools.deploy.rollouts.watch import DeployFailed
+
+
+def test_the_log_of_a_failed_pod_stands_above_the_notes(capsys):
+    failure = DeployFailed("migrate has failed")
+    failure.log, failure.notes = ["no such table"], ["it runs on a stand-in"]
+    with pytest.raises(click.ClickException), releases.reported():
+        raise failure
+    assert "  | no such table\n\nnote: it runs on a stand-in\n" in capsys.readouterr().err
