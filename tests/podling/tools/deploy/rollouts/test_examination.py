@@ -18,7 +18,7 @@ async def test_it_is_told_why_a_pod_that_may_still_be_starting_is_not_ready():
         await api.store(kinds.NAMESPACE, made("Namespace", "shop", namespace=""))
         await api.store(kinds.NODE, node())
         await api.store(kinds.POD, pod)
-        client = Client(api)
+        client = Client(api, user_agent="test")
         target = Shop(SimpleNamespace(client=client, clock=lambda: NOW))
         (found,) = await Examination(client, "shop", target).findings()
     assert (found.cause, found.excuse) == ("readiness-probe", "starting")
