@@ -105,6 +105,8 @@ def _more_connections() -> str:
 class NodeNetwork:
     """Builds the networking components of a node. Its `pods` is the pod network for the runtime."""
 
+    _service_proxy: ServiceProxy | None = None
+
     def __init__(
         self,
         layout: Layout,
@@ -176,6 +178,10 @@ class NodeNetwork:
         ports.taken = self._sockets.taken = TakenPorts(layout.taken_ports)
         ports.full = FullPorts(layout.full_ports, self._node.name, _more_connections)
         ports.warn_full = partial(self._warn, full_ports.REASON)
+
+    def unserved(self) -> dict[str, str]:
+        """Return the value of `Observations.unserved`."""
+        return self._service_proxy.unserved() if self._service_proxy else {}
 
     def inheritance(self, end_process: Callable[[], None]) -> Iterator[Component]:
         """Yield the components that take over from the previous process, and so start early."""
@@ -297,7 +303,7 @@ class NodeNetwork:
 
             yield kernel
             callers = replace(callers, offload=offload)
-        proxy = ServiceProxy(
+        proxy = self._service_proxy = ServiceProxy(
             context.node,
             context.informers,
             self._sockets,
