@@ -49,6 +49,8 @@ class About:
     machines: dict[str, str]
     """What `Facts.machines` needs."""
     entrance: Entrance
+    is_simulated: bool = False
+    """Whether the cluster's only nodes are hollow."""
     has_acme: bool = False
     username: str = ""
 

@@ -58,7 +58,8 @@ class Depot:
         cluster = self._cluster()
         machines = applications.machines(self._layout, cluster) if cluster else {}
         entrance = _entrance(cluster) if cluster else Entrance()
-        return About(platforms.own(), self._clock(), self._salt(), machines, entrance)
+        is_simulated = bool(cluster and cluster.hollow_nodes and not (cluster.nodes or machines))
+        return About(platforms.own(), self._clock(), self._salt(), machines, entrance, is_simulated)
 
     def image(self, name: str) -> KnownImage:
         """Raises LauncherError."""

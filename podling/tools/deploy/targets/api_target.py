@@ -120,6 +120,8 @@ class ApiTarget:
         return False
 
     async def addresses(self, client: Client, project: Project) -> list[str]:
+        if self._about.is_simulated:
+            return ["this cluster simulates its pods, so no program runs, and nothing answers"]
         entrance = self._about.entrance
         public = await Sites(client, entrance, self._say).lines(project)
         return public + await ReachedAt(client, self._way, self._say).lines(project, entrance)

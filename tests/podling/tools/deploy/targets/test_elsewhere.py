@@ -76,7 +76,7 @@ def save(path, admin, *, server=None, user=None, namespace="default"):
 def test_a_project_is_deployed_and_managed_without_a_cluster_here(run, cluster, admin, tmp_path):
     output = run("deploy --kubeconfig prod.yaml")
     assert f"changing the cluster at {admin['clusters'][0]['cluster']['server']}" in output
-    assert "shop is deployed" in output
+    assert "shop is deployed\n  this cluster simulates its pods" in output
     blobs = {*tmp_path.glob("shop/.cache/podling/uploads/shop/blobs/*/*")}
 
     (tmp_path / "shop/edit").touch()
