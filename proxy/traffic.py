@@ -8,6 +8,8 @@ from typing import Final, NamedTuple
 
 REQUESTS, CONNECTIONS = "requests", "connections"
 FROM, TO = "from", "to"
+IN_KERNEL: Final = "kernel"
+"""The side of an edge that counts the connections whose outcome no proxy sees."""
 LINGER_SECONDS: Final = 10.0
 """Seconds after the last reading at which counting ends."""
 EDGES_MAX: Final = 5000
@@ -22,7 +24,7 @@ class Edge(NamedTuple):
     """REQUESTS for the HTTP proxies, and CONNECTIONS for TCP connections and UDP flows."""
     service: str
     side: str
-    """FROM or TO."""
+    """FROM, TO or IN_KERNEL."""
     other: str
     """FROM: the name of a route's rule, or a client's IP address. TO: an endpoint's IP address."""
 
@@ -51,6 +53,8 @@ class TrafficCounts:
             counts[1] += failed
 
     def add_connection(self, service: str, client: str, endpoint: str, now: float) -> None:
+        """Count a connection that the kernel carries."""
+        self.add(Edge(CONNECTIONS, service, IN_KERNEL, ""), 1, 0, now)
         self.add(Edge(CONNECTIONS, service, FROM, client), 1, 0, now)
         self.add(Edge(CONNECTIONS, service, TO, endpoint), 1, 0, now)
 

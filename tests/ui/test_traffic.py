@@ -62,6 +62,14 @@ def test_rates_errors_ejections_and_denials_are_shown(browser, podling_cluster):
         expect(listed(page, "meshed", "Sources")).to_contain_text(re.compile(r"caller[\d.]+ req/s"))
         expect(page.get_by_text("This Service does not exist.")).to_have_count(1)
 
+        plain = page.get_by_role("region", name="Service default/plain")
+        expect(plain).to_contain_text("HTTP errors within connections are not measured")
+        cluster.patch("service/plain", {"spec": {"selector": {"app": "nothing"}}})
+        expect(listed(page, "plain", "Sources")).to_contain_text(re.compile("caller.*gets refused"))
+        expect(plain).to_contain_text("not measuredrefuses every call")
+        expect(plain).not_to_contain_text("nothing new")
+        cluster.patch("service/plain", {"spec": {"selector": {"app": "plain"}}})
+
         cluster.patch("service/meshed", {"spec": {"ports": [{"port": 80, "targetPort": 81}]}})
         expect(listed(page, "meshed", "Endpoints")).to_contain_text("ejected")
         expect(listed(page, "meshed", "Sources")).to_contain_text("100% errors")

@@ -1,10 +1,14 @@
 """From the nodes' counts to the picture of the view Traffic."""
 
+from dataclasses import replace
+
 import msgspec
+import pytest
 
 from podling.proxy.services.balancer import Affinities, Balancer
 from podling.proxy.services.routing_table import Route
 from podling.proxy.traffic import (
+    CONNECTIONS,
     EDGES_MAX,
     FROM,
     LINGER_SECONDS,
@@ -14,12 +18,22 @@ from podling.proxy.traffic import (
     TrafficCounts,
 )
 from podling.tools.ui.views.traffic import sources
-from podling.tools.ui.views.traffic.picture import ENDPOINTS_MAX, Facts, picture
-from podling.tools.ui.views.traffic.rates import Rate, Rates, Reading
+from podling.tools.ui.views.traffic.picture import (
+    CARRIED,
+    ENDPOINTS_MAX,
+    OPAQUE,
+    REFUSED,
+    SERVICES_MAX,
+    Facts,
+    picture,
+)
+from podling.tools.ui.views.traffic.rates import AGE_MAX, Rate, Rates, Reading
 from tests.proxy.ingress.objects import ingress
 
 WEB = "default/web"
 FRONT = Edge(REQUESTS, WEB, FROM, "ingress/default/front:shop.example/")
+CALL = Edge(CONNECTIONS, WEB, FROM, "10.2.0.1")
+WORKER = {"metadata": {"namespace": "default", "name": "worker"}}
 
 
 def read(counts, now):
@@ -31,15 +45,20 @@ def service(namespace, name):
     return {"metadata": {"namespace": namespace, "name": name}, "spec": spec}
 
 
-def facts(rates=None, pods=1, ejected=None, routes=()):
+def facts(rates=None, pods=1, ejected=None, routes=(), **conditions):
     endpoints = [
         {"addresses": [f"10.1.0.{n}"], "targetRef": {"kind": "Pod", "name": f"web-{n:02}"}}
+        | {"conditions": conditions}
         for n in range(pods)
     ]
     return Facts(
         {WEB: service("default", "web"), "kube-system/dns": service("kube-system", "dns")},
         [backend for route in routes for backend in sources.backends(route)],
-        lambda key: [{"endpoints": endpoints}] * 2 if key == WEB else [],
+        lambda key: (
+            [{"metadata": {}, "ports": [{"port": 80}], "endpoints": endpoints}] * 2
+            if key == WEB
+            else []
+        ),
         lambda _: None,
         {WEB: rates} if rates else {},
         ejected or {},
@@ -138,3 +157,79 @@ def test_a_route_with_a_loose_schema_is_left_out():
     [(key, source, detail)] = sources.backends(route | {"spec": spec})
     assert (key, source, detail) == (WEB, sources.of_rule("httproute/a/b"), "of Gateway main")
     assert sources.backends(route | {"spec": {"rules": ["text"]}}) == []
+
+
+@pytest.mark.parametrize("earlier", [[], [Reading(0, 99 - AGE_MAX, [(*FRONT, 9, 0)], [])]])
+def test_what_was_counted_before_a_page_was_opened_or_while_it_was_hidden_is_no_rate(earlier):
+    rates = Rates()
+    for each in (*earlier, Reading(0, 100, [(*FRONT, 500, 0)], [])):
+        rates.record("a", each)
+    assert (rates.by_service(), rates.is_complete) == ({}, False)
+    rates.record("a", Reading(0, 101, [(*FRONT, 502, 0)], []))
+    assert (rates.by_service(), rates.is_complete) == ({WEB: {FRONT: Rate(2, 0)}}, True)
+
+
+@pytest.mark.parametrize(
+    "broken",
+    [{"pods": 0}, {"ready": False}, {"ready": False, "terminating": True, "serving": False}],
+)
+def test_a_service_without_an_endpoint_refuses_the_callers_that_it_had(broken):
+    callers = sources.Callers()
+    callers.record({WEB: [CALL, FRONT], "default/gone": [CALL]}, [WEB], lambda _: WORKER)
+    callers.record({WEB: []}, [WEB], lambda _: None)
+    assert [*callers.by_service] == [WEB]
+    [web] = picture(replace(facts(**broken), callers=callers.by_service), "")["services"]
+    assert (web["isRefusing"], web["isMeasured"], web["caveat"]) == (True, False, REFUSED)
+    assert [(each["name"], each["state"]) for each in web["sources"]] == [
+        ("worker", "gets refused")
+    ]
+    for working in (facts(), facts(ready=False, terminating=True)):
+        [web] = picture(replace(working, callers=callers.by_service), "")["services"]
+        assert (web["isRefusing"], web["isMeasured"], web["sources"]) == (False, True, [])
+
+
+def test_a_port_without_an_endpoint_is_named():
+    known = facts()
+    known.services[WEB]["spec"]["ports"].append({"name": "admin", "port": 81})
+    [web] = picture(known, "")["services"]
+    assert web["problem"] == "No endpoint serves port 81."
+    assert (web["isRefusing"], web["isMeasured"]) == (False, False)
+
+
+def test_cluster_dns_needs_no_pods():
+    known = replace(facts(), services={"kube-system/kube-dns": service("kube-system", "kube-dns")})
+    [dns] = picture(known, "dns")["services"]
+    assert (dns["problem"], dns["isRefusing"]) == ("", False)
+
+
+def test_a_service_says_which_errors_are_not_measured():
+    counts, rates = TrafficCounts(), Rates()
+    read(counts, 1)
+    counts.add_connection(WEB, "10.2.0.1", "10.1.0.0", 1)
+    rates.record("a", read(counts, 2))
+    measured = {FRONT: Rate(1)}, {FRONT: Rate(1), CALL: Rate(1)}, rates.by_service()[WEB]
+    shown = [picture(facts(each), "")["services"][0] for each in measured]
+    assert [each["caveat"] for each in shown] == ["", OPAQUE, CARRIED]
+    assert shown[-1]["rates"] == [{"unit": "connections", "total": 1, "failed": 0}]
+
+
+def test_of_many_services_the_broken_and_the_busiest_are_shown():
+    names = [*(f"a-{n}" for n in range(SERVICES_MAX)), "busy", "empty", "failing", "headless"]
+    services = {f"default/{name}": service("default", name) for name in names}
+    services["default/headless"]["spec"]["clusterIP"] = "None"
+    rates = {key: {CALL: Rate(1)} for key in services if "/a-" in key}
+    rates |= {"default/busy": {CALL: Rate(2)}, "default/failing": {CALL: Rate(0.5, 0.1)}}
+    slices = facts().slices_of(WEB)
+    known = replace(
+        facts(),
+        services=services,
+        rates=rates,
+        slices_of=lambda key: slices if key in rates else [],
+    )
+    shown = [each["name"] for each in picture(known, "")["services"]]
+    assert (shown[:3], shown[-1]) == (["failing", "empty", "headless"], "busy")
+    assert len(shown) == SERVICES_MAX
+
+
+def test_the_search_ignores_case():
+    assert [each["name"] for each in picture(facts(), "Default/WEB")["services"]] == ["web"]

@@ -44,6 +44,7 @@ class _Objects:
         self._pods, self._ingresses = informer(kinds.POD), informer(kinds.INGRESS)
         self._denials = informer(kinds.EVENT, field_selector=f"reason={DENIED}")
         self._routes: list[Informer] = []
+        self._callers = sources.Callers()
         self._pods.add_index(_ADDRESS, _addresses)
         self.slices.add_index(_SERVICE, endpoint_slices.by_service)
 
@@ -62,15 +63,22 @@ class _Objects:
 
     def facts(self, rates: Rates) -> Facts:
         routes = (route for each in (self._ingresses, *self._routes) for route in _all(each))
+        services = {meta.key(each): each for each in _all(self.services)}
+        by_service = rates.by_service()
+        self._callers.record(by_service, services, self._pod_at)
         return Facts(
-            {meta.key(each): each for each in _all(self.services)},
+            services,
             [backend for route in routes for backend in sources.backends(route)],
             lambda key: self.slices.by_index(_SERVICE, key),
-            lambda address: next(iter(self._pods.by_index(_ADDRESS, address)), None),
-            rates.by_service(),
+            self._pod_at,
+            by_service,
             rates.ejected(),
             [each for each in _all(self._denials) if "message" in each],
+            self._callers.by_service,
         )
+
+    def _pod_at(self, address: str) -> Object | None:
+        return next(iter(self._pods.by_index(_ADDRESS, address)), None)
 
 
 class TrafficFeed:
@@ -105,6 +113,7 @@ class TrafficFeed:
                 rates.keep_only({*nodes} - unread.keys())
                 yield picture(objects.facts(rates), search) | {
                     "isKnown": all(each.synced for each in objects.essential),
+                    "isMeasuring": not rates.is_complete,
                     "nodes": len(nodes),
                     "unread": unread,
                 }

@@ -1,23 +1,28 @@
 """Decides what the view shows: for each Service, its sources and its endpoints. Pure."""
 
+import contextlib
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from podling.diagnosis.owner_summary import last_seen
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.proxy.gateway.api import MALFORMED
 from podling.proxy.routes import entrances
-from podling.proxy.traffic import FROM, REQUESTS, TO, Edge
+from podling.proxy.services import routing_table
+from podling.proxy.traffic import CONNECTIONS, FROM, IN_KERNEL, REQUESTS, TO, Edge
 from podling.tools.ui.views.traffic import sources
 from podling.tools.ui.views.traffic.rates import Rate
-from podling.tools.ui.views.traffic.sources import Source
+from podling.tools.ui.views.traffic.sources import SOURCES_MAX, Source
 
 SERVICES_MAX: Final = 30
-SOURCES_MAX: Final = 8
 ENDPOINTS_MAX: Final = 12
 DENIALS_MAX: Final = 20
+REFUSED: Final = "Refused calls are not counted, because they reach no proxy."
+CARRIED: Final = "Errors are not measured for the connections that the kernel carries."
+OPAQUE: Final = "HTTP errors within connections are not measured."
 Json = dict[str, Any]
 _ByUnit = defaultdict[str, Rate]
 
@@ -35,23 +40,34 @@ class Facts:
     ejected: Mapping[tuple[str, str], list[str]]
     denials: Sequence[Object]
     """The Events about connections that policies have denied."""
+    callers: Mapping[str, Sequence[Source]] = field(default_factory=dict)
+    """Who has connected to each Service earlier."""
 
 
 def picture(facts: Facts, search: str) -> Json:
-    """Show the Services whose NAMESPACE/NAME contains `search`, those in use first."""
+    """Show the Services whose NAMESPACE/NAME contains `search`, those with trouble first."""
+    search = search.lower()
     routes: defaultdict[str, dict[Source, list[str]]] = defaultdict(dict)
     for key, source, detail in facts.backends:
         routes[key].setdefault(source, []).append(detail)
     used = routes.keys() | facts.rates.keys() & facts.services.keys()
     others = {key for key, each in facts.services.items() if search or not _is_plumbing(each)}
-    keys = sorted(
-        (key for key in used | others if search in key),
-        key=lambda key: (key not in used, key.startswith("kube-system/"), key),
-    )
-    denials = [each for each in facts.denials if search in _denied_key(each) + each["message"]]
+    keys = [key for key in used | others if search in key]
+    troubled = {key for key in keys if _has_trouble(facts, key)}
+
+    def place(key: str) -> tuple[bool, bool, bool, str]:
+        return key not in troubled, key not in used, key.startswith("kube-system/"), key
+
+    def rank(key: str) -> tuple[object, ...]:
+        rates = facts.rates.get(key, {}).items()
+        total = sum(rate.total for edge, rate in rates if edge.side == FROM)
+        return key not in troubled, -total, place(key)
+
+    shown = sorted(sorted(keys, key=rank)[:SERVICES_MAX], key=place)
+    denials = [e for e in facts.denials if search in (_denied_key(e) + e["message"]).lower()]
     denials.sort(key=lambda event: (last_seen(event), event["message"]), reverse=True)
     return {
-        "services": [_service(facts, key, routes[key]) for key in keys[:SERVICES_MAX]],
+        "services": [_service(facts, key, routes[key]) for key in shown],
         "total": len(keys),
         "denials": list(map(_denial, denials[:DENIALS_MAX])),
     }
@@ -62,6 +78,44 @@ def _is_plumbing(service: Object) -> bool:
         meta.namespace(service) == "kube-system" or meta.key(service) == "default/kubernetes"
     )
     return is_system or entrances.is_entrance(meta.labels(service))
+
+
+def _has_trouble(facts: Facts, key: str) -> bool:
+    is_failing = any(rate.failed for rate in facts.rates.get(key, {}).values())
+    has_ejected = any(service == key for service, _ in facts.ejected)
+    if is_failing or has_ejected or key not in facts.services:
+        return True
+    if _proxied_ports(facts.services[key]):
+        return bool(_closed_ports(facts, key))
+    return bool(_problem(facts.services[key], _endpoints(facts, key, {}), ()))
+
+
+def _proxied_ports(service: Object | None) -> Sequence[routing_table.ServicePort]:
+    with contextlib.suppress(*MALFORMED):
+        return routing_table.read_service(service).ports if service else ()
+    return ()
+
+
+def _closed_ports(facts: Facts, key: str) -> list[int]:
+    """Return the ports without an endpoint, at which no proxy listens and all calls are refused."""
+    behind = []
+    for each in facts.slices_of(key):
+        with contextlib.suppress(*MALFORMED):
+            behind += [
+                port for port in routing_table.read_slice(each) if port.ready or port.draining
+            ]
+    return [
+        port.port
+        for port in _proxied_ports(facts.services.get(key))
+        if not any(each.serves(port.name, port.protocol) for each in behind)
+        and key != routing_table.DNS_SERVICE  # The nodes serve it themselves.
+    ]
+
+
+def _caveat(edges: Iterable[Edge]) -> str:
+    """Say which errors the rates cannot show."""
+    sides = {edge.side for edge in edges if edge.unit == CONNECTIONS}
+    return CARRIED if IN_KERNEL in sides else OPAQUE if sides else ""
 
 
 def _service(facts: Facts, key: str, routes: Mapping[Source, list[str]]) -> Json:
@@ -80,15 +134,20 @@ def _service(facts: Facts, key: str, routes: Mapping[Source, list[str]]) -> Json
         | {"detail": ", ".join(dict.fromkeys(routes.get(source, ()))), "rates": _rates_json(rates)}
         for source, rates in arriving.items()
     ]
+    service, closed = facts.services.get(key), _closed_ports(facts, key)
+    if is_refusing := bool(closed) and len(closed) == len(_proxied_ports(service)):
+        earlier = {"detail": "called it earlier", "rates": [], "state": "gets refused"}
+        callers += [e._asdict() | earlier for e in facts.callers.get(key, ()) if e not in arriving]
     endpoints = _endpoints(facts, key, leaving)
     namespace, _, name = key.partition("/")
-    service = facts.services.get(key)
     return {
         "ns": namespace,
         "name": name,
         "detail": _ports(service) if service else "",
-        "isMeasured": bool(routes) or _is_proxied(service),
-        "problem": _problem(service, endpoints),
+        "isMeasured": (bool(routes) or _is_proxied(service)) and not closed,
+        "isRefusing": is_refusing,
+        "problem": _problem(service, endpoints, closed),
+        "caveat": REFUSED if closed else _caveat(facts.rates.get(key, ())),
         "rates": _rates_json(whole),
         "sources": _top_rows(callers, SOURCES_MAX),
         "moreSources": max(0, len(callers) - SOURCES_MAX),
@@ -154,14 +213,19 @@ def _is_proxied(service: Object | None) -> bool:
     return service is None or service["spec"].get("clusterIP", "") not in ("", "None")
 
 
-def _problem(service: Object | None, endpoints: Sequence[Json]) -> str:
+def _problem(service: Object | None, endpoints: Sequence[Json], closed: Sequence[int]) -> str:
     if service is None:
         return "This Service does not exist."
-    if service["spec"].get("type") == "ExternalName" or entrances.is_entrance(meta.labels(service)):
+    needs_no_pods = service["spec"].get("type") == "ExternalName" or (
+        meta.key(service) == routing_table.DNS_SERVICE
+    )
+    if needs_no_pods or entrances.is_entrance(meta.labels(service)):
         return ""
     if not endpoints and service["spec"].get("selector"):
         return "No pod with an address matches its selector."
-    return "No endpoint can take traffic." if all(each["state"] for each in endpoints) else ""
+    if all(each["state"] for each in endpoints):
+        return "No endpoint can take traffic."
+    return f"No endpoint serves port {', '.join(map(str, closed))}." if closed else ""
 
 
 def _denied_key(event: Object) -> str:

@@ -11,6 +11,8 @@ from podling.proxy.traffic import Edge
 
 READINGS: Final = 6
 """The number of readings of each node over which rates are averaged."""
+AGE_MAX: Final = 7.0
+"""Seconds after which a reading is too old to tell the present rates."""
 
 
 class Reading(Struct, frozen=True):
@@ -46,6 +48,13 @@ class Rates:
             readings.clear()
             readings.append(Reading(reading.began, reading.began, [], []))
         readings.append(reading)
+        while reading.now - readings[0].now > AGE_MAX:
+            readings.popleft()
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether there are rates of every node. They take two readings."""
+        return all(each[0].now < each[-1].now for each in self._readings.values())
 
     def keep_only(self, nodes: Collection[str]) -> None:
         self._readings = {node: each for node, each in self._readings.items() if node in nodes}

@@ -1,11 +1,14 @@
 """What sends traffic to a Service: Ingresses, routes, and the workloads that call it. Pure."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final, NamedTuple
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.proxy.gateway.api import GROUP, GRPC_ROUTE, HTTP_ROUTE, MALFORMED
+from podling.proxy.traffic import CONNECTIONS, FROM, Edge
+
+SOURCES_MAX: Final = 8
 
 
 class Source(NamedTuple):
@@ -43,6 +46,27 @@ def of_caller(pod: Object | None) -> Source:
     if owner["kind"] == "ReplicaSet" and owner["name"].endswith(suffix):
         return Source("apps/v1", "Deployment", namespace, owner["name"].removesuffix(suffix))
     return Source(owner["apiVersion"], owner["kind"], namespace, owner["name"])
+
+
+class Callers:
+    """Who has last connected to each Service. Once it has no endpoint, no proxy sees them."""
+
+    def __init__(self) -> None:
+        self.by_service: dict[str, list[Source]] = {}
+
+    def record(
+        self,
+        edges: Mapping[str, Iterable[Edge]],
+        services: Collection[str],
+        pod_at: Callable[[str], Object | None],
+    ) -> None:
+        """Add the callers among `edges`, and forget the Services that are gone."""
+        known = self.by_service
+        for key, own in edges.items():
+            calls = (each for each in own if (each.unit, each.side) == (CONNECTIONS, FROM))
+            latest = (of_caller(pod_at(each.other)) for each in calls)
+            known[key] = [*dict.fromkeys((*latest, *known.get(key, ())))][:SOURCES_MAX]
+        self.by_service = {key: each for key, each in known.items() if key in services}
 
 
 def backends(route: Object) -> list[tuple[str, Source, str]]:

@@ -11,44 +11,43 @@ import { badge } from "../../shell/states.js";
  */
 /**
  * @typedef {{ns: string, name: string, detail: string, problem: string, rates: Rate[],
- *   isMeasured: boolean, sources: End[], moreSources: number, endpoints: End[],
- *   moreEndpoints: number}} Service
+ *   isMeasured: boolean, isRefusing: boolean, caveat: string, sources: End[], moreSources: number,
+ *   endpoints: End[], moreEndpoints: number}} Service
  */
 
 export const HISTORY = 60;
 /** @typedef {{text: string, title: string}} Silence What it means that there is no rate. */
-const NOTHING_NEW = {
+export const NOTHING_NEW = {
   text: "nothing new",
   title: "No new connection or request passed a proxy. Open connections may be busy.",
 };
-const NOT_MEASURED = {
+export const NOT_MEASURED = {
   text: "not measured",
-  title: "Callers connect straight to the endpoints, past the proxies that count.",
+  title: "There may be calls that no proxy has counted.",
 };
+export const MEASURING = { text: "measuring…", title: "A rate takes two readings of each node." };
 const UNITS = { requests: "req/s", connections: "conn/s" };
 /** @type {Record<string, import("../../shell/states.js").Tone>} */
-const STATES = { ejected: "bad", "not ready": "warning", terminating: "idle" };
+const STATES = { ejected: "bad", "gets refused": "bad", "not ready": "warning", terminating: "idle" };
 
-/**
- * @param {Rate[]} rates
- * @param {"total" | "failed"} field
- */
-export function sum(rates, field) {
-  return rates.reduce((all, each) => all + each[field], 0);
+/** @param {Rate[]} rates */
+export function sum(rates) {
+  return rates.reduce((all, each) => all + each.total, 0);
 }
 
 /**
  * @param {Service} service
  * @param {number[]} history Its latest rates, oldest first.
  * @param {Set<string>} denied The pods, as NAMESPACE/NAME, at which a policy has dropped calls.
+ * @param {Silence} usual What it means that a Service whose calls pass a proxy has no rate.
  */
-export function flow(service, history, denied) {
+export function flow(service, history, denied, usual) {
   const key = `${service.ns}/${service.name}`;
   const { sources, moreSources, endpoints, moreEndpoints } = service;
-  const silence = service.isMeasured ? NOTHING_NEW : NOT_MEASURED;
+  const silence = service.isMeasured ? usual : NOT_MEASURED;
   /** @type {(each: End) => HTMLElement} */
   const row = (each) => end(each, denied.has(`${each.ns}/${each.name}`), silence);
-  const noSource = service.isMeasured ? "No route or new caller" : "Callers are not known";
+  const noSource = silence === NOTHING_NEW ? "No route or new caller" : "Callers are not known";
   return h(
     "section",
     { class: "flow card", "data-key": key, "aria-label": `Service ${key}` },
@@ -70,7 +69,7 @@ export function flow(service, history, denied) {
  * @param {number[]} history
  * @param {Silence} silence
  */
-function hub({ ns, name, detail, problem, rates }, history, silence) {
+function hub({ ns, name, detail, problem, rates, isRefusing, caveat }, history, silence) {
   const address = link("workloads", { api: "v1", kind: "Service", ns, name });
   return h(
     "div",
@@ -78,9 +77,15 @@ function hub({ ns, name, detail, problem, rates }, history, silence) {
     h("span", { class: "small muted" }, `Service in ${ns}`),
     h("h2", {}, h("a", { href: address }, name)),
     h("span", { class: "small muted" }, detail),
-    h("div", { class: "measure" }, figures(rates, silence), errors(rates)),
+    h(
+      "div",
+      { class: "measure" },
+      figures(rates, silence),
+      isRefusing ? badge("bad", "refuses every call") : errors(rates),
+    ),
     history.some(Boolean) && sparkline(history),
     problem && h("p", { class: "small problem mark tone-bad" }, problem),
+    caveat && h("p", { class: "small muted" }, caveat),
   );
 }
 
@@ -141,16 +146,22 @@ function figures(rates, silence) {
   return h("span", { class: "figures" }, each);
 }
 
-/** @param {Rate[]} rates */
+/**
+ * Requests and connections each have their own share.
+ * @param {Rate[]} rates
+ */
 function errors(rates) {
-  const share = failedShare(rates);
-  const percent = share < 0.01 ? "<1" : Math.round(100 * share);
-  return share > 0 && badge(share < 0.05 ? "warning" : "bad", `${percent}% errors`);
+  return rates.map((rate) => {
+    const share = failedShare(rate);
+    const percent = share < 0.01 ? "<1" : Math.round(100 * share);
+    const what = rates.length > 1 ? `of ${rate.unit} fail` : "errors";
+    return share > 0 && badge(share < 0.05 ? "warning" : "bad", `${percent}% ${what}`);
+  });
 }
 
-/** @param {Rate[]} rates */
-function failedShare(rates) {
-  return Math.min(1, sum(rates, "failed") / (sum(rates, "total") || 1));
+/** @param {Rate} rate */
+function failedShare({ total, failed }) {
+  return Math.min(1, failed / (total || 1));
 }
 
 /**
@@ -164,9 +175,8 @@ function lines(shown, more, isLeft) {
   const paths = shown.map((each, index) => {
     const [from, to] = isLeft ? [index + 0.5, rows / 2] : [rows / 2, index + 0.5];
     const d = `M0 ${from}C5 ${from} 5 ${to} 10 ${to}`;
-    const total = sum(each.rates, "total");
-    const failing = each.state === "ejected" || failedShare(each.rates) >= 0.05;
-    const tone = failing ? "bad" : total ? "good" : "idle";
+    const total = sum(each.rates);
+    const tone = lineTone(each);
     const style = `--width: ${(1.5 + 2.5 * Math.log10(1 + total)).toFixed(1)}`;
     return svg(
       "g",
@@ -178,6 +188,16 @@ function lines(shown, more, isLeft) {
   const shape = { viewBox: `0 0 10 ${rows}`, preserveAspectRatio: "none" };
   const style = `--rows: ${rows}`;
   return svg("svg", { class: "lines", ...shape, style, "aria-hidden": "true" }, paths);
+}
+
+/**
+ * Only requests are known to succeed. A connection may carry nothing but errors.
+ * @param {End} end
+ */
+function lineTone({ state = "", rates }) {
+  if (STATES[state] === "bad" || rates.some((each) => failedShare(each) >= 0.05)) return "bad";
+  if (!sum(rates)) return "idle";
+  return rates.every(({ unit }) => unit === "requests") ? "good" : "busy";
 }
 
 /** @param {number[]} history */

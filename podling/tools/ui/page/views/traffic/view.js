@@ -5,12 +5,12 @@ import { link, replace } from "../../shell/router.js";
 import { subscribe } from "../../shell/server.js";
 import { badge, emptyState, heading, notice } from "../../shell/states.js";
 import { age, counted } from "../workloads/parts.js";
-import { flow, HISTORY, sum } from "./flow.js";
+import { flow, HISTORY, MEASURING, NOT_MEASURED, NOTHING_NEW, sum } from "./flow.js";
 
 /** @typedef {{ns: string, pod: string, call: string, reason: string, time: string}} Denial */
 /**
  * @typedef {{services: import("./flow.js").Service[], total: number, denials: Denial[],
- *   isKnown: boolean, nodes: number, unread: Record<string, string>}} Picture
+ *   isKnown: boolean, isMeasuring: boolean, nodes: number, unread: Record<string, string>}} Picture
  */
 
 const EXPLANATION = "From routes and callers to Services to pods, averaged over five seconds.";
@@ -35,7 +35,7 @@ export function mount(root, parameters, signal) {
 
   /** @param {Picture} picture */
   const onData = (picture) => {
-    histories = remembered(histories, picture);
+    if (!picture.isMeasuring) histories = remembered(histories, picture);
     body.classList.remove("stale");
     update(notices, problems(picture));
     update(body, content(picture, histories, search.value));
@@ -65,7 +65,7 @@ function remembered(histories, { services }) {
   return new Map(
     services.map(({ ns, name, rates }) => {
       const before = histories.get(`${ns}/${name}`) ?? [];
-      return [`${ns}/${name}`, [...before, sum(rates, "total")].slice(-HISTORY)];
+      return [`${ns}/${name}`, [...before, sum(rates)].slice(-HISTORY)];
     }),
   );
 }
@@ -86,7 +86,8 @@ function problems({ isKnown, nodes, unread, denials }) {
  * @param {Map<string, number[]>} histories
  * @param {string} search
  */
-function content({ isKnown, services, total, denials }, histories, search) {
+function content(picture, histories, search) {
+  const { isKnown, services, total, denials } = picture;
   if (!isKnown) return [emptyState("Waiting for the cluster", WAITING)];
   const denied = new Set(denials.filter(isRecent).map(({ ns, pod }) => `${ns}/${pod}`));
   const none = search
@@ -94,11 +95,17 @@ function content({ isKnown, services, total, denials }, histories, search) {
     : emptyState("There is no Service yet", FIRST_STEP);
   const hidden = `${services.length} of ${counted(total, "Service")} are shown. Search for others.`;
   return [
-    ...services.map((each) => flow(each, histories.get(`${each.ns}/${each.name}`) ?? [], denied)),
+    ...services.map((each) => flow(each, histories.get(`${each.ns}/${each.name}`) ?? [], denied, silence(picture))),
     !total && none,
     total > services.length && h("p", { class: "muted" }, hidden),
     denials.length > 0 && dropped(denials),
   ];
+}
+
+/** @param {Picture} picture */
+function silence({ isMeasuring, unread }) {
+  if (Object.keys(unread).length) return NOT_MEASURED;
+  return isMeasuring ? MEASURING : NOTHING_NEW;
 }
 
 /** @param {Denial} denial */
