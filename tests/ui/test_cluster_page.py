@@ -1,11 +1,14 @@
 """The view Cluster in a browser."""
 
+import json
 import re
 import time
 
 import pytest
 from playwright.sync_api import expect
 
+from podling.diagnosis.findings import Diagnosis, Finding, Subject
+from podling.tools.ui.views.cluster import findings_picture
 from tests.ui.browser import opened, overflowing_on_a_phone, serious_violations, shown
 
 pytestmark = pytest.mark.e2e
@@ -44,6 +47,7 @@ def test_a_killed_leader_is_replaced_and_a_lost_quorum_is_shown(browser, podling
         expect(page.locator(".ring [data-message=heartbeat]").first).to_be_attached()
         press(page, f"Kill {first}")
         expect(page.get_by_role("group", name=first)).to_have_attribute("data-role", "killed")
+        assert post(page, link, "kill", first) == [200, "{}"]
         second = leader_of(page)
         assert second != first
         expect(story).to_contain_text(f"{second} won the election of term")
@@ -115,6 +119,10 @@ def test_a_user_without_rights_is_told_so(browser, podling_namespace):
     with shown(podling_namespace.cluster, *flags) as link, opened(browser, link) as page:
         expect(page.get_by_role("main")).to_contain_text("Only administrators may see Raft")
         expect(page.get_by_role("main")).to_contain_text("forbidden")
+        expect(page.get_by_label("Nodes")).not_to_contain_text("Loading")
+        page.get_by_role("link", name="Projects").click()
+        for part in ("Releases", "Volumes"):
+            expect(page.get_by_label(part)).to_contain_text(re.compile("Not checked: .*forbidden"))
 
 
 @pytest.mark.release
@@ -132,3 +140,35 @@ def test_many_nodes_in_memory_have_a_map_and_no_raft(browser, podling_api):
         expect(page.locator(f'[data-node="{name}"] [data-pod]').first).to_be_visible()
         expect(page.get_by_role("main").get_by_role("button")).to_have_count(0)
         assert serious_violations(page) == []
+
+
+@pytest.mark.release
+def test_a_new_finding_waits_while_the_pointer_is_near_the_buttons(browser, podling_cluster):
+    finding = Finding("crash", Subject("Deployment", "shop", "web"), "It crashes.", "Mend it.")
+    sockets, size = [], {"width": 1280, "height": 800}
+    with shown(podling_cluster) as link, opened(browser, "about:blank", viewport=size) as page:
+        page.route_web_socket("**/feed/findings*", lambda socket: sockets.append(socket))  # noqa: PLW0108
+        page.goto(link)
+        leader_of(page)
+        kill = page.get_by_role("button", name="Kill replica-1")
+        before = kill.bounding_box()
+        page.mouse.move(before["x"] - 5, before["y"] + 5)
+        sockets[0].send(json.dumps({"data": findings_picture.of(Diagnosis((finding,)))}))
+        expect(page.locator(".headline")).to_contain_text("1 problem")
+        assert (kill.bounding_box(), page.evaluate("scrollY")) == (before, 0)
+        page.locator(".headline").hover()
+        expect(page.get_by_label("Findings")).to_contain_text("It crashes.")
+
+
+@pytest.mark.release
+@pytest.mark.podling(fresh=True, replicas=1, nodes=1)
+def test_the_headline_is_red_when_every_node_is_killed(browser, podling_cluster):
+    create_web(podling_cluster, 1)
+    podling_cluster.wait_for("deployment/web", "Available", timeout=90)
+    with shown(podling_cluster) as link, opened(browser, link) as page:
+        headline = page.locator(".headline")
+        expect(headline).to_have_attribute("data-tone", "good")
+        press(page, "Kill node-1")
+        expect(page.locator("[data-node=node-1]")).to_contain_text("Killed")
+        expect(headline).to_contain_text("1 down")
+        expect(headline).to_have_attribute("data-tone", "bad")

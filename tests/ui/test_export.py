@@ -9,8 +9,8 @@ from contextlib import closing
 import pytest
 
 from podling.cluster.errors import LauncherError
-from podling.tools.ui import export
 from podling.tools.ui.export_of_test import Recording
+from podling.tools.ui.views.timeline import document
 from tests.e2e.inner_pytest import inner_pytest
 from tests.e2e.shell import PODLING
 
@@ -42,7 +42,7 @@ def embedded(page):
 
 def test_data_cannot_end_its_element():
     data = {"title": "</script><!--<script>\u2028"}
-    page = export.document(data).decode()
+    page = document.page(data).decode()
     assert embedded(page) == data
     assert (page.count("<script"), page.count("</script"), page.count("<!--")) == (2, 2, 0)
     assert not re.search(r"^(import|export) ", page, re.MULTILINE)

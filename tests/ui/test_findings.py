@@ -19,7 +19,7 @@ PASTE = "navigator.clipboard.readText()"
 
 @pytest.mark.ci
 def test_a_crash_is_shown_with_its_log_as_text_until_it_is_removed(browser, podling_api):
-    podling_api.pods.fail(logs=f"{MARKUP}\n")
+    podling_api.pods.fail(logs=f"Error: {MARKUP}\n" + "    at main (/app/index.js:1:1)\n" * 9)
     podling_api.apply(web()[0])
     podling_api.clock.advance("5m")
     clipboard = ["clipboard-read", "clipboard-write"]

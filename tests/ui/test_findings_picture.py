@@ -4,12 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from podling.diagnosis.facts import Facts
 from podling.diagnosis.findings import Diagnosis, Finding, Subject
-from podling.kube.kinds import DEPLOYMENT, STATEFUL_SET
 from podling.tools.ui.views.cluster import findings_picture
 from podling.tools.ui.views.cluster.findings_picture import FINDINGS_MAX
-from tests.podling.diagnosis.cluster_picture import NOW, ago, made
+from podling.tools.ui.views.cluster.vitals import Vitals
 
 PROBLEM = Finding("crash", Subject("Deployment", "shop", "web"), "shop/web crashes.", "Mend it.")
 OUTAGE = replace(PROBLEM, is_outage=True)
@@ -34,19 +32,24 @@ def test_the_headline_is_green_only_if_all_was_checked_and_nothing_found(diagnos
     assert (picture["tone"], picture["headline"]) == (tone, f"Applications: {words}")
 
 
-def test_the_headline_is_not_green_while_a_workload_is_down_without_a_finding():
-    def owner(kind, replicas, **status):
-        return made(kind, "web", spec={"replicas": replicas}, status=status)
+@pytest.mark.parametrize(
+    ("findings", "vitals", "tone", "words"),
+    [
+        ((OUTAGE,), Vitals(down=2), "bad", "1 outage"),
+        ((PROBLEM,), Vitals(down=2, starting=1), "bad", "2 down"),
+        ((), Vitals(lost_nodes=2, failing_pods=1, starting=1), "warning", "2 nodes down"),
+        ((), Vitals(failing_pods=1, starting=1), "warning", "1 pod failing"),
+        ((), Vitals(starting=2), "busy", "2 not ready yet"),
+    ],
+)
+def test_the_headline_tells_of_the_worst_before_it_has_a_finding(findings, vitals, tone, words):
+    picture = findings_picture.of(Diagnosis(findings, UNREAD), vitals)
+    assert (picture["tone"], picture["headline"]) == (tone, f"Applications: {words}")
 
-    leaving = owner("Deployment", 1)
-    leaving["metadata"]["deletionTimestamp"] = ago(1)
-    others = [owner("Deployment", 0), owner("Deployment", 2, readyReplicas=1), leaving]
-    listed = {
-        DEPLOYMENT: [owner("Deployment", 1), *others],
-        STATEFUL_SET: [owner("StatefulSet", 1)],
-    }
-    picture = findings_picture.of(Diagnosis(), findings_picture.count_down(Facts(listed, NOW)))
-    assert (picture["tone"], picture["headline"]) == ("busy", "Applications: 2 not ready yet")
+
+@pytest.mark.parametrize(("is_forbidden", "tone"), [(True, "idle"), (False, "warning")])
+def test_the_headline_of_a_cluster_that_cannot_be_read_is_not_calm(is_forbidden, tone):
+    assert findings_picture.unknown(Diagnosis(), is_forbidden=is_forbidden)["tone"] == tone
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,7 @@
 """The frame around the views."""
 
 import json
+import re
 import socket
 import subprocess
 
@@ -16,9 +17,14 @@ pytestmark = pytest.mark.e2e
 @pytest.mark.ci
 def test_every_view_is_reached_by_keyboard_and_accessible_while_empty(browser, podling_api):
     with shown(podling_api) as link, opened(browser, link) as page:
-        for title in ("Workloads", "Timeline", "Traffic", "Cluster"):
+        for title in ("Projects", "Workloads", "Timeline", "Traffic", "Cluster"):
             page.get_by_role("navigation").get_by_role("link", name=title).press("Enter")
             expect(page).to_have_title(f"{title} · Podling")
+        page.get_by_role("button", name="Skip to content").focus()
+        page.get_by_role("link", name="Projects").click()
+        expect(page.get_by_role("main")).to_contain_text(
+            re.compile("Nothing is deployed.*No volumes")
+        )
         page.get_by_role("button", name="Dark").press("Enter")
         expect(page.locator("html")).to_have_attribute("data-theme", "dark")
         assert serious_violations(page) == []

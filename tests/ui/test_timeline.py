@@ -87,20 +87,24 @@ def test_markup_stays_text_and_secrets_stay_hidden_also_in_the_export(
         assert page.locator("main script, main img").count() == 0
         assert serious_violations(page) == []
 
-    received = []
+    received, saved = [], tmp_path / "saved.html"
     with shown(podling_api) as link, opened(browser, link) as page:
         page.on("websocket", lambda socket: socket.on("framereceived", received.append))
         page.on("response", lambda response: received.append(response.text()))
         page.goto(f"{link}#/timeline?ns=default")
         check(page)
+        with page.expect_download() as download:
+            page.get_by_role("button", name="Export").click()
+        download.value.save_as(saved)
 
     file = tmp_path / "timeline.html"
     place = ["--dir", podling_api.directory, "--kubeconfig", podling_api.kubeconfig]
     subprocess.run([PODLING, "ui", *place, "--export", file], check=True)
     assert file.stat().st_mode & 0o777 == 0o600
-    with opened(browser, f"{file.as_uri()}#/timeline?ns=default", offline=True) as page:
-        check(page)
-    for text in ("".join(received), file.read_text()):
+    for each in (file, saved):
+        with opened(browser, f"{each.as_uri()}#/timeline?ns=default", offline=True) as page:
+            check(page)
+    for text in ("".join(received), file.read_text(), saved.read_text()):
         assert "(hidden, changed)" in text
         assert [each for each in (*PASSWORDS, *PASSWORDS.values()) if each in text] == []
 

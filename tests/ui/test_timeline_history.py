@@ -2,7 +2,7 @@
 
 import pickle
 
-from podling.tools.ui import export
+from podling.tools.ui.views.timeline import document
 from podling.tools.ui.views.timeline import history as limits
 from podling.tools.ui.views.timeline.following import Follower
 from podling.tools.ui.views.timeline.history import History
@@ -131,10 +131,15 @@ def test_kinds_of_one_name_in_two_groups_are_counted_apart():
     assert history.busiest() == []
 
 
-def test_an_export_counts_the_writes_that_the_history_has_dropped(monkeypatch):
-    monkeypatch.setattr(limits, "WRITES_MAX", 2)
+async def test_an_export_has_all_writes_of_the_history_and_names_the_dropped_ones(monkeypatch):
+    monkeypatch.setattr(limits, "WRITES_MAX", 3)
+    monkeypatch.setattr(limits, "ROUTINE_MAX", 1)
     follower = Follower(session=None)
-    for revision in range(1, 6):
-        write(follower.history, revision, None, state("ConfigMap", f"c{revision}"))
-    content = export.content(follower, "title")
-    assert (len(content["rows"]), content["leftOut"]) == (2, 3)
+    assert (await document.content(follower, "title"))["leftOut"] == ""
+    for revision, kind in enumerate(["ConfigMap"] * 5 + ["Event"] * 4, 1):
+        write(follower.history, revision, None, state(kind, f"c{revision}", api="v1"))
+    content = await document.content(follower, "title")
+    assert [row["name"] for row in content["rows"]] == ["c5", "c4", "c3", "c9"]
+    assert content["leftOut"] == (
+        "This leaves out the oldest 2 writes and the oldest 3 heartbeats and Events."
+    )

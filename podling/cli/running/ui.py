@@ -23,6 +23,10 @@ from podling.tools.ui import export, server, session
 
 COLLECT_AFTER = (200_000, 20, 50)
 """With Python's own thresholds, collecting garbage takes longer than decoding a large cluster."""
+RECENT = (
+    "The store keeps only the last five to ten minutes. To save all that an open page shows, press "
+    "Export in its timeline."
+)
 
 
 @click.command()
@@ -85,9 +89,7 @@ def _export(config: Kubeconfig, layout: Layout | None, target: Path) -> None:
         written, left_out = asyncio.run(export.write(config, layout, target, title=config.server))
     except OSError as error:
         raise click.ClickException(f"cannot write {target}: {error.strerror}") from None
-    message = f"wrote {written} writes to {target}"
-    if left_out:
-        message += f"; {left_out} did not fit"
+    message = f"wrote {written} writes to {target}\n{' '.join(filter(None, (left_out, RECENT)))}"
     click.echo(message, err=output_files.is_standard_output(target))
 
 

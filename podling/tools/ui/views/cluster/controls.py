@@ -17,6 +17,9 @@ from podling.launcher.fault_board import FaultBoard
 from podling.launcher.local_cluster import LocalCluster
 from podling.tools.chaos import Chaos
 from podling.tools.ui.endpoints import Action
+from podling.tools.ui.views.cluster import fault_labels
+
+_EFFECTS = {"kill": fault_labels.KILLED, "pause": fault_labels.PAUSED, "cut": fault_labels.CUT_OFF}
 
 
 class Controls:
@@ -69,7 +72,9 @@ class Controls:
         if not isinstance(target, str) or target not in self.targets:
             raise ValueError(f"the target must be one of: {', '.join(sorted(self.targets))}")
         if verb != "heal":
-            getattr(chaos, verb)(target)
+            # A second click can come before the page shows the effect of the first.
+            if _EFFECTS[verb] not in fault_labels.of(target, self.faults()):
+                getattr(chaos, verb)(target)
             return
         chaos.heal(target)
         own = [name for name in cluster.process_names if member_of(name) == target]

@@ -6,7 +6,9 @@ import logging
 from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from email.utils import parsedate_to_datetime
+from functools import partial
 from http import HTTPStatus
+from itertools import compress
 from typing import Final
 from urllib.parse import parse_qsl
 
@@ -28,7 +30,7 @@ from podling.launcher.checks.applications import ALL_ANSWERS_SECONDS, ANSWER_SEC
 from podling.tools.ui import failover
 from podling.tools.ui.endpoints import Parameters
 from podling.tools.ui.session import LIST_SECONDS, Session
-from podling.tools.ui.views.cluster import findings_picture
+from podling.tools.ui.views.cluster import findings_picture, vitals
 
 log = logging.getLogger(__name__)
 
@@ -38,11 +40,17 @@ REST: Final = 5
 """A big cluster is diagnosed less often: the pause grows by this many times the computing time."""
 FAILURES: Final = 3
 """Consecutive failures after which the last result is withdrawn. One or two may hit an election."""
+NODES_MAX: Final = 50
+"""The most nodes that are asked whether they are alive."""
 CLOCK: Final = "/podling/v1/clock"
 
 
 class _NotChecked(Exception):
     """Says why there is no diagnosis."""
+
+
+class _Forbidden(_NotChecked):
+    """The user lacks a permission, which says nothing about the cluster."""
 
 
 class FindingsFeed:
@@ -89,15 +97,19 @@ class FindingsFeed:
             self._computing_seconds = 0.0
             try:
                 facts = await self._gather()
-                down = findings_picture.count_down(facts)
+                silent = await self._silent(vitals.ready_nodes(facts)[:NODES_MAX])
+                counted = await self._compute(partial(vitals.of, silent=silent), facts)
                 diagnosis = await self._diagnose(facts)
                 if layout := self._session.layout:
                     diagnosis = applications.aimed_at(layout, diagnosis)
-                self._picture, failures = findings_picture.of(diagnosis, down), 0
+                self._picture, failures = findings_picture.of(diagnosis, counted), 0
             except (_NotChecked, ApiError, TransportError, LauncherError) as error:
                 failures += 1
                 if self._picture is None or failures >= FAILURES:
-                    self._picture = findings_picture.unknown(applications.not_checked(str(error)))
+                    self._picture = findings_picture.unknown(
+                        applications.not_checked(str(error)),
+                        is_forbidden=isinstance(error, _Forbidden),
+                    )
             pause = INTERVAL / FAILURES if 0 < failures < FAILURES else INTERVAL
             await asyncio.sleep(pause + REST * self._computing_seconds)
 
@@ -108,13 +120,25 @@ class FindingsFeed:
         # A rule would take a kind that cannot be read for one without objects.
         if forbidden := await self._forbidden():
             names = ", ".join(kind.plural for kind in forbidden)
-            raise _NotChecked(f"your user may not list and watch these in all namespaces: {names}")
+            raise _Forbidden(f"your user may not list and watch these in all namespaces: {names}")
         now, layout = await self._now(), self._session.layout
         encoded = await self._snapshot()
         machines = {}
         if layout is not None:
             machines = applications.machines(layout, cluster_file.load(layout.cluster_file))
         return Facts(await self._compute(self._decode, encoded), now, machines)
+
+    async def _silent(self, nodes: Sequence[str]) -> list[str]:
+        """Return the nodes that fail to respond twice. The API calls them ready for a while yet."""
+
+        async def is_silent(node: str) -> bool:
+            answer = await self._answer(Question(kinds.NODE.path("", node) + "/proxy/healthz", ""))
+            return not 0 < answer.status < HTTPStatus.INTERNAL_SERVER_ERROR
+
+        silent = list(nodes)
+        for _ in range(2):
+            silent = [*compress(silent, await asyncio.gather(*map(is_silent, silent)))]
+        return silent
 
     async def _diagnose(self, facts: Facts) -> Diagnosis:
         for _ in range(ROUNDS - 1):

@@ -2,39 +2,36 @@
 
 from typing import Final
 
-from podling.diagnosis.facts import Facts
 from podling.diagnosis.findings import Diagnosis, Finding
 from podling.kube import kinds
-from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.tools.ui.views.cluster.vitals import Vitals
 
 FINDINGS_MAX: Final = 200
+_WELL: Final = Vitals()
 _COMMAND: Final = ": podling "
 _APIS: Final = {kind.kind: kind.api_version for kind in kinds.BUILT_IN}
 
 
-def count_down(facts: Facts) -> int:
-    """Count the Deployments and StatefulSets that should have a ready pod, and have none."""
-    owners = (*facts.all(kinds.DEPLOYMENT), *facts.all(kinds.STATEFUL_SET))
-    wanted = (
-        each for each in owners if each["spec"].get("replicas") and not meta.is_deleting(each)
-    )
-    return sum(not (each.get("status") or {}).get("readyReplicas") for each in wanted)
-
-
-def of(diagnosis: Diagnosis, down: int = 0) -> Object:
+def of(diagnosis: Diagnosis, vitals: Vitals = _WELL) -> Object:
     """Return the picture: see `Picture` in `findings.js`.
 
-    A workload that is `down` may be too young for a finding, but the headline is not green then.
+    What `vitals` count may be too young for a finding, but the headline tells of it at once.
     """
     findings = diagnosis.findings
     outages = len({str(each.subject) for each in findings if each.is_outage})
     if outages:
         tone, headline = "bad", _counted(outages, "outage")
+    elif vitals.down:
+        tone, headline = "bad", f"{vitals.down} down"
     elif findings:
         tone, headline = "warning", _counted(len(findings), "problem")
-    elif down:
-        tone, headline = "busy", f"{down} not ready yet"
+    elif vitals.lost_nodes:
+        tone, headline = "warning", f"{_counted(vitals.lost_nodes, 'node')} down"
+    elif vitals.failing_pods:
+        tone, headline = "warning", f"{_counted(vitals.failing_pods, 'pod')} failing"
+    elif vitals.starting:
+        tone, headline = "busy", f"{vitals.starting} not ready yet"
     elif diagnosis.not_checked:
         tone, headline = "idle", "partly checked"
     else:
@@ -48,9 +45,10 @@ def of(diagnosis: Diagnosis, down: int = 0) -> Object:
     }
 
 
-def unknown(diagnosis: Diagnosis) -> Object:
+def unknown(diagnosis: Diagnosis, *, is_forbidden: bool) -> Object:
     """Return the picture of a diagnosis that only says why nothing could be checked."""
-    return of(diagnosis) | {"headline": "Applications: not checked"}
+    tone = "idle" if is_forbidden else "warning"
+    return of(diagnosis) | {"tone": tone, "headline": "Applications: not checked"}
 
 
 def _shown(finding: Finding) -> Object:

@@ -11,4 +11,5 @@ from podling.tools.ui.views.timeline.feed import TimelineFeed
 
 def endpoints(session: Session) -> Endpoints:
     feed = TimelineFeed(session)
-    return Endpoints({"timeline-difference": feed.difference}, {"timeline": feed.rows})
+    queries = {"timeline-difference": feed.difference, "timeline-export": feed.export}
+    return Endpoints(queries, {"timeline": feed.rows})

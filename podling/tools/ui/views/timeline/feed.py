@@ -9,6 +9,7 @@ from podling.aiokit.concurrency.tasks import TaskSet
 from podling.kube.objects.meta import Object
 from podling.tools.ui.endpoints import Parameters
 from podling.tools.ui.session import Session
+from podling.tools.ui.views.timeline import document
 from podling.tools.ui.views.timeline.following import Follower
 
 GATHER_SECONDS: Final = 0.1
@@ -53,6 +54,11 @@ class TimelineFeed:
         if write is None:
             raise ValueError("This write is no longer kept.")
         return write.difference()
+
+    async def export(self, _: Parameters) -> object:
+        """Return the text of a file with all the writes that the pages show."""
+        content = await document.content(self._shown, self._session.config.server)
+        return document.page(content).decode()
 
     async def _read(self) -> None:
         preview = self._shown

@@ -53,6 +53,7 @@ class Write:
 
 class _Shelf(deque[Write]):
     size = 0
+    dropped = 0
 
 
 class History:
@@ -90,6 +91,12 @@ class History:
         """Return the numbers of the oldest ordinary row and of the oldest routine row."""
         return [shelf[0].row["n"] if shelf else 0 for shelf in self._shelves]
 
+    def left_out(self) -> str:
+        """Say which writes have given way to newer ones, if any have."""
+        named = zip(self._shelves, ("writes", "heartbeats and Events"), strict=True)
+        parts = [f"the oldest {shelf.dropped:,} {noun}" for shelf, noun in named if shelf.dropped]
+        return f"This leaves out {' and '.join(parts)}." if parts else ""
+
     def add_write(self, record: Object) -> None:
         """Take a record of `writes`. One that was already taken, or is malformed, is ignored."""
         position = record["revision"], record["index"]
@@ -109,6 +116,7 @@ class History:
         while len(shelf) > most or shelf.size > room:
             gone = shelf.popleft()
             shelf.size -= len(gone.states)
+            shelf.dropped += 1
             del self._writes[gone.row["id"]]
             if not is_routine:
                 self._inference.forget_before(gone.row["revision"])

@@ -5,7 +5,7 @@ import contextlib
 import heapq
 from collections import deque
 from collections.abc import AsyncGenerator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from podling.aiokit.concurrency.tasks import TaskSet
@@ -17,28 +17,33 @@ from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.tools.ui.endpoints import Parameters
 from podling.tools.ui.views.workloads import log_lines
-from podling.tools.ui.views.workloads.log_lines import Container
+from podling.tools.ui.views.workloads.log_lines import Container, Mark, Sequel
 from podling.tools.ui.views.workloads.watching import Watcher, Watchers
 
 STREAMS_MAX: Final = 20
 """Containers followed at once: those of the newest pods."""
 TAIL_LINES: Final = 200
+"""Lines shown of a run that began before the logs were opened. Later runs are shown whole."""
 WAITING_MAX: Final = 1000
 """Lines kept for a page that is slow or hidden. Older ones are dropped."""
 BYTES_PER_SECOND: Final = 256 << 10
 """How fast one container's log is read at most."""
 FRAME_SECONDS: Final = 0.2
 RETRY_SECONDS: Final = 2.0
+EARLIER: Final = "Earlier lines are left out. To see them, use kubectl logs."
+UNFOLLOWED: Final = "This log is no longer followed."
 
 
 @dataclass(slots=True)
 class _Position:
     """How far one container's log has been read."""
 
-    run: int | None = None
+    run: int
     """The run that was last asked for."""
+    is_old: bool
+    """Whether it ran before the logs were opened, and has not been read yet."""
     is_complete: bool = False
-    time: str = ""
+    mark: Mark = field(default_factory=Mark)
     problem: str = ""
 
 
@@ -53,6 +58,7 @@ class _Merger:
         self._reading: dict[Container, asyncio.Task[None]] = {}
         self._waiting: deque[Object] = deque(maxlen=WAITING_MAX)
         self._count = 0
+        self._has_begun = False
 
     def follow(self, watcher: Watcher, uid: str) -> Object:
         """Start and stop streams to match the pods below `uid`, and say what is followed."""
@@ -62,18 +68,21 @@ class _Merger:
         runs = [run for o in objects if o for run in log_lines.runs(o, previous=self._previous)]
         wanted = dict(runs[:STREAMS_MAX])
         for container, task in tuple(self._reading.items()):
+            if not task.done() and container not in wanted:
+                self._add(container, self._positions[container].mark.time, UNFOLLOWED, True)
             if task.done() or container not in wanted:
                 self._reading.pop(container).cancel()
         for container in [each for each in self._positions if each.uid not in watcher.tree.items]:
             del self._positions[container]
         for container, run in wanted.items():
-            position = self._positions.setdefault(container, _Position())
+            position = self._positions.setdefault(container, _Position(run, not self._has_begun))
             if container not in self._reading and not (
                 position.is_complete and position.run == run
             ):
                 self._reading[container] = self._tasks.spawn(
                     self._read(container, run, position), name=container.pod
                 )
+        self._has_begun = watcher.has_pods
         problems = ((each.pod, self._positions[each].problem) for each in wanted)
         return {
             "pods": len(pods),
@@ -91,57 +100,64 @@ class _Merger:
         return lines, dropped
 
     async def _read(self, container: Container, run: int, position: _Position) -> None:
-        is_restarted = position.run not in (None, run)
+        gap = log_lines.gap(run - position.run, was_broken=bool(position.problem))
+        is_restarted, mark = run != position.run, position.mark
         position.run, position.is_complete = run, False
         path = kinds.POD.path(container.namespace, container.pod, "log")
-        query = {"container": container.name, "timestamps": "true", "tailLines": str(TAIL_LINES)}
+        query = {"container": container.name, "timestamps": "true"}
+        if position.is_old:
+            query["tailLines"] = str(TAIL_LINES)
+        elif mark.time:
+            query["sinceTime"] = mark.second
         before = query | {"previous": "true"}
         wanted = before if self._previous else query | {"follow": "true"}
         try:
             async with self._client.stream(path, wanted) as stream:
-                position.problem, seen = "", position.time
+                position.problem, seen = "", mark.time
+                start = await self._start_note(path, wanted)
                 # A container can crash and restart faster than its status tells. Only now that
                 # the stream is open is it certain which run comes before it.
                 with contextlib.suppress(ApiError):
                     if not self._previous:
+                        sequel = Sequel(mark, gap, await self._start_note(path, before))
                         async with self._client.stream(path, before) as earlier:
-                            await self._copy(earlier, container, position, needs_time=True)
-                is_restarted = is_restarted or position.time != seen
-                await self._copy(stream, container, position, is_restarted=is_restarted)
+                            await self._copy(earlier, container, sequel, needs_time=True)
+                position.is_old = False
+                if is_restarted and not mark.time:
+                    start = gap
+                gap = gap if mark.time == seen else log_lines.RESTARTED
+                await self._copy(stream, container, Sequel(mark, gap, start))
             position.is_complete = True
         except (ApiError, TransportError) as error:
             position.problem = str(error)
             await asyncio.sleep(RETRY_SECONDS)
 
+    async def _start_note(self, path: str, query: dict[str, str]) -> str:
+        """Return a note if the query leaves out the start of the log."""
+        if "tailLines" not in query:
+            return ""
+        longer = query | {"tailLines": str(TAIL_LINES + 1), "follow": "false"}
+        async with self._client.stream(path, longer) as stream:
+            lines = log_lines.Lines()
+            count = sum([len(lines.feed(piece)) async for piece in stream]) + len(lines.end())
+        return EARLIER if count > TAIL_LINES else ""
+
     async def _copy(
-        self,
-        stream: HttpStream,
-        container: Container,
-        position: _Position,
-        *,
-        needs_time: bool = False,
-        is_restarted: bool = False,
+        self, stream: HttpStream, container: Container, sequel: Sequel, *, needs_time: bool = False
     ) -> None:
-        """Queue the lines that are newer than `position`. Simulated pods' lines have no time."""
-        lines, seen = log_lines.Lines(), position.time
+        """Queue the new lines. Those of simulated pods have no time."""
+        lines = log_lines.Lines()
 
         def add(parsed: list[tuple[str, str]]) -> None:
-            nonlocal is_restarted
-            for time, text in parsed:
-                if time <= seen and (time or needs_time):
-                    continue
-                position.time = time or position.time
-                if is_restarted:
-                    self._add(container, position.time, "It was restarted.", is_note=True)
-                    is_restarted = False
-                self._add(container, position.time, text)
+            for line in sequel.pick(each for each in parsed if each[0] or not needs_time):
+                self._add(container, *line)
 
         async for piece in stream:
             add(lines.feed(piece))
             await asyncio.sleep(len(piece) / BYTES_PER_SECOND)
         add(lines.end())
 
-    def _add(self, container: Container, time: str, text: str, *, is_note: bool = False) -> None:
+    def _add(self, container: Container, time: str, text: str, is_note: bool) -> None:
         self._count += 1
         source = {"pod": container.pod, "container": container.name}
         self._waiting.append({**source, "time": time, "text": text, "isNote": is_note})

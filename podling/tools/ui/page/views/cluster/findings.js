@@ -48,6 +48,7 @@ export function findings(signal) {
     showsAll = !showsAll;
     draw();
   };
+  let isHeld = false;
   /** @param {string} command */
   const onCopied = (command) => {
     copied = command;
@@ -55,11 +56,13 @@ export function findings(signal) {
     if (command) setTimeout(() => copied === command && onCopied(""), COPIED_MILLISECONDS);
   };
   const draw = () => {
+    headline.dataset.tone = picture.tone;
+    update(headline, badge(picture.tone, picture.headline));
+    isHeld = isAiming();
+    if (isHeld) return;
     const shown = showsAll ? picture.findings : picture.findings.slice(0, FIRST);
     const items = shown.map((each) => item(each, copied, onCopied));
     const unchecked = notChecked(picture.notChecked);
-    headline.dataset.tone = picture.tone;
-    update(headline, badge(picture.tone, picture.headline));
     update(notes, !items.length && unchecked);
     update(
       list,
@@ -75,24 +78,21 @@ export function findings(signal) {
   /** @param {Picture} latest */
   const onData = (latest) => {
     picture = latest;
-    keepingButtonsInPlace(draw);
+    draw();
   };
   draw();
+  // The state `:hover` changes only after the event.
+  const release = () => isHeld && requestAnimationFrame(draw);
+  document.addEventListener("pointerout", release, { signal });
   // The feed of Raft says what the error is.
   subscribe("findings", {}, { signal, onData, onError: () => onData(unknown("not checked")) });
   return { headline, list, notes };
 }
 
-/**
- * A finding that a fault causes must not push another fault's button under the pointer.
- * @param {() => void} change
- */
-function keepingButtonsInPlace(change) {
-  const buttons = matchMedia("(hover: hover)").matches && document.querySelector(".buttons:hover");
-  const top = () => (buttons ? buttons.getBoundingClientRect().top : 0);
-  const before = top();
-  change();
-  if (buttons) scrollBy(0, top() - before);
+/** A finding that a fault causes must not push another fault's button under the pointer. */
+function isAiming() {
+  const near = ":is(.logs, .cards):hover .buttons";
+  return matchMedia("(hover: hover)").matches && document.querySelector(near) !== null;
 }
 
 /**

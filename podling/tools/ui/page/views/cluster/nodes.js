@@ -73,8 +73,10 @@ export function nodes(buttons, signal) {
     update(rest, remainder(changes, count));
   };
   /** @param {string} message */
-  const onError = (message) =>
+  const onError = (message) => {
+    if (!element.dataset.nodeCount) update(totals);
     update(problem, notice("warning", `No news of the nodes: ${message}`));
+  };
 
   let following = new AbortController();
   /** @param {Record<string, string>} parameters */

@@ -1,5 +1,5 @@
-// The start of an exported file. `podling/tools/ui/export.py` joins it with the modules that it imports,
-// which must therefore import and export by name only.
+// The start of an exported file. `podling/tools/ui/views/timeline/document.py` joins it with the
+// modules that it imports, which must therefore import and export by name only.
 
 import { frame } from "../../shell/frame.js";
 import { run } from "../../shell/router.js";
@@ -12,20 +12,19 @@ import { show } from "./screen.js";
  * @property {import("./rows.js").Row[]} rows
  * @property {Record<string, string[]>} differences
  * @property {import("./rows.js").State} state
- * @property {number} leftOut
+ * @property {string} leftOut A sentence, if any writes are missing.
  * @property {import("./drills.js").Drill[]} [drills]
  */
 
 /** @type {Content} */
 const content = JSON.parse(document.getElementById("content")?.textContent ?? "");
 const { title, rows, differences, state, leftOut } = content;
-const limit = leftOut ? ` ${leftOut.toLocaleString("en")} writes did not fit into this file.` : "";
 
 /** @type {import("../../shell/router.js").Mount} */
 const mount = (root, parameters) =>
   show(root, parameters, {
     isLive: false,
-    description: `Exported from ${title}.${limit}`,
+    description: `Exported from ${title}. ${leftOut}`,
     follow: (onData) => onData({ isFirst: true, rows, state }),
     difference: async (id) => differences[id],
   });

@@ -17,6 +17,7 @@ import { matchingRows, Rows } from "./rows.js";
  * @property {string} description
  * @property {(onData: (message: Message) => void, onError: (problem: string) => void) => void} follow
  * @property {(id: string) => Promise<string[]>} difference
+ * @property {() => Promise<void>} [save] Downloads all writes as a file.
  */
 
 const PAGE = 50;
@@ -51,6 +52,7 @@ class Screen {
   selected;
   /** @type {{id: string, lines?: string[] | string}} */
   difference = { id: "" };
+  saving = { isBusy: false, problem: "" };
 
   /**
    * @param {HTMLElement} root
@@ -121,6 +123,8 @@ class Screen {
       heading("Timeline", source.description, ...(source.isLive ? this.liveControls() : [])),
       h("div", { class: "controls filters" }, filters(this.rows.all, parameters, this.address)),
       Boolean(state.problem) && h("div", { "data-key": "problem" }, notice("bad", state.problem)),
+      Boolean(this.saving.problem) &&
+        h("div", { "data-key": "saving" }, notice("bad", this.saving.problem)),
       state.busy.length > 0 && busyObjects(state.busy),
       h("div", { class: "panes" }, this.list(matching, id), this.selection(id)),
     );
@@ -136,7 +140,27 @@ class Screen {
     if (frozen) status = badge("idle", `Paused, ${counted(newer, "write")} since`);
     if (state.problem) status = badge("bad", "Not connected");
     const onclick = () => this.pause(!frozen);
-    return [status, h("button", { type: "button", onclick }, frozen ? "Resume" : "Pause")];
+    const title = "Save all writes as one file, whatever the filters";
+    return [
+      status,
+      h("button", { type: "button", onclick }, frozen ? "Resume" : "Pause"),
+      h(
+        "button",
+        { type: "button", title, disabled: !state.isCurrent, onclick: () => this.save() },
+        this.saving.isBusy ? "Exporting…" : "Export",
+      ),
+    ];
+  }
+
+  async save() {
+    if (this.saving.isBusy) return;
+    this.saving = { isBusy: true, problem: "" };
+    this.draw();
+    await this.source.save?.().catch((error) => {
+      this.saving.problem = `Cannot export the timeline: ${error.message}`;
+    });
+    this.saving.isBusy = false;
+    this.draw();
   }
 
   /**

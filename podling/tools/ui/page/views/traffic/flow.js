@@ -28,7 +28,12 @@ export const NOT_MEASURED = {
 export const MEASURING = { text: "measuring…", title: "A rate takes two readings of each node." };
 const UNITS = { requests: "req/s", connections: "conn/s" };
 /** @type {Record<string, import("../../shell/states.js").Tone>} */
-const STATES = { ejected: "bad", "gets refused": "bad", "not ready": "warning", terminating: "idle" };
+const STATES = {
+  ejected: "bad",
+  "gets refused": "bad",
+  "not ready": "warning",
+  terminating: "idle",
+};
 
 /** @param {Rate[]} rates */
 export function sum(rates) {

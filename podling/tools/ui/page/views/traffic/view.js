@@ -95,7 +95,9 @@ function content(picture, histories, search) {
     : emptyState("There is no Service yet", FIRST_STEP);
   const hidden = `${services.length} of ${counted(total, "Service")} are shown. Search for others.`;
   return [
-    ...services.map((each) => flow(each, histories.get(`${each.ns}/${each.name}`) ?? [], denied, silence(picture))),
+    ...services.map((each) =>
+      flow(each, histories.get(`${each.ns}/${each.name}`) ?? [], denied, silence(picture)),
+    ),
     !total && none,
     total > services.length && h("p", { class: "muted" }, hidden),
     denials.length > 0 && dropped(denials),

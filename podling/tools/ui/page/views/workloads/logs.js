@@ -12,6 +12,7 @@ import { counted } from "./parts.js";
  */
 
 const LINES_MAX = 2000;
+const TRIMMED = `Earlier lines are left out. The page keeps ${counted(LINES_MAX, "line")}.`;
 const CLOCK = new Intl.DateTimeFormat("en-US", { timeStyle: "medium", hourCycle: "h23" });
 
 /**
@@ -74,8 +75,9 @@ function append(lines, batch, owner) {
       ),
     );
   }
-  for (let extra = lines.childElementCount - LINES_MAX; extra > 0; extra--) {
-    lines.firstChild?.remove();
+  if (lines.childElementCount > LINES_MAX) {
+    while (lines.childElementCount >= LINES_MAX) lines.firstChild?.remove();
+    lines.prepend(h("div", { class: "note" }, TRIMMED));
   }
   if (isAtEnd) lines.scrollTop = lines.scrollHeight;
 }

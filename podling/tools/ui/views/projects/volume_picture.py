@@ -1,0 +1,59 @@
+"""Turns the volumes, and what `podling status` says of their copies, into the picture. Pure."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from podling.diagnosis import volume_safety
+from podling.diagnosis.local_volumes import Volume, machine_of
+from podling.diagnosis.volume_safety import Concern, Situation
+from podling.kube.objects.meta import Object
+from podling.kube.objects.volume_placement import State
+
+VOLUMES_MAX: Final = 200
+_URGENCY: Final = ("bad", "warning", "good", "idle")
+
+
+def judged(situation: Situation) -> Object:
+    """Return the picture of a cluster that copies its volumes: see `Picture` in `volumes.js`."""
+    concerns = volume_safety.concerns(situation)
+    by_subject: dict[str, list[Concern]] = {}
+    for concern in concerns:
+        by_subject.setdefault(concern.subject, []).append(concern)
+    rows = [_judged(each, situation, by_subject.pop(each.claim, [])) for each in situation.volumes]
+    rows.sort(key=lambda row: _URGENCY.index(row["tone"]))
+    others = [each.text for own in by_subject.values() for each in own]
+    verdict = volume_safety.verdict(situation, concerns)
+    return _picture(rows, rows[0]["tone"] if rows else "idle", verdict, others)
+
+
+def unjudged(volumes: Sequence[Volume], why: str, copy: str) -> Object:
+    """Return the picture of volumes whose copies are all described by the words `copy`."""
+    return _picture([_row(each, each.owner, "idle", copy) for each in volumes], "idle", why)
+
+
+def _picture(rows: list[Object], tone: str, verdict: str, notes: Sequence[str] = ()) -> Object:
+    shown = rows[:VOLUMES_MAX]
+    return {"tone": tone, "verdict": verdict, "notes": notes, "volumes": shown, "total": len(rows)}
+
+
+def _judged(volume: Volume, situation: Situation, concerns: Sequence[Concern]) -> Object:
+    age = volume.copy_age(situation.now) if volume.holder in situation.members else None
+    if age is None:
+        tone, copy = "warning" if volume.owner and volume.claim else "idle", "none"
+    else:
+        how = "complete" if volume.state is State.COMPLETE else f"{volume_safety.seconds(age)} old"
+        tone, copy = "good", f"on {machine_of(volume.holder)}, {how}"
+    if concerns:
+        tone = "bad" if any(each.is_problem for each in concerns) else "warning"
+    return _row(volume, machine_of(volume.owner), tone, copy, [each.text for each in concerns])
+
+
+def _row(volume: Volume, place: str, tone: str, copy: str, notes: Sequence[str] = ()) -> Object:
+    return {
+        "name": volume.name,
+        "claim": volume.claim,
+        "place": place or "shared",
+        "tone": tone,
+        "copy": copy,
+        "notes": notes,
+    }

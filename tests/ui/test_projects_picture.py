@@ -1,0 +1,55 @@
+"""What the view Projects is told of releases and of the copies of volumes."""
+
+from dataclasses import replace
+
+import pytest
+
+from podling.diagnosis.local_volumes import Volume
+from podling.diagnosis.volume_safety import Situation
+from podling.kube.objects.volume_placement import Placement, State
+from podling.tools.deploy.overview import Overview
+from podling.tools.deploy.releases.release import FAILED, SUCCEEDED, Entry, Summary
+from podling.tools.ui.views.projects import releases, volume_picture
+
+RECORD = Placement(
+    format=1, cluster=1, identity="i", state=State.OPEN, holder="node-b", moment=988.0
+)
+COPIED = Volume("pv", "shop/data", "folder", "node-a", RECORD)
+WELL = Situation([COPIED], {"node-a", "node-b"}, 1000.0)
+
+
+def test_a_newer_release_that_has_failed_is_shown_beside_the_current_one():
+    good, bad = Entry(1, Summary("deploy"), SUCCEEDED), Entry(2, Summary("deploy"), FAILED, "why")
+    shop = Overview("shop", good, "down")
+    assert releases.project(shop, [good])["attempt"] is None
+    shown = releases.project(shop, [good, bad])
+    assert (shown["release"]["number"], shown["attempt"]["reason"]) == (1, "why")
+
+
+@pytest.mark.parametrize(
+    ("changes", "tone", "copy", "note"),
+    [
+        ({}, "good", "on b, 12s old", ""),
+        ({"now": 1588.0}, "warning", "on b, 10m old", "that is 10m old"),
+        ({"silent": {"node-b"}}, "warning", "on b, 12s old", "on b, which is down"),
+        ({"silent": {"node-a"}}, "bad", "on b, 12s old", "cannot be mounted"),
+        ({"members": {"node-a"}}, "warning", "none", "has no copy"),
+    ],
+)
+def test_a_copy_is_green_only_if_the_status_has_no_concern(changes, tone, copy, note):
+    picture = volume_picture.judged(replace(WELL, **changes))
+    [row] = picture["volumes"]
+    assert (picture["tone"], row["tone"], row["place"], row["copy"]) == (tone, tone, "a", copy)
+    assert note in "".join(row["notes"])
+    assert picture["verdict"].startswith("the data survives") == (tone == "good")
+
+
+def test_volumes_with_trouble_come_first_and_files_that_were_set_aside_are_noted():
+    bare = Volume("new", "shop/new", "folder", "node-a", None)
+    situation = replace(WELL, volumes=[COPIED, bare], aside={"node-a": ["/aside/pv-1"]})
+    picture = volume_picture.judged(situation)
+    assert [(e["name"], e["tone"]) for e in picture["volumes"]] == [
+        ("new", "warning"),
+        ("pv", "good"),
+    ]
+    assert "/aside/pv-1" in picture["notes"][0]
