@@ -147,7 +147,7 @@ def test_a_new_finding_waits_while_the_pointer_is_near_the_buttons(browser, podl
     finding = Finding("crash", Subject("Deployment", "shop", "web"), "It crashes.", "Mend it.")
     sockets, size = [], {"width": 1280, "height": 800}
     with shown(podling_cluster) as link, opened(browser, "about:blank", viewport=size) as page:
-        page.route_web_socket("**/feed/findings*", lambda socket: sockets.append(socket))  # noqa: PLW0108
+        page.route_web_socket("**/feed/findings*", lambda socket: sockets.append(socket))
         page.goto(link)
         leader_of(page)
         kill = page.get_by_role("button", name="Kill replica-1")

@@ -23,6 +23,8 @@ def test_no_view_overflows_and_what_is_tapped_comes_into_sight(browser, podling_
             assert overflowing_on_a_phone(page) == []
 
         check("[data-pod]", "web-")
+        page.get_by_role("link", name="Projects").click()
+        check(".empty", "Nothing is deployed")
         page.get_by_role("link", name="Traffic").click()
         check(".end", f"{LONG}-")
         page.get_by_role("link", name="Workloads").click()

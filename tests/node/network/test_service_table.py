@@ -237,6 +237,7 @@ async def test_connections_are_counted_while_the_counts_are_read(node):
         ["connections", "default/web", side, node.addresses[name], 3, 0]
         for side, name in (("from", "client"), ("to", "near"))
     ]
+    expected.insert(1, ["connections", "default/web", "kernel", "", 3, 0])
     await until(lambda: edges() == expected, describe=edges)
 
 

@@ -43,6 +43,6 @@ export function heading(title, explanation, ...controls) {
 }
 
 /** @param {string} text */
-function withCode(text) {
+export function withCode(text) {
   return text.split("`").map((part, index) => (index % 2 ? h("code", {}, part) : part));
 }

@@ -93,12 +93,15 @@ class FindingsFeed:
 
     async def _keep_diagnosing(self) -> None:
         failures = 0
+        diagnosis: Diagnosis | None = None
         while True:
             self._computing_seconds = 0.0
             try:
                 facts = await self._gather()
                 silent = await self._silent(vitals.ready_nodes(facts)[:NODES_MAX])
                 counted = await self._compute(partial(vitals.of, silent=silent), facts)
+                if diagnosis is not None and not failures:  # The next waits for silent nodes.
+                    self._picture = findings_picture.of(diagnosis, counted)
                 diagnosis = await self._diagnose(facts)
                 if layout := self._session.layout:
                     diagnosis = applications.aimed_at(layout, diagnosis)

@@ -2,7 +2,7 @@
 
 import { h } from "../../shell/dom.js";
 import { link } from "../../shell/router.js";
-import { badge, emptyState, notice } from "../../shell/states.js";
+import { badge, emptyState, notice, withCode } from "../../shell/states.js";
 import { counted } from "../workloads/parts.js";
 
 /** @typedef {import("../../shell/states.js").Tone} Tone */
@@ -39,7 +39,7 @@ function row({ name, claim, place, tone, copy, notes }) {
 
 /** @param {string} text */
 function note(text) {
-  return h("p", { class: "small" }, capitalized(text));
+  return h("p", { class: "small" }, withCode(capitalized(text)));
 }
 
 /** @param {string} text */

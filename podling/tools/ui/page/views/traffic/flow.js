@@ -88,7 +88,7 @@ function hub({ ns, name, detail, problem, rates, isRefusing, caveat }, history, 
       figures(rates, silence),
       isRefusing ? badge("bad", "refuses every call") : errors(rates),
     ),
-    history.some(Boolean) && sparkline(history),
+    !isRefusing && history.some(Boolean) && sparkline(history),
     problem && h("p", { class: "small problem mark tone-bad" }, problem),
     caveat && h("p", { class: "small muted" }, caveat),
   );
