@@ -7,6 +7,7 @@ import json
 import pytest
 
 from podling.kube.client import kubeconfig
+from podling.kube.objects import conditions
 from podling.tools.ui import session
 from podling.tools.ui.views.cluster.findings_feed import FindingsFeed
 from tests.e2e.web_pods import web
@@ -58,3 +59,14 @@ async def test_a_cluster_that_stops_responding_is_no_longer_called_well(podling_
         identifier = podling_api.directory.name.removeprefix("fork-")
         podling_api._parent.api.control("DELETE", f"forks/{identifier}")
         assert (await anext(pictures))["headline"] == "Applications: not checked"
+
+
+@pytest.mark.release
+@pytest.mark.podling(fresh=True, replicas=1, nodes=1, timings="upstream")
+async def test_a_dead_node_is_noticed_while_the_api_calls_it_ready(podling_cluster):
+    async with followed(podling_cluster.kubeconfig) as pictures:
+        await anext(each async for each in pictures if each["tone"] == "good")
+        podling_cluster.chaos.kill("node-1")
+        await anext(each async for each in pictures if "1 node down" in each["headline"])
+    node = podling_cluster.get("node/node-1")
+    assert conditions.status_of(node, "Ready") == "True"

@@ -2,12 +2,15 @@
 
 from functools import partial
 
-from podling.tools.ui.endpoints import Endpoints
+from podling.tools.ui.endpoints import Endpoints, Feed
 from podling.tools.ui.session import Session
 from podling.tools.ui.views.projects import releases
 from podling.tools.ui.views.projects.volume_feed import VolumeFeed
 
 
 def endpoints(session: Session) -> Endpoints:
-    feeds = {"releases": partial(releases.feed, session), "volumes": VolumeFeed(session).follow}
+    feeds: dict[str, Feed] = {
+        "releases": partial(releases.feed, session),
+        "volumes": VolumeFeed(session).follow,
+    }
     return Endpoints(feeds=feeds)
