@@ -183,6 +183,9 @@ def test_a_service_without_an_endpoint_refuses_the_callers_that_it_had(broken):
     assert [(each["name"], each["state"]) for each in web["sources"]] == [
         ("worker", "gets refused")
     ]
+    lately = replace(facts({CALL: Rate(1)}, **broken), pod_at=lambda _: WORKER)
+    [web] = picture(replace(lately, callers=callers.by_service), "")["services"]
+    assert len(web["sources"]) == 1
     for working in (facts(), facts(ready=False, terminating=True)):
         [web] = picture(replace(working, callers=callers.by_service), "")["services"]
         assert (web["isRefusing"], web["isMeasured"], web["sources"]) == (False, True, [])
@@ -229,6 +232,8 @@ def test_of_many_services_the_broken_and_the_busiest_are_shown():
     shown = [each["name"] for each in picture(known, "")["services"]]
     assert (shown[:3], shown[-1]) == (["failing", "empty", "headless"], "busy")
     assert len(shown) == SERVICES_MAX
+    ejecting = replace(known, ejected={("default/busy", "10.1.0.0"): ["node-1"]})
+    assert picture(ejecting, "")["services"][0]["name"] == "busy"
 
 
 def test_the_search_ignores_case():

@@ -225,7 +225,7 @@ async def test_a_cut_silences_and_a_delay_applies_once(node, kind):
 
 
 @BOTH
-async def test_connections_are_counted_while_the_counts_are_read(node):
+async def test_connections_are_counted_while_the_counts_are_read(node, request):
     def edges():
         return sorted(node.traffic.read(asyncio.get_running_loop().time())["edges"])
 
@@ -237,7 +237,8 @@ async def test_connections_are_counted_while_the_counts_are_read(node):
         ["connections", "default/web", side, node.addresses[name], 3, 0]
         for side, name in (("from", "client"), ("to", "near"))
     ]
-    expected.insert(1, ["connections", "default/web", "kernel", "", 3, 0])
+    if request.node.callspec.params["node"] == "kernel":
+        expected.insert(1, ["connections", "default/web", "kernel", "", 3, 0])
     await until(lambda: edges() == expected, describe=edges)
 
 
