@@ -73,29 +73,8 @@ def _record_container(layout, node, pid):
     files.save(ProcessRecord("main", pid, ticks, process_table.boot_id(), 1, ran=True))
 
 
-class AgentRig:
-    """The `Rig` of `tests.contract.disks`, in a directory that `prepare` has filled."""
-
-    def __init__(self, top):
-        self.layouts = {each.node_name: Layout.at(top / each.node_name) for each in MACHINES}
-        self.disks = RemoteDisks(self.layouts["node-c"])
-        self._running = {node: contextlib.AsyncExitStack() for node in self.layouts}
-
-    async def __aenter__(self):
-        for node in self.layouts:
-            await self.start(node)
-        return self
-
-    async def __aexit__(self, *_):
-        await self.disks.close()
-        for node in self.layouts:
-            await self.stop(node)
-
-    async def start(self, node):
-        await self._running[node].enter_async_context(agent(self.layouts[node]))
-
-    async def stop(self, node):
-        await self._running[node].aclose()
+class Directories:
+    """The part of a `Rig` that acts on the directories in `layouts`."""
 
     def path(self, folder):
         return self.layouts[folder.split("/")[1]].volumes / folder
@@ -128,3 +107,28 @@ class AgentRig:
         with os.fdopen(process_lock.hold(layout.lock(node))):
             yield
         link.unlink()
+
+
+class AgentRig(Directories):
+    """The `Rig` of `tests.contract.disks`, in a directory that `prepare` has filled."""
+
+    def __init__(self, top):
+        self.layouts = {each.node_name: Layout.at(top / each.node_name) for each in MACHINES}
+        self.disks = RemoteDisks(self.layouts["node-c"])
+        self._running = {node: contextlib.AsyncExitStack() for node in self.layouts}
+
+    async def __aenter__(self):
+        for node in self.layouts:
+            await self.start(node)
+        return self
+
+    async def __aexit__(self, *_):
+        await self.disks.close()
+        for node in self.layouts:
+            await self.stop(node)
+
+    async def start(self, node):
+        await self._running[node].enter_async_context(agent(self.layouts[node]))
+
+    async def stop(self, node):
+        await self._running[node].aclose()

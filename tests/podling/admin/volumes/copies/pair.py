@@ -6,6 +6,8 @@ import io
 import os
 import stat
 
+from msgspec.structs import replace
+
 from podling.admin.volumes.copies import arriving, changes, directories, receiving, sender
 from podling.admin.volumes.copies.messages import Dispatch, Ticket
 from podling.aiokit.system import ids
@@ -18,6 +20,21 @@ from tests.podling.admin.volumes.families import Family
 def machine(root):
     (root / "run").mkdir(parents=True, exist_ok=True)
     return Layout(root)
+
+
+def transfer(owner, holder, ordered, writers, alter=iter):
+    """Carry out an order, and return the owner's answer with the versions that were committed."""
+    token, stream, answers = ids.random_word(8), io.BytesIO(), []
+
+    def ask(bases):
+        dispatch = Dispatch(ordered, Ticket(token, bases))
+        connection = contextlib.nullcontext(stream.write)
+        answers.append(sender.send(owner, dispatch, lambda: connection, writers))
+        stream.seek(0)
+        return alter(list(changes.decode(stream.read)))
+
+    versions = receiving.receive(holder, ordered, token, ask)
+    return replace(answers[0], versions=versions)
 
 
 class Pair:
@@ -33,17 +50,14 @@ class Pair:
 
     def copy(self, writers=None, alter=iter, **options):
         """Make a copy and return its version. `alter` may change what the holder gets."""
-        ordered, token, stream = order(*self.names, **options), ids.random_word(8), io.BytesIO()
 
-        def ask(bases):
-            dispatch = Dispatch(ordered, Ticket(token, bases))
-            connection = contextlib.nullcontext(stream.write)
-            sender.send(self.owner, dispatch, lambda: connection, writers or Family())
-            stream.seek(0)
-            self.sent = list(changes.decode(stream.read))
-            return alter(self.sent)
+        def note(sent):
+            self.sent = sent
+            return alter(sent)
 
-        return receiving.receive(self.holder, ordered, token, ask)[at(A, self.names[0])]
+        ordered = order(*self.names, **options)
+        copied = transfer(self.owner, self.holder, ordered, writers or Family(), note)
+        return copied.versions[at(A, self.names[0])]
 
     def sent_bytes(self):
         return sum(len(each.data) for each in self.sent if isinstance(each, changes.Data))
