@@ -5,16 +5,19 @@ import hashlib
 import io
 import os
 import stat
+import tarfile
+from pathlib import Path
 
 from msgspec.structs import replace
 
-from podling.admin.volumes.copies import arriving, changes, directories, receiving, sender
+from podling.admin.volumes.copies import arriving, changes, directories, index, receiving, sender
 from podling.admin.volumes.copies.messages import Dispatch, Ticket
 from podling.aiokit.system import ids
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Arrival
 from tests.contract.disks import A, B, at, order
 from tests.podling.admin.volumes.families import Family
+from tests.waiting import eventually
 
 
 def machine(root):
@@ -88,3 +91,22 @@ def described(top):
         name = str(path.relative_to(top))
         found[name] = status.st_mode, owner, status.st_mtime_ns, content, attributes
     return found
+
+
+def settled(pair):
+    """Copy until the times of all files are old enough to show the next change."""
+
+    def is_trusted():
+        pair.copy()
+        folder = index.place(pair.owner, at(A))
+        found = [index.load(pair.owner, at(A), each.name) for each in folder.iterdir()]
+        return len(found) == 1 and all(changed for _, changed in found[0].changed)
+
+    eventually(is_trusted, 30, lambda: "the files have aged")
+
+
+def interrupted(top):
+    """Return the holder `b` of a committed copy whose journal is not applied. `a` is its owner."""
+    with tarfile.open(Path(__file__).parents[4] / "releases/formats/copies-1.tar.gz") as archive:
+        archive.extractall(top, filter="data")
+    return machine(top / "b")

@@ -22,8 +22,8 @@ from tests.podling.admin.volumes.copies.pair import Pair, described
 FILE, LINK = stat.S_IFREG | 0o600, stat.S_IFLNK | 0o777
 
 
-def put(path, mode=FILE, size=3, link=b"", file=1, attributes=()):
-    return Put(0, Item(Entry(path, mode, 0, 0, 0, size, link), file, attributes))
+def put(path, mode=FILE, size=3, link=b"", file=1, attributes=(), modified=0):
+    return Put(0, Item(Entry(path, mode, 0, 0, modified, size, link), file, attributes))
 
 
 def adding(*added):
@@ -47,6 +47,10 @@ def finishing(**fields):
         adding(put(b"other", size=4)),
         adding(put(b"other", link=b"file")),
         adding(put(b"other", attributes=((b"security.selinux", b"x"),))),
+        adding(put(b"link", LINK, 0, b"", 0)),
+        adding(put(b"link", LINK, 0, b"x" * 4096, 0)),
+        adding(put(b"link", LINK, 0, b"file", 0, attributes=((b"user.x", b"x"),))),
+        adding(put(b"other", modified=1 << 63)),
         adding(put(b"")),
         adding(Gone(0, b"")),
         adding(Data(0, 1, 2, b"xx")),

@@ -6,8 +6,6 @@ import random
 import shutil
 import struct
 import sys
-import tarfile
-from pathlib import Path
 
 import pytest
 
@@ -16,9 +14,15 @@ from podling.admin.volumes.spool import BLOCK
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from tests import abilities
 from tests.contract.disks import A, B, at
-from tests.podling.admin.volumes.copies.pair import Pair, arrived, described, machine
+from tests.podling.admin.volumes.copies.pair import (
+    Pair,
+    arrived,
+    described,
+    interrupted,
+    machine,
+    settled,
+)
 from tests.podling.admin.volumes.families import Family, running
-from tests.waiting import eventually
 
 ACL = struct.pack("<I" + "HHi" * 4, 2, 1, 7, -1, 4, 5, -1, 16, 4, -1, 32, 0, -1)
 
@@ -49,18 +53,6 @@ def edit(rng, top):
                 lambda: os.removexattr(one, "user.x"),
             ]
         )()
-
-
-def settled(pair):
-    """Copy until the times of all files are old enough to show the next change."""
-
-    def is_trusted():
-        pair.copy()
-        folder = index.place(pair.owner, at(A))
-        found = [index.load(pair.owner, at(A), each.name) for each in folder.iterdir()]
-        return len(found) == 1 and all(changed for _, changed in found[0].changed)
-
-    eventually(is_trusted, 30, lambda: "the files have aged")
 
 
 @pytest.mark.parametrize(
@@ -189,10 +181,7 @@ def test_the_links_of_a_node_that_is_down_do_not_count_once_its_pods_have_ended(
 
 
 def test_the_stored_formats_of_version_1_are_read(tmp_path):
-    """The fixture has a committed copy whose journal is not applied, and the owner's index."""
-    with tarfile.open(Path(__file__).parents[4] / "releases/formats/copies-1.tar.gz") as archive:
-        archive.extractall(tmp_path, filter="data")
-    assert (arrived(machine(tmp_path / "b")) / "folder/file").read_text() == "two"
+    assert (arrived(interrupted(tmp_path)) / "folder/file").read_text() == "two"
     owner = machine(tmp_path / "a")
     [known] = [index.load(owner, at(A), each.name) for each in index.place(owner, at(A)).iterdir()]
     assert [each.size for each in known.files] == [3]
