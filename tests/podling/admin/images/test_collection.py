@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from podling.admin.images import catalogue, collection, stored_catalogue
+from podling.admin.images import catalogue, collection, settling, stored_catalogue
 from podling.admin.images.catalogue import FIRST_GRACE, GRACE, Catalogue, CatalogueError, Entry
 from podling.admin.images.stored_catalogue import CONFIG_MAP, NAMESPACE
 from podling.kube import kinds
@@ -155,3 +155,20 @@ def test_a_full_catalogue_takes_no_new_name():
 def test_a_damaged_or_later_catalogue_is_refused(text):
     with pytest.raises(CatalogueError, match="cannot be read"):
         catalogue.decode(text)
+
+
+async def test_an_image_that_is_packed_again_during_the_listing_keeps_its_week(
+    store, api, client, kept_at
+):
+    class Publishing:
+        async def request(self, request, **options):
+            if request.path == kinds.POD.path():
+                store.await_use([name], 5)
+                await settling.settle(store, client, lambda: 5, "", may_write=True)
+            return await api.request(request, **options)
+
+    name = put(store, "", b"code")
+    await client.create(kinds.CONTROLLER_REVISION, revision(name))
+    await kept_at(0)
+    await collection.collect(Client(Publishing(), user_agent="test"), lambda: 5, may_remove=True)
+    assert (await stored_catalogue.read(client)).images[name].expires == 5 + FIRST_GRACE

@@ -149,3 +149,23 @@ async def test_domains_follow_the_releases_and_are_never_taken_from_others(user,
     await user.client.delete(kinds.INGRESS, "other", "default")
     await shop.rollback()
     assert await hosts() == ["a.example"]
+
+
+@pytest.mark.parametrize(("servers", "expected"), [(["api"], "api"), (["api", "web"], "web")])
+def test_a_bare_domain_leads_to_web_or_to_the_only_server(servers, expected):
+    assert domains.parsed(["a.example"], servers) == {"a.example": expected}
+
+
+def test_a_bare_domain_never_leads_to_a_server_that_is_guessed():
+    with pytest.raises(ValueError, match="write SERVICE="):
+        domains.parsed(["a.example"], ["admin", "api"])
+
+
+def test_only_a_rule_of_another_namespace_makes_a_domain_taken():
+    ingresses = [
+        {"metadata": {"namespace": "shop"}, "spec": {"rules": [{"host": "a.example"}]}},
+        {"metadata": {"namespace": "blog"}, "spec": {"rules": [{"host": "b.example"}]}},
+        {"metadata": {"namespace": "blog"}, "spec": {"defaultBackend": {}}},
+    ]
+    [problem] = domains.taken("shop", ["a.example", "b.example"], ingresses)
+    assert problem.startswith("b.example belongs to blog")

@@ -33,6 +33,8 @@ ARRIVING = {"state": State.ARRIVING, "target": "b"}
 COMPLETE = {"state": State.COMPLETE}
 CLOSED = {"state": State.CLOSED, "target": "b", "since": NOW - 5}
 RECOVER = {"request": Request.RECOVER}
+REST = {"request": Request.REST}
+NEW = {"state": State.NEW}
 SILENT = DiskError("it does not answer")
 
 
@@ -289,3 +291,51 @@ def test_a_new_volume_says_why_its_owner_cannot_mark_it():
     disks = replace(seen(off="a"), errors={"a": "upgrade it"})
     write = plan.decide(group({"state": State.NEW, "holder": ""}, {}), disks)
     assert {name: each.problem for name, each in write.records.items()} == {"v": "upgrade it"}
+
+
+def test_a_group_is_copied_when_its_first_volume_is_due():
+    assert isinstance(plan.decide(group({}, {"tried": 0}), seen()), Send)
+
+
+def test_a_lost_copy_leaves_no_moment_in_the_record():
+    lost = plan.decide(group({}), seen(copies="v")).records["w"]
+    assert (lost.holder, lost.moment) == ("", 0)
+
+
+def test_after_a_restore_the_newest_copy_is_recorded_until_the_owner_joins():
+    disks = seen(off="a")
+    disks.disks["b"] = Disk(copies={"v": Held(6, "old", NEXT)}, moments={"v": 10})
+    disks.disks["c"] = Disk(copies={"v": Held(6, "new", VERSION)}, moments={"v": 20})
+    for known in ({"holder": "", "moment": 0}, {"holder": "b", "moment": 10}):
+        restored = group(NEW | known, is_member=False)
+        found = plan.decide(restored, disks).records["v"]
+        assert (found.holder, found.identity, found.version) == ("c", "new", VERSION)
+        assert (found.moment, found.turn) == (20, NOW)
+    assert plan.decide(group(NEW), seen()).records == {"v": None, "w": None}
+
+
+def test_a_new_volume_opens_only_once_it_is_marked():
+    step = plan.decide(group(NEW | {"holder": ""}), seen())
+    assert states(step.then(None)) == [("open", "")] * 2
+    assert states(step.then(SILENT)) == [("new", "")] * 2
+
+
+def test_a_rest_closes_the_volumes_and_calls_only_a_copy_that_was_made_complete():
+    stopped = seen(node_runs=False)
+    assert states(plan.decide(group(REST), stopped)) == [("closed", "")] * 2
+    step = plan.decide(group(REST | {"state": State.CLOSED}), stopped)
+    assert [each.closed for each in step.order.sources] == [3, 3]
+    folders = [each.folder for each in step.order.sources]
+    outcome = Copied(dict.fromkeys(folders, VERSION), dict.fromkeys(folders, 1), 2)
+    assert states(step.then(Attempt(NOW, 1, outcome))) == [("complete", "")] * 2
+    assert_given_up(step.then(Attempt(NOW, 1, SILENT)), "does not answer")
+    assert plan.decide(group(REST | COMPLETE), stopped) == Write(wait=1)
+    assert states(plan.decide(group(REST | COMPLETE), seen())) == [("open", "")] * 2
+
+
+def test_a_rest_fails_without_a_copy_that_could_become_complete():
+    stopped = seen(node_runs=False)
+    assert_given_up(plan.decide(group(REST | {"holder": ""}), stopped), "has no copy")
+    assert_given_up(plan.decide(group(REST), seen(node_runs=False, off="b")), "b is not ready")
+    unfit = group(REST | {"state": State.UNFIT, "problem": "its directory is missing"})
+    assert "has no copy" in plan.decide(unfit, seen(node_runs=False, exists=False)).failure

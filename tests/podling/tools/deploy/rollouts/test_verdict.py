@@ -2,17 +2,18 @@
 
 import pytest
 
+from podling.controlplane.controllers.apps import trials
 from podling.diagnosis.findings import Finding, Subject
 from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.failing_requests import FIRST_FAILED, REASON, WORKER_KILLED
 from podling.kube.objects.first_request import FirstRequest
 from podling.kube.objects.timestamps import format_time
-from podling.tools.deploy import checks
+from podling.tools.deploy import checks, own_objects
 from podling.tools.deploy.live import Live
 from podling.tools.deploy.model import Port, Service
 from podling.tools.deploy.rollouts import advice, init_scripts
-from podling.tools.deploy.rollouts.verdict import Verdict
+from podling.tools.deploy.rollouts.verdict import Verdict, about
 from tests.podling.tools.deploy import made_projects
 
 NOW = 1_800_000_000
@@ -43,9 +44,9 @@ def running(name="web", uid="new", *, up=60, ready=True, restarts=0, events=()):
             {"restartCount": restarts, "state": {"running": {"startedAt": since}}}
         ],
     }
-    about = {"involvedObject": {"uid": uid}}
+    involved = {"involvedObject": {"uid": uid}}
     warnings = [
-        about
+        involved
         | {"reason": reason, "lastTimestamp": format_time(NOW - age), "message": "".join(text)}
         for reason, age, *text in events
     ]
@@ -158,3 +159,107 @@ def test_init_scripts_are_unfinished_between_their_first_line_and_their_last():
     assert init_scripts.are_unfinished(begun, "ERROR:  syntax error")
     assert not init_scripts.are_unfinished(begun, "MySQL init process done. Ready for start up.")
     assert not init_scripts.are_unfinished("", "Error: the superuser's password is not set")
+
+
+def container(listed):
+    return listed[kinds.POD][0]["status"]["containerStatuses"][0]
+
+
+def test_a_service_is_not_done_while_its_deployment_s_status_is_behind_its_pods():
+    unready, gone, joined = running(ready=False), running(), running()
+    unready[kinds.DEPLOYMENT][0]["status"]["availableReplicas"] = 1
+    gone[kinds.POD].clear()
+    joined[kinds.POD] += running(uid="second", ready=False)[kinds.POD]
+    assert [state(unready), state(gone), state(joined)] == ["", "", "usable"]
+
+
+def test_a_service_is_not_done_while_an_old_pod_is_left():
+    web = running()
+    web[kinds.DEPLOYMENT][0]["status"]["replicas"] = 2
+    assert state(web) == "usable"
+
+
+def test_only_the_restarts_during_the_attempt_raise_a_doubt():
+    assert state(running(up=1)) == "done"
+    assert state(running(restarts=3, up=1), old=running(restarts=3)) == "done"
+    assert state(running(restarts=4, up=1), old=running(restarts=3)) == "usable"
+
+
+def test_a_pod_that_ran_out_of_memory_before_does_not_fail_a_deploy_that_keeps_it():
+    assert state(running(events=[(WORKER_KILLED, 0)]), old=running()) == "done"
+
+
+@pytest.mark.parametrize(
+    ("condition", "is_done", "has_failed"),
+    [("Complete", True, False), ("Failed", False, True), ("Suspended", False, False)],
+)
+def test_only_a_job_that_has_completed_lets_others_start(condition, is_done, has_failed):
+    job = {"kind": "Job", "metadata": {"name": "migrate"}}
+    job["status"] = {"conditions": [{"type": condition, "status": "True"}]}
+    found = judged(running())[0].state(job)
+    assert (found.is_usable, found.is_done, bool(found.failure)) == (is_done, is_done, has_failed)
+
+
+@pytest.mark.parametrize(
+    ("ready", "restarts", "code", "expected"),
+    [
+        (True, 0, None, "failed"),
+        (True, 1, 0, "failed"),
+        (True, 2, 1, "failed"),
+        (True, 2, 0, "done"),
+        (False, 0, None, "done"),
+    ],
+)
+def test_a_service_may_end_only_if_it_did_not_keep_running_before(ready, restarts, code, expected):
+    web, old = running(), running(uid="old", ready=ready, restarts=restarts)
+    container(old)["lastState"] = {"terminated": {"exitCode": code}}
+    web[kinds.DEPLOYMENT][0]["spec"]["replicas"] = 0
+    web[kinds.DEPLOYMENT][0]["metadata"]["annotations"] = {trials.COMPLETED: format_time(NOW)}
+    assert state(web, old=old) == expected
+
+
+@pytest.mark.parametrize(
+    ("is_named", "ports", "expected"),
+    [(True, [81], "failed"), (False, [81, 8000], "failed"), (False, [81], "done")],
+)
+def test_a_new_port_excuses_failing_requests_only_if_the_service_cannot_follow_it(
+    is_named, ports, expected
+):
+    web, old = running(events=[(REASON, 0)]), running(uid="old")
+    for each in (kinds.DEPLOYMENT, kinds.REPLICA_SET):
+        [port] = own_objects.container(old[each][0])["ports"]
+        port["name"] = checks.MAIN_PORT * is_named
+    own_objects.container(web[kinds.DEPLOYMENT][0])["ports"] = [
+        {"containerPort": each} for each in ports
+    ]
+    assert state(web, old=old) == expected
+
+
+def test_only_another_service_that_is_meant_to_run_excuses_failing_requests():
+    assert state(running(up=1, events=[(REASON, 0)])) == "failed"
+    stopped = running("db", "db", up=1)
+    stopped[kinds.DEPLOYMENT][0]["spec"]["replicas"] = 0
+    assert state(running(events=[(REASON, 0)]), stopped) == "failed"
+
+
+def test_a_container_that_has_not_started_is_not_taken_for_a_slow_one():
+    container(web := running(ready=False))["state"] = {"waiting": {}}
+    verdict, workload = judged(web)
+    finding = Finding("image", Subject("Deployment", "shop", "web"), "", "")
+    assert verdict.ends_attempt(finding, workload)
+
+
+@pytest.mark.parametrize(
+    ("cause", "is_symptom", "ends"),
+    [("image", False, True), ("crash", True, False), ("no-room", False, False)],
+)
+def test_a_job_is_given_up_only_for_a_cause_that_lasts(cause, is_symptom, ends):
+    finding = Finding(cause, Subject("Job", "shop", "migrate"), "", "", is_symptom=is_symptom)
+    assert judged(running())[0].ends_attempt(finding, {"kind": "Job"}) == ends
+
+
+def test_a_service_is_judged_by_its_own_faults_and_by_those_that_affect_it():
+    web, db = (Subject("Deployment", "shop", name) for name in ("web", "db"))
+    faults = [Finding("crash", web, "", ""), Finding("crash", db, "", "", affects=frozenset({web}))]
+    others = [Finding("crash", db, "", ""), Finding("database-open", web, "", "")]
+    assert about([*others, *faults], deployment()) == faults
