@@ -27,10 +27,16 @@ def link(name, target):
     return Item(name, 0o755, 0, None, os.fsencode(target))
 
 
-def put(store, *bundles, python="python3", kind=None, diff_id=None):
+def put(store, *bundles, **options):
     """Name an image with one piece for each bundle, and return its /app."""
-    blobs = [zstd.compress(each) for each in bundles]
-    layer = Layer(tuple((Descriptor("", store.add_blob(it), len(it)),) for it in blobs), python)
+    return put_pieces(store, [[each] for each in bundles], **options)
+
+
+def put_pieces(store, bundles, python="python3", kind=None, diff_id=None):
+    def piece(plain):
+        return Descriptor("", store.add_blob(blob := zstd.compress(plain)), len(blob))
+
+    layer = Layer(tuple(tuple(map(piece, each)) for each in bundles), python)
     rootfs = {"diff_ids": [diff_id or layer.diff_id]}
     config = json.dumps({"rootfs": rootfs, descriptors.BYTECODE: python}).encode()
     listed = [Descriptor(descriptors.CONFIG, store.add_blob(config), len(config)), *layer.pieces]
@@ -126,3 +132,17 @@ def test_a_piece_with_another_digest_is_removed_so_that_it_is_fetched_again(stor
     with pytest.raises(InvalidImage, match="is damaged"):
         store.unpack(image.manifest, verify=True)
     assert not store.has_blob(piece.digest)
+
+
+def test_a_file_whose_mode_has_changed_is_not_taken_from_an_earlier_layer(store):
+    put(store, header([file(b"app/run", 1)]) + b"a")
+    app = put(store, header([file(b"app/run", 1, 0o755)]) + b"a")
+    assert (app / "run").stat().st_mode & 0o777 == 0o755
+
+
+def test_the_pieces_of_large_files_stay_with_their_bundles(store):
+    bundles = [[header([file(b"app/" + each, 2)]), each, each] for each in (b"a", b"b", b"c")]
+    app = put_pieces(store, bundles)
+    assert [(app / name).read_text() for name in "abc"] == ["aa", "bb", "cc"]
+    bundles[1][2] = b"x"
+    assert (put_pieces(store, bundles) / "b").read_text() == "bx"

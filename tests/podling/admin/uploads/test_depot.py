@@ -13,6 +13,7 @@ from podling.cluster.project_api import BLOBS_MAX, BYTES_MAX, MANIFEST_MAX, Offe
 from podling.node.images import descriptors, holders, layers, packed_names
 from podling.node.images.descriptors import Descriptor
 from podling.node.images.image_store import ImageStore
+from podling.node.images.shared_store import SharedStore
 from tests.podling.admin.uploads.made_uploads import Laptop
 
 
@@ -176,3 +177,32 @@ def test_each_project_has_a_salt_of_its_own(layout):
     layout.key("admin").write_bytes(b"key")
     first, again, other = (depot(layout, it).about().salt for it in ("shop", "shop", "blog"))
     assert first == again != other
+
+
+def test_a_part_is_written_where_the_one_before_it_has_ended(layout, laptop):
+    (wanted,) = depot(layout).offer(offer := laptop.offer()).missing
+    content = laptop.content(wanted)
+    for start, end in (0, 10), (0, 10), (10, None):
+        depot(layout).write(wanted.blob, start, content[start:end])
+    assert wanted.blob not in [each.blob for each in depot(layout).offer(offer).missing]
+
+
+@pytest.mark.ci
+def test_an_upload_is_pinned_and_one_for_later_waits_for_its_first_use(layout, laptop):
+    offer, store = laptop.offer(), SharedStore(layout.image_store)
+    upload(depot(layout), laptop, offer)
+    assert store.held()[offer.name].is_pinned and not store.held()[offer.name].awaited
+    assert depot(layout).offer(dataclasses.replace(offer, is_for_later=True)) == Receipt()
+    assert store.held()[offer.name].awaited
+
+
+@pytest.mark.ci
+def test_an_upload_that_cannot_be_unpacked_is_refused(layout):
+    blob = {"mediaType": descriptors.LAYER, "digest": descriptors.digest_of(b"x"), "size": 1}
+    content = json.dumps({"schemaVersion": 2, "config": blob, "layers": [blob]}).encode()
+    offer = Offer(packed_names.name("shop", descriptors.digest_of(content)), len(content), 0)
+    for part in (content, b"x"):
+        (wanted,) = depot(layout).offer(offer).missing
+        depot(layout).write(wanted.blob, 0, part)
+    assert depot(layout).offer(offer).problem
+    assert ImageStore(layout.image_store).find(offer.name) is None
