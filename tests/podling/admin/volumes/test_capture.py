@@ -13,7 +13,7 @@ import pytest
 from podling.admin.volumes import pausing, records, unpacking, writers
 from podling.admin.volumes.capture import Capture
 from podling.admin.volumes.records import Block, End, Entry
-from podling.admin.volumes.spool import BLOCK, Copy
+from podling.admin.volumes.spool import BLOCK, CHUNK, Copy
 from podling.node.runtime.shim import process_table
 from tests.podling.admin.volumes.families import Family, restored, running
 from tests.waiting import eventually
@@ -193,3 +193,32 @@ def test_a_stream_that_is_cut_off_is_noticed(tmp_path):
     assert not unpacking.unpack(iter([entry(b"file")]), tmp_path / "volume")
     with pytest.raises(ValueError, match="cut off"):
         list(records.decode(io.BytesIO(records.encode(End())[:-1]).read))
+
+
+def test_a_change_behind_unchanged_blocks_and_a_final_hole_are_kept(volume, tmp_path):
+    with (volume / "file").open("wb", buffering=0) as file, capturing(volume, Family()) as capture:
+        file.write(b"x" * 2 * CHUNK)
+        file.truncate(4 * CHUNK)
+        capture.take()
+        os.pwrite(file.fileno(), b"y", CHUNK + 1)
+        capture.take()
+        copy = restored(capture, tmp_path / "copy")
+    assert (copy / "file").read_bytes() == (volume / "file").read_bytes()
+
+
+def test_a_block_far_into_a_file_can_become_zeros_again(tmp_path):
+    copy, offset = Copy(str(tmp_path / "copy")), (1 << 26) + BLOCK
+    with (tmp_path / "file").open("w+b", buffering=0) as file:
+        for byte in (b"x", b"\0"):
+            os.pwrite(file.fileno(), byte * BLOCK, offset)
+            list(copy.update(file.fileno(), offset + BLOCK))
+    with (tmp_path / "copy").open("rb") as file:
+        assert os.pread(file.fileno(), BLOCK, offset) == bytes(BLOCK)
+
+
+def test_a_large_file_travels_in_records_that_can_be_read(volume):
+    (volume / "file").write_bytes(b"x" * (records.RECORD_MAX + 1))
+    with capturing(volume, Family()) as capture:
+        capture.take()
+        sent = list(capture.records("v"))
+    assert list(records.decode(io.BytesIO(b"".join(map(records.encode, sent))).read)) == sent

@@ -339,3 +339,68 @@ def test_a_rest_fails_without_a_copy_that_could_become_complete():
     assert_given_up(plan.decide(group(REST), seen(node_runs=False, off="b")), "b is not ready")
     unfit = group(REST | {"state": State.UNFIT, "problem": "its directory is missing"})
     assert "has no copy" in plan.decide(unfit, seen(node_runs=False, exists=False)).failure
+
+
+def mixed(**of_w):
+    """Return what is seen if only the directory of w differs from that of v."""
+    disks, folder = seen(), "local.podling.io/a/w"
+    disks.disks["a"].owned[folder] = seen(**of_w).disks["a"].owned[folder]
+    return disks
+
+
+def test_a_copy_is_recorded_with_its_holder_and_version_and_a_failure_with_its_reason():
+    step = plan.decide(group({"holder": "", "tried": 0, "problem": "old"}), seen(copies=""))
+    folders = [each.folder for each in step.order.sources]
+    outcome = Copied(dict.fromkeys(folders, Version(2, 9)), dict.fromkeys(folders, 1), 2)
+    noted = step.then(Attempt(NOW, 5, outcome)).records["v"]
+    assert (noted.holder, noted.version, noted.problem) == (step.order.holder, Version(2, 9), "")
+    noted = step.then(Attempt(NOW, 5, HolderError("full"))).records["v"]
+    assert (noted.holder, noted.problem, noted.refused) == ("", "full", step.order.holder)
+
+
+def test_a_failed_request_says_so_in_the_records_and_leaves_no_moment_of_a_used_copy():
+    noted = plan.decide(group(ARRIVING), seen()).then(SILENT).records["v"]
+    assert (noted.failure, noted.moment) == ("it does not answer", 0)
+
+
+def test_a_recovery_is_refused_unless_one_of_the_owner_s_directories_is_unfit():
+    assert_given_up(plan.decide(group(RECOVER), seen()), "is a member")
+    assert_given_up(plan.decide(group(RECOVER), seen(off="a")), "is a member")
+    assert states(plan.decide(group(RECOVER), mixed(exists=False))) == [("arriving", "b")] * 2
+
+
+def test_nothing_arrives_while_one_volume_is_open_again_or_has_a_pod():
+    assert_given_up(plan.decide(group(ARRIVING), mixed(closed=2)), "has the volume again")
+    assert plan.decide(group(ARRIVING, pods=(pod(),)), mixed(is_used=True)).stop == [pod()]
+
+
+def test_a_recovery_does_not_move_a_volume_of_which_the_target_has_no_copy():
+    step = plan.decide(group(ARRIVING, {}, is_member=False), seen(off="a", copies="v"))
+    assert [*step.arrivals] == [*step.then({"v": NEXT}).records] == ["v"]
+
+
+def test_a_directory_that_was_not_closed_is_never_called_handed_over():
+    step = plan.decide(group(ARRIVING, partners={"u": "b"}), seen(closed=2))
+    assert step.then({"v": NEXT, "w": NEXT}).records["v"].handed_over is None
+
+
+@pytest.mark.parametrize("other", [{"target": "b"}, {"state": State.CLOSED}])
+def test_the_last_changes_wait_until_each_volume_is_closed_for_the_target(other):
+    write = plan.decide(group(CLOSED, other, pods=(held(),)), seen())
+    assert states(write) == [("closed", "b")] * 2
+
+
+def test_a_move_follows_its_request_and_takes_no_unfit_volume():
+    def asked(node, **fields):
+        return group({"request": Request.MOVE, "destination": node} | fields)
+
+    assert states(plan.decide(asked("c", **CLOSED), seen())) == [("closed", "c")] * 2
+    write = plan.decide(asked("a"), seen())
+    assert (states(write), write.failure) == ([("open", "")] * 2, "")
+    unfit = asked("b", state=State.UNFIT, problem="its directory is missing")
+    assert plan.decide(unfit, seen(exists=False)).failure == "its directory is missing"
+
+
+def test_a_move_stops_no_pod_that_nothing_would_replace():
+    asked = group({"request": Request.MOVE, "destination": "b"}, pods=(pod(),))
+    assert_given_up(plan.decide(asked, seen()), "nothing would replace the pod db")

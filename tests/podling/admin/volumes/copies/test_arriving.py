@@ -52,12 +52,26 @@ def test_a_repeated_order_fails_if_its_directory_has_gone(pair, order):
         arriving.arrive(pair.holder, order)
 
 
-def test_a_directory_is_not_taken_from_a_pod(pair, order):
+def refused_for_a_pod(pair, order):
+    """Leave an arrival that has made its tree, and return the directory that was in its way."""
     path, rig = earlier_directory(pair, Mark("id")), Directories()
     rig.layouts = {B: pair.holder}
     with rig.pod(at(B)), pytest.raises(InUse):
         arriving.arrive(pair.holder, order)
     assert (path / "file").read_text() == "earlier"
+    return path
+
+
+def test_a_directory_is_not_taken_from_a_pod_and_the_next_copy_is_whole(pair, order):
+    refused_for_a_pod(pair, order)
+    (pair.volume / "other").touch()
+    pair.copy()
+    assert described(pair.arrive()) == described(pair.volume)
+
+
+def test_an_empty_directory_with_the_mark_of_an_unfinished_arrival_is_not_its_result(pair, order):
+    (refused_for_a_pod(pair, order) / "file").unlink()
+    VolumeMarks(pair.holder.volumes).write(at(B), Mark("id", Version(2, order.version.serial)))
     assert (pair.arrive() / "file").read_text() == "one"
 
 

@@ -1,0 +1,233 @@
+"""The history, the drafts and the steps that follow from a project's objects, without a cluster."""
+
+import copy
+import dataclasses
+
+import pytest
+
+from podling.controlplane.controllers.apps import trials
+from podling.diagnosis.workloads import ONE_OFF
+from podling.kube import kinds
+from podling.kube.objects import meta
+from podling.tools.deploy import own_objects
+from podling.tools.deploy.live import CLAIM, Live, key
+from podling.tools.deploy.model import ProjectError
+from podling.tools.deploy.releases import release as records
+from podling.tools.deploy.releases.drafts import Drafts
+from podling.tools.deploy.releases.history import KEPT, History, open_trial
+from podling.tools.deploy.releases.release import FAILED, SUCCEEDED, Summary
+from podling.tools.deploy.rollouts import plan
+from podling.tools.deploy.rollouts.steps import Annotate, Await, Delete, Put
+from tests.podling.tools.deploy import made_projects
+from tests.podling.tools.deploy.simulated_projects import DATA, job, service
+
+
+class Stored:
+    """A namespace whose Deployments are ready at once, and whose Jobs have completed."""
+
+    def __init__(self):
+        self.objects = {}
+
+    @property
+    def live(self):
+        listed = {}
+        for (kind, _), each in self.objects.items():
+            listed.setdefault(kind, []).append(each)
+        return Live("shop", listed)
+
+    @property
+    def history(self):
+        return History(self.live)
+
+    @property
+    def drafts(self):
+        return Drafts(self.history, self.live, b"salt", "me", "")
+
+    def draft(self, *services):
+        return self.drafts.deploy(made_projects.project(*services), {}, Summary(""))
+
+    def add(self, *objects):
+        for each in map(copy.deepcopy, objects):
+            each["metadata"] |= {"creationTimestamp": "2027-01-01T00:00:00Z", "uid": str(key(each))}
+            if each["kind"] == "Deployment":
+                counts = "replicas", "updatedReplicas", "availableReplicas"
+                each["status"] = dict.fromkeys(counts, each["spec"]["replicas"])
+            elif each["kind"] == "Job":
+                each["status"] = {"conditions": [{"type": "Complete", "status": "True"}]}
+            self.objects[key(each)] = each
+
+    def record(self, draft, outcome=SUCCEEDED):
+        release = dataclasses.replace(draft.release, outcome=outcome)
+        self.add(*records.encode("shop", release), *draft.secrets, *release.objects)
+        return release
+
+    def deploy(self, *services, outcome=SUCCEEDED):
+        return self.record(self.draft(*services), outcome)
+
+    def plan(self, draft):
+        return plan.forward(self.history.previous, self.live, draft)
+
+    def deployment(self, name):
+        return self.objects[kinds.DEPLOYMENT, name]
+
+
+@pytest.fixture
+def shop():
+    return Stored()
+
+
+def named(steps, kind):
+    return {f"{it.obj['kind']}/{meta.name(it.obj)}" for it in steps if isinstance(it, kind)}
+
+
+def objects_of(name):
+    usual = (f"{kind}/{name}" for kind in ("Deployment", "Service", "Ingress"))
+    return {*usual, f"NetworkPolicy/{name}-default"}
+
+
+def test_a_failure_goes_back_to_the_last_success_but_not_past_a_take_down(shop):
+    shop.deploy(service("web"))
+    shop.deploy(service("web", "2"), outcome=FAILED)
+    history = shop.history
+    assert (history.previous.number, history.current.number, history.next_number) == (1, 1, 3)
+    assert history.recovered is None
+    shop.record(shop.drafts.down())
+    assert shop.history.previous is None
+
+
+@pytest.mark.parametrize("flaw", ["", "unready", "edited", "deleted"])
+def test_a_failed_first_release_counts_only_once_all_of_it_runs(shop, flaw):
+    shop.deploy(service("web"), service("db"), outcome=FAILED)
+    if flaw == "unready":
+        shop.deployment("db")["status"]["availableReplicas"] = 0
+    elif flaw == "edited":
+        own_objects.container(shop.deployment("db"))["image"] = "other"
+    elif flaw == "deleted":
+        del shop.objects[kinds.DEPLOYMENT, "db"]
+    assert (shop.history.previous is None) == bool(flaw)
+
+
+def test_an_adopted_project_can_be_gone_back_to_and_keeps_its_number(shop):
+    shop.add(*made_projects.objects(service("web")))
+    assert (shop.history.previous.number, shop.history.next_number) == (1, 2)
+
+
+def test_only_the_oldest_releases_that_no_rollback_needs_expire(shop):
+    for outcome in (SUCCEEDED, SUCCEEDED, SUCCEEDED, FAILED):
+        shop.deploy(service("web"), outcome=outcome)
+    assert not shop.history.expired(5)
+    for _ in range(KEPT - 3):
+        shop.deploy(service("web"), outcome=FAILED)
+    assert shop.history.expired(KEPT + 2) == [1, 4]
+
+
+def test_a_secret_stays_while_a_workload_or_a_kept_release_names_it(shop):
+    releases = [shop.deploy(service("web", version)) for version in "123"]
+    first, _, _ = (
+        own_objects.container(each.workloads["web"])["envFrom"][0]["secretRef"]["name"]
+        for each in releases
+    )
+    assert named(plan.unused(shop.live, [1], releases[1:2]), Delete) == {
+        *("ConfigMap/podling-release-1", "Secret/podling-release-1", f"Secret/{first}")
+    }
+
+
+def test_the_labels_of_a_release_that_has_succeeded_take_nothing_back(shop):
+    previous, web = shop.deploy(service("web")), shop.deployment("web")
+    for number, is_open in (1, False), (2, True):
+        web["metadata"]["labels"] |= trials.Trial(number).labels()
+        assert bool(open_trial(web, previous)) == is_open
+
+
+def test_an_unchanged_service_keeps_its_pods_also_after_a_restart_by_hand(shop):
+    shop.deploy(service("web", claims=DATA))
+    template = shop.deployment("web")["spec"]["template"]
+    template["metadata"]["annotations"]["kubectl.kubernetes.io/restartedAt"] = "now"
+    planned = shop.plan(shop.draft(service("web", claims=DATA)))
+    [put] = (
+        it.obj for it in planned.attempt if isinstance(it, Put) and "template" in it.obj["spec"]
+    )
+    assert (planned.changes_pods, put["spec"]["template"]) == (False, template)
+
+
+def test_an_attempt_removes_nothing_and_waits_for_all_that_it_starts(shop):
+    shop.deploy(service("old", claims=DATA))
+    planned = shop.plan(shop.draft(service("web", needs=["db"]), service("db"), job()))
+    waits = [each for each in planned.attempt if isinstance(each, Await)]
+    assert [(sorted(it.needed), it.is_final) for it in waits] == [
+        (["db"], False),
+        (["db", "migrate", "web"], True),
+    ]
+    assert not named(planned.attempt, Delete) and not named(planned.conclusion, Put)
+    assert named(planned.conclusion, Delete) == objects_of("old")
+
+
+def test_only_a_claim_gets_its_new_annotations_during_an_attempt(shop):
+    shop.deploy(service("web", claims=DATA))
+    changed = service("web", claims=[DATA[0]._replace(identity="new")], aliases=["other"])
+    assert named(shop.plan(shop.draft(changed)).attempt, Annotate) == {f"{CLAIM.kind}/data"}
+
+
+def test_an_object_of_somebody_else_is_never_replaced(shop):
+    shop.add({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}})
+    with pytest.raises(ProjectError, match="was not made by"):
+        shop.plan(shop.draft(service("web")))
+
+
+def test_a_job_with_a_schedule_does_not_run_during_a_deploy(shop):
+    planned = shop.plan(shop.draft(service("nightly", port=0, schedule="0 3 * * *")))
+    assert "Job/nightly" not in named(planned.attempt, Put)
+    assert named(planned.conclusion, Put) == {"CronJob/nightly"}
+
+
+def test_only_a_take_down_removes_one_off_jobs_and_none_removes_a_volume_or_another_job(shop):
+    shop.deploy(service("web", claims=DATA))
+    for name, labels in ("run", {ONE_OFF: "web"}), ("mine", {}):
+        metadata = {"name": name, "labels": labels}
+        shop.add({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata})
+    assert not named(shop.plan(shop.draft(service("web", "2", claims=DATA))).conclusion, Delete)
+    removed = named(shop.plan(shop.drafts.down()).conclusion, Delete)
+    assert removed == {*objects_of("web"), "Job/run"}
+
+
+def test_going_back_restores_the_addresses_and_removes_what_is_new_except_volumes(shop):
+    previous = shop.deploy(service("web"))
+    shop.deploy(service("web", port=81), service("new", claims=DATA), outcome=FAILED)
+    steps = plan.back(previous, shop.live)
+    assert named(steps, Delete) == objects_of("new")
+    assert named(steps, Put) == {"Service/web", "NetworkPolicy/web-default"}
+    assert all(each.obj in previous.objects for each in steps if isinstance(each, Put))
+    assert steps[-1] == Await(["web"], ["web"], is_final=True)
+
+
+def test_a_service_that_had_completed_runs_again_if_it_may_no_longer_complete(shop):
+    shop.deploy(service("seed", port=0, may_complete=True), service("web"))
+    shop.deployment("seed")["spec"]["replicas"] = 0
+    shop.deployment("seed")["metadata"]["annotations"] = {trials.COMPLETED: "2027-01-02T00:00:00Z"}
+    shop.deploy(service("web"))
+    draft = shop.draft(service("seed", port=0))
+    attempt = shop.plan(dataclasses.replace(draft, runs_jobs=False)).attempt
+    puts = {key(each.obj): each.obj for each in attempt if isinstance(each, Put)}
+    assert puts[kinds.DEPLOYMENT, "seed"]["spec"]["replicas"] == 1
+
+
+def test_a_draft_keeps_the_running_replicas_unless_they_are_given_or_have_completed(shop):
+    def replicas(**settings):
+        return shop.draft(service("web", **settings)).release.workloads["web"]["spec"]["replicas"]
+
+    shop.deploy(service("web", replicas=3))
+    assert (replicas(), replicas(replicas=2)) == (3, 2)
+    shop.deployment("web")["spec"]["replicas"] = 0
+    shop.deployment("web")["metadata"]["annotations"] = {trials.COMPLETED: "2027-01-02T00:00:00Z"}
+    assert replicas() == 1
+
+
+@pytest.mark.parametrize(("image", "claims"), [("postgres:15", DATA), ("postgres:16", [])])
+def test_a_rollback_leaves_a_database_its_image_its_volume_and_its_variables(shop, image, claims):
+    shop.deploy(service("db", image=image, claims=claims), service("gone"))
+    current = shop.deploy(service("db", "2", image="postgres:16", claims=DATA))
+    shop.record(back := shop.drafts.rollback(None, ()))
+    assert [meta.name(it) for it in back.release.objects if it["kind"] == CLAIM.kind] == ["data"]
+    assert "gone" in back.release.workloads and not back.runs_jobs
+    for later in (back, shop.drafts.env({"A": "b"}, ())):
+        assert later.release.workloads["db"] == current.workloads["db"]
