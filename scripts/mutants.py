@@ -78,7 +78,9 @@ def changes(node: cst.CSTNode) -> Iterator[tuple[cst.CSTNode, cst.CSTNode]]:
 def outer_functions(code: CodeType) -> Iterator[CodeType]:
     """The functions and methods of a module, in the order of their definitions."""
     for inner in code.co_consts:
-        if isinstance(inner, CodeType) and not inner.co_name.startswith("<"):
+        if isinstance(inner, CodeType) and inner.co_name.startswith("<generic parameters of "):
+            yield from outer_functions(inner)
+        elif isinstance(inner, CodeType) and not inner.co_name.startswith("<"):
             yield from [inner] if inner.co_flags & inspect.CO_NEWLOCALS else outer_functions(inner)
 
 
