@@ -172,3 +172,23 @@ async def test_an_image_that_is_packed_again_during_the_listing_keeps_its_week(
     await kept_at(0)
     await collection.collect(Client(Publishing(), user_agent="test"), lambda: 5, may_remove=True)
     assert (await stored_catalogue.read(client)).images[name].expires == 5 + FIRST_GRACE
+
+
+def test_an_image_that_is_not_packed_code_is_never_collected():
+    kept = Catalogue(images={WEB: Entry(Descriptor(MANIFEST, "sha256:0", 1))})
+    for now in (0, LATE):
+        kept = kept.collected(set(), {}, now, may_remove=True)
+    assert [*kept.images] == [WEB]
+
+
+async def test_a_machine_keeps_what_it_has_loaded_or_has_yet_to_enter(store, client):
+    def settle(may_write):
+        return settling.settle(store, client, lambda: 0, "a", may_write=may_write)
+
+    names = [put(store, "", b"code"), put(store, WEB, b"loaded")]
+    store.offer(names)
+    await settle(may_write=True)
+    await stored_catalogue.edit(client, lambda each: each.without(names))
+    store.offer(names[:1])
+    await settle(may_write=False)
+    assert sorted(store.held()) == sorted(names)

@@ -2,18 +2,22 @@
 
 import contextlib
 import io
+import mmap
 import os
 import random
 import signal
 import stat
 import sys
+import time
+from types import SimpleNamespace
 
 import pytest
 
 from podling.admin.volumes import pausing, records, unpacking, writers
-from podling.admin.volumes.capture import Capture
+from podling.admin.volumes.capture import Capture, is_settled
 from podling.admin.volumes.records import Block, End, Entry
 from podling.admin.volumes.spool import BLOCK, CHUNK, Copy
+from podling.admin.volumes.trees import Tree
 from podling.node.runtime.shim import process_table
 from tests.podling.admin.volumes.families import Family, restored, running
 from tests.waiting import eventually
@@ -222,3 +226,52 @@ def test_a_large_file_travels_in_records_that_can_be_read(volume):
         capture.take()
         sent = list(capture.records("v"))
     assert list(records.decode(io.BytesIO(b"".join(map(records.encode, sent))).read)) == sent
+
+
+class Mapping:
+    """Writers that report the inodes in `mapped`, or None if they cannot tell."""
+
+    mapped = None
+
+    def are_running(self):
+        return True
+
+    def paused(self, check_time):
+        return contextlib.nullcontext(self.mapped)
+
+
+def listed(top):
+    with contextlib.closing(Tree(top)) as tree:
+        return [*tree.walk()][-1]
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+@pytest.mark.parametrize("is_known", [True, False])
+def test_the_times_of_a_file_that_may_be_mapped_prove_nothing(volume, tmp_path, is_first, is_known):
+    def is_old():
+        return is_settled(listed(volume), time.clock_gettime_ns(time.CLOCK_REALTIME))
+
+    (path := volume / "file").write_bytes(b"a")
+    mapped, reporter = {path.stat().st_ino} if is_known else None, Mapping()
+    with (
+        path.open("r+b") as file,
+        mmap.mmap(file.fileno(), 0) as memory,
+        capturing(volume, reporter) as capture,
+    ):
+        memory[:] = b"b"  # Only the first write to a page changes the file's times.
+        eventually(is_old, 30, lambda: "the file has aged")
+        reporter.mapped = mapped if is_first else set()
+        capture.take()
+        memory[:] = b"c"
+        reporter.mapped = set() if is_first else mapped
+        capture.take()
+        assert (restored(capture, tmp_path / "copy") / "file").read_bytes() == b"c"
+
+
+@pytest.mark.parametrize(
+    ("changed", "age", "expected"),
+    [(7.5, 0.01, False), (7.5, 0.03, True), (7, 1.5, False), (7, 2.5, True)],
+)
+def test_a_time_counts_only_once_the_file_system_s_clock_has_moved_on(changed, age, expected):
+    found = SimpleNamespace(changed=int(changed * 1e9))
+    assert is_settled(found, found.changed + int(age * 1e9)) == expected

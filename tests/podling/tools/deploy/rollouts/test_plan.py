@@ -64,6 +64,15 @@ class Stored:
     def deploy(self, *services, outcome=SUCCEEDED):
         return self.record(self.draft(*services), outcome)
 
+    def start_pod(self, name):
+        owner = self.deployment(name)
+        for version, kind in ("apps/v1", "ReplicaSet"), ("v1", "Pod"):
+            metadata = {"name": name, "ownerReferences": [meta.controller_reference(owner)]}
+            made = {"apiVersion": version, "kind": kind, "metadata": metadata}
+            self.add(made | {"spec": owner["spec"]})
+            owner = self.objects[key(made)]
+        owner["status"] = {"containerStatuses": [{"state": {"running": {}}}]}
+
     def plan(self, draft):
         return plan.forward(self.history.previous, self.live, draft)
 
@@ -231,3 +240,21 @@ def test_a_rollback_leaves_a_database_its_image_its_volume_and_its_variables(sho
     assert "gone" in back.release.workloads and not back.runs_jobs
     for later in (back, shop.drafts.env({"A": "b"}, ())):
         assert later.release.workloads["db"] == current.workloads["db"]
+
+
+@pytest.mark.parametrize(
+    ("path", "save", "restore"),
+    [
+        ("/data", "tar -c -C /data .", "tar -x -C /data"),
+        ("/var/lib/postgresql/data", "sh -c 'pg_dumpall ", "sh -c 'until pg_isready "),
+    ],
+)
+def test_the_refusal_to_empty_a_pod_says_how_to_keep_its_data(shop, path, save, restore):
+    shop.deploy(service("db"))
+    shop.start_pod("db")
+    claims = [DATA[0]._replace(target=path, is_implied=True)]
+    with pytest.raises(ProjectError) as refusal:
+        shop.plan(shop.draft(service("db", claims=claims)))
+    _, saving, _, restoring, _ = str(refusal.value).split("`")
+    assert f"exec deployment/db -- {save}" in saving and " >db.dump && " in saving
+    assert f"exec deployment/db -i -- {restore}" in restoring and restoring.endswith(" <db.dump")

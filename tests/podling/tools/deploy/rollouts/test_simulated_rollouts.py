@@ -329,3 +329,13 @@ async def test_a_service_that_completes_runs_once_for_each_change_unless_it_kept
     with pytest.raises(DeployFailed, match="kept running before") as failure:
         await shop.deploy(seed("4"), ending=["seed"])
     assert failure.value.outcome == "the previous version is serving" and shop.pods("seed")
+
+
+@simulated()
+async def test_a_release_that_changes_no_pod_is_recorded_and_annotates_its_volume(user):
+    shop = Shop(user)
+    await shop.deploy(service("db", claims=DATA))
+    pods = shop.pods()
+    assert await shop.deploy(service("db", claims=[DATA[0]._replace(identity="new")])) == 2
+    assert meta.annotations((await shop.listed(CLAIM))["data"])[own_objects.VOLUME] == "new"
+    assert shop.pods() == pods
