@@ -17,7 +17,7 @@ from podling.tools.deploy.releases.drafts import Drafts
 from podling.tools.deploy.releases.history import KEPT, History, open_trial
 from podling.tools.deploy.releases.release import FAILED, SUCCEEDED, Summary
 from podling.tools.deploy.rollouts import plan
-from podling.tools.deploy.rollouts.steps import Annotate, Await, Delete, Put
+from podling.tools.deploy.rollouts.steps import Annotate, Await, Delete, Patch, Put
 from tests.podling.tools.deploy import made_projects
 from tests.podling.tools.deploy.simulated_projects import DATA, job, service
 
@@ -63,6 +63,11 @@ class Stored:
 
     def deploy(self, *services, outcome=SUCCEEDED):
         return self.record(self.draft(*services), outcome)
+
+    def complete(self, name):
+        ended = self.deployment(name)
+        ended["spec"]["replicas"] = 0
+        ended["metadata"]["annotations"] = {trials.COMPLETED: "2027-01-02T00:00:00Z"}
 
     def start_pod(self, name):
         owner = self.deployment(name)
@@ -211,8 +216,7 @@ def test_going_back_restores_the_addresses_and_removes_what_is_new_except_volume
 
 def test_a_service_that_had_completed_runs_again_if_it_may_no_longer_complete(shop):
     shop.deploy(service("seed", port=0, may_complete=True), service("web"))
-    shop.deployment("seed")["spec"]["replicas"] = 0
-    shop.deployment("seed")["metadata"]["annotations"] = {trials.COMPLETED: "2027-01-02T00:00:00Z"}
+    shop.complete("seed")
     shop.deploy(service("web"))
     draft = shop.draft(service("seed", port=0))
     attempt = shop.plan(dataclasses.replace(draft, runs_jobs=False)).attempt
@@ -226,8 +230,7 @@ def test_a_draft_keeps_the_running_replicas_unless_they_are_given_or_have_comple
 
     shop.deploy(service("web", replicas=3))
     assert (replicas(), replicas(replicas=2)) == (3, 2)
-    shop.deployment("web")["spec"]["replicas"] = 0
-    shop.deployment("web")["metadata"]["annotations"] = {trials.COMPLETED: "2027-01-02T00:00:00Z"}
+    shop.complete("web")
     assert replicas() == 1
 
 
@@ -258,3 +261,90 @@ def test_the_refusal_to_empty_a_pod_says_how_to_keep_its_data(shop, path, save, 
     _, saving, _, restoring, _ = str(refusal.value).split("`")
     assert f"exec deployment/db -- {save}" in saving and " >db.dump && " in saving
     assert f"exec deployment/db -i -- {restore}" in restoring and restoring.endswith(" <db.dump")
+
+
+def test_a_first_release_of_only_a_job_stays_failed_and_its_variables_outlast_a_take_down(shop):
+    shop.deploy(job(), outcome=FAILED)
+    shop.record(shop.drafts.env({"PASSWORD": "a"}, ()), FAILED)
+    assert shop.history.previous is None
+    assert "PASSWORD" in str(shop.drafts.down().release.settings)
+
+
+@pytest.mark.parametrize(
+    ("version", "condition", "runs"),
+    [("1", "Complete", False), ("2", "Complete", True), ("1", "Failed", True)],
+)
+def test_a_migration_runs_again_after_a_change_or_a_failure(shop, version, condition, runs):
+    shop.deploy(job())
+    shop.objects[kinds.JOB, "migrate"]["status"]["conditions"][0]["type"] = condition
+    attempt = shop.plan(shop.draft(job(version))).attempt
+    assert ["Job/migrate" in named(attempt, each) for each in (Delete, Put)] == [runs] * 2
+
+
+@pytest.mark.parametrize("condition", ["Complete", "Failed"])
+def test_a_rollback_removes_only_a_job_that_has_failed(shop, condition):
+    shop.deploy(service("web"))
+    shop.deploy(service("web"), service("new"), job())
+    shop.objects[kinds.JOB, "migrate"]["status"]["conditions"][0]["type"] = condition
+    removed = named(shop.plan(shop.drafts.rollback(None, ())).conclusion, Delete)
+    assert removed >= objects_of("new")
+    assert ("Job/migrate" in removed) == (condition == "Failed")
+
+
+@pytest.mark.parametrize("state", ["running", "ended", "unscheduled"])
+def test_going_back_removes_only_a_job_that_has_never_begun(shop, state):
+    previous = shop.deploy(service("web"))
+    shop.deploy(service("web"), job(), outcome=FAILED)
+    if state != "ended":
+        del (migration := shop.objects[kinds.JOB, "migrate"])["status"]
+        metadata = {"name": "pod", "ownerReferences": [meta.controller_reference(migration)]}
+        spec = {"nodeName": "a" if state == "running" else ""}
+        shop.add({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
+    removed = named(plan.back(previous, shop.live), Delete)
+    assert ("Job/migrate" in removed) == (state == "unscheduled")
+
+
+@pytest.mark.parametrize("change", [{"version": "2"}, {"replicas": 2}])
+def test_a_changed_deployment_says_what_to_go_back_to(shop, change):
+    previous = shop.deploy(service("web"))
+    shop.start_pod("web")
+    attempt = shop.plan(shop.draft(service("web", **change))).attempt
+    shop.add(*(each.obj for each in attempt if isinstance(each, Put)))
+    trial = trials.of(shop.deployment("web"))
+    assert (trial.release, trial.replicas) == (2, 1)
+    undone = next(each for each in plan.back(previous, shop.live) if isinstance(each, Patch))
+    assert trials.setting("/spec/replicas", 1) in undone.operations
+
+
+def test_a_writer_is_stopped_before_its_successor_gets_its_volume(shop):
+    assert f"{CLAIM.kind}/data" in named(shop.plan(shop.draft(job(claims=DATA))).attempt, Put)
+    shop.deploy(service("old", claims=DATA))
+    attempt = shop.plan(shop.draft(service("new", claims=DATA))).attempt
+    [stop] = (each for each in attempt if isinstance(each, Patch))
+    assert stop.deployment == "old" and trials.setting("/spec/replicas", 0) in stop.operations
+    [labels] = (it["value"] for it in stop.operations if it["path"] == "/metadata/labels")
+    assert trials.of({"metadata": {"labels": labels}}).replicas == 1
+    assert "Deployment/new" in named(attempt[attempt.index(stop) :], Put)
+
+
+@pytest.mark.parametrize(
+    ("version", "runs_jobs", "replicas"), [("1", True, 0), ("2", True, 1), ("2", False, 0)]
+)
+def test_a_completed_service_runs_again_only_if_a_deploy_changes_it(
+    shop, version, runs_jobs, replicas
+):
+    shop.deploy(service("seed", port=0, may_complete=True))
+    shop.complete("seed")
+    draft = shop.draft(service("seed", version, port=0, may_complete=True))
+    attempt = shop.plan(dataclasses.replace(draft, runs_jobs=runs_jobs)).attempt
+    shop.add(*(each.obj for each in attempt if isinstance(each, Put)))
+    assert shop.deployment("seed")["spec"]["replicas"] == replicas
+
+
+def test_a_release_takes_over_the_way_back_of_one_that_was_killed(shop):
+    shop.deploy(service("web"))
+    shop.deploy(service("web", "2"), outcome=FAILED)
+    shop.deployment("web")["metadata"]["labels"] |= trials.Trial(2, "first", 1).labels()
+    attempt = shop.plan(shop.draft(service("web", "2"))).attempt
+    shop.add(*(each.obj for each in attempt if isinstance(each, Put)))
+    assert trials.of(shop.deployment("web")) == trials.Trial(3, "first", 1)

@@ -263,3 +263,31 @@ def test_a_service_is_judged_by_its_own_faults_and_by_those_that_affect_it():
     faults = [Finding("crash", web, "", ""), Finding("crash", db, "", "", affects=frozenset({web}))]
     others = [Finding("crash", db, "", ""), Finding("database-open", web, "", "")]
     assert about([*others, *faults], deployment()) == faults
+
+
+def two_pods(**of_second):
+    web = running()
+    web[kinds.POD] += running(uid="second", **of_second)[kinds.POD]
+    web[kinds.DEPLOYMENT][0]["spec"]["replicas"] = 2
+    web[kinds.DEPLOYMENT][0]["status"] = dict.fromkeys(web[kinds.DEPLOYMENT][0]["status"], 2)
+    return web
+
+
+def test_one_pod_that_has_just_restarted_keeps_its_service_from_being_done():
+    assert [state(two_pods()), state(two_pods(restarts=1, up=1))] == ["done", "usable"]
+
+
+def test_one_pod_that_kept_running_before_makes_the_end_of_its_service_a_failure():
+    [ended] = (web := running())[kinds.DEPLOYMENT]
+    ended["spec"]["replicas"] = 0
+    ended["metadata"]["annotations"] = {trials.COMPLETED: format_time(NOW)}
+    assert state(web, old=two_pods(ready=False)) == "failed"
+    assert judged(web, old=running(ready=False))[0].state(ended).is_usable
+
+
+def test_a_service_without_a_probe_is_usable_only_once_it_has_lasted():
+    [unprobed] = (web := running())[kinds.DEPLOYMENT]
+    del own_objects.container(unprobed)["readinessProbe"]
+    assert state(web) == "done" and judged(web)[0].state(unprobed).is_usable
+    unprobed["status"]["availableReplicas"] = 0
+    assert state(web) == ""
