@@ -2,18 +2,22 @@
 
 import contextlib
 import io
+import mmap
 import os
 import random
 import signal
 import stat
 import sys
+import time
+from types import SimpleNamespace
 
 import pytest
 
 from podling.admin.volumes import pausing, records, unpacking, writers
-from podling.admin.volumes.capture import Capture
+from podling.admin.volumes.capture import Capture, is_settled
 from podling.admin.volumes.records import Block, End, Entry
-from podling.admin.volumes.spool import BLOCK, Copy
+from podling.admin.volumes.spool import BLOCK, CHUNK, Copy
+from podling.admin.volumes.trees import Tree
 from podling.node.runtime.shim import process_table
 from tests.podling.admin.volumes.families import Family, restored, running
 from tests.waiting import eventually
@@ -193,3 +197,81 @@ def test_a_stream_that_is_cut_off_is_noticed(tmp_path):
     assert not unpacking.unpack(iter([entry(b"file")]), tmp_path / "volume")
     with pytest.raises(ValueError, match="cut off"):
         list(records.decode(io.BytesIO(records.encode(End())[:-1]).read))
+
+
+def test_a_change_behind_unchanged_blocks_and_a_final_hole_are_kept(volume, tmp_path):
+    with (volume / "file").open("wb", buffering=0) as file, capturing(volume, Family()) as capture:
+        file.write(b"x" * 2 * CHUNK)
+        file.truncate(4 * CHUNK)
+        capture.take()
+        os.pwrite(file.fileno(), b"y", CHUNK + 1)
+        capture.take()
+        copy = restored(capture, tmp_path / "copy")
+    assert (copy / "file").read_bytes() == (volume / "file").read_bytes()
+
+
+def test_a_block_far_into_a_file_can_become_zeros_again(tmp_path):
+    copy, offset = Copy(str(tmp_path / "copy")), (1 << 26) + BLOCK
+    with (tmp_path / "file").open("w+b", buffering=0) as file:
+        for byte in (b"x", b"\0"):
+            os.pwrite(file.fileno(), byte * BLOCK, offset)
+            list(copy.update(file.fileno(), offset + BLOCK))
+    with (tmp_path / "copy").open("rb") as file:
+        assert os.pread(file.fileno(), BLOCK, offset) == bytes(BLOCK)
+
+
+def test_a_large_file_travels_in_records_that_can_be_read(volume):
+    (volume / "file").write_bytes(b"x" * (records.RECORD_MAX + 1))
+    with capturing(volume, Family()) as capture:
+        capture.take()
+        sent = list(capture.records("v"))
+    assert list(records.decode(io.BytesIO(b"".join(map(records.encode, sent))).read)) == sent
+
+
+class Mapping:
+    """Writers that report the inodes in `mapped`, or None if they cannot tell."""
+
+    mapped = None
+
+    def are_running(self):
+        return True
+
+    def paused(self, check_time):
+        return contextlib.nullcontext(self.mapped)
+
+
+def listed(top):
+    with contextlib.closing(Tree(top)) as tree:
+        return [*tree.walk()][-1]
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+@pytest.mark.parametrize("is_known", [True, False])
+def test_the_times_of_a_file_that_may_be_mapped_prove_nothing(volume, tmp_path, is_first, is_known):
+    def is_old():
+        return is_settled(listed(volume), time.clock_gettime_ns(time.CLOCK_REALTIME))
+
+    (path := volume / "file").write_bytes(b"a")
+    mapped, reporter = {path.stat().st_ino} if is_known else None, Mapping()
+    with (
+        path.open("r+b") as file,
+        mmap.mmap(file.fileno(), 0) as memory,
+        capturing(volume, reporter) as capture,
+    ):
+        memory[:] = b"b"  # Only the first write to a page changes the file's times.
+        eventually(is_old, 30, lambda: "the file has aged")
+        reporter.mapped = mapped if is_first else set()
+        capture.take()
+        memory[:] = b"c"
+        reporter.mapped = set() if is_first else mapped
+        capture.take()
+        assert (restored(capture, tmp_path / "copy") / "file").read_bytes() == b"c"
+
+
+@pytest.mark.parametrize(
+    ("changed", "age", "expected"),
+    [(7.5, 0.01, False), (7.5, 0.03, True), (7, 1.5, False), (7, 2.5, True)],
+)
+def test_a_time_counts_only_once_the_file_system_s_clock_has_moved_on(changed, age, expected):
+    found = SimpleNamespace(changed=int(changed * 1e9))
+    assert is_settled(found, found.changed + int(age * 1e9)) == expected

@@ -5,19 +5,39 @@ import hashlib
 import io
 import os
 import stat
+import tarfile
+from pathlib import Path
 
-from podling.admin.volumes.copies import arriving, changes, directories, receiving, sender
+from msgspec.structs import replace
+
+from podling.admin.volumes.copies import arriving, changes, directories, index, receiving, sender
 from podling.admin.volumes.copies.messages import Dispatch, Ticket
 from podling.aiokit.system import ids
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Arrival
 from tests.contract.disks import A, B, at, order
 from tests.podling.admin.volumes.families import Family
+from tests.waiting import eventually
 
 
 def machine(root):
     (root / "run").mkdir(parents=True, exist_ok=True)
     return Layout(root)
+
+
+def transfer(owner, holder, ordered, writers, alter=iter):
+    """Carry out an order, and return the owner's answer with the versions that were committed."""
+    token, stream, answers = ids.random_word(8), io.BytesIO(), []
+
+    def ask(bases):
+        dispatch = Dispatch(ordered, Ticket(token, bases))
+        connection = contextlib.nullcontext(stream.write)
+        answers.append(sender.send(owner, dispatch, lambda: connection, writers))
+        stream.seek(0)
+        return alter(list(changes.decode(stream.read)))
+
+    versions = receiving.receive(holder, ordered, token, ask)
+    return replace(answers[0], versions=versions)
 
 
 class Pair:
@@ -33,17 +53,14 @@ class Pair:
 
     def copy(self, writers=None, alter=iter, **options):
         """Make a copy and return its version. `alter` may change what the holder gets."""
-        ordered, token, stream = order(*self.names, **options), ids.random_word(8), io.BytesIO()
 
-        def ask(bases):
-            dispatch = Dispatch(ordered, Ticket(token, bases))
-            connection = contextlib.nullcontext(stream.write)
-            sender.send(self.owner, dispatch, lambda: connection, writers or Family())
-            stream.seek(0)
-            self.sent = list(changes.decode(stream.read))
-            return alter(self.sent)
+        def note(sent):
+            self.sent = sent
+            return alter(sent)
 
-        return receiving.receive(self.holder, ordered, token, ask)[at(A, self.names[0])]
+        ordered = order(*self.names, **options)
+        copied = transfer(self.owner, self.holder, ordered, writers or Family(), note)
+        return copied.versions[at(A, self.names[0])]
 
     def sent_bytes(self):
         return sum(len(each.data) for each in self.sent if isinstance(each, changes.Data))
@@ -74,3 +91,22 @@ def described(top):
         name = str(path.relative_to(top))
         found[name] = status.st_mode, owner, status.st_mtime_ns, content, attributes
     return found
+
+
+def settled(pair):
+    """Copy until the times of all files are old enough to show the next change."""
+
+    def is_trusted():
+        pair.copy()
+        folder = index.place(pair.owner, at(A))
+        found = [index.load(pair.owner, at(A), each.name) for each in folder.iterdir()]
+        return len(found) == 1 and all(changed for _, changed in found[0].changed)
+
+    eventually(is_trusted, 30, lambda: "the files have aged")
+
+
+def interrupted(top):
+    """Return the holder `b` of a committed copy whose journal is not applied. `a` is its owner."""
+    with tarfile.open(Path(__file__).parents[4] / "releases/formats/copies-1.tar.gz") as archive:
+        archive.extractall(top, filter="data")
+    return machine(top / "b")

@@ -338,3 +338,13 @@ async def test_a_release_without_replicas_is_not_said_to_serve(user):
     with pytest.raises(DeployFailed) as failure:
         await shop.deploy(broken("web", replicas=1))
     assert failure.value.outcome == "the previous version is in place, but has no replicas to serve"
+
+
+@simulated()
+async def test_a_release_that_changes_no_pod_is_recorded_and_annotates_its_volume(user):
+    shop = Shop(user)
+    await shop.deploy(service("db", claims=DATA))
+    pods = shop.pods()
+    assert await shop.deploy(service("db", claims=[DATA[0]._replace(identity="new")])) == 2
+    assert meta.annotations((await shop.listed(CLAIM))["data"])[own_objects.VOLUME] == "new"
+    assert shop.pods() == pods
