@@ -3,7 +3,9 @@
 import ast
 import functools
 import subprocess
+import tokenize
 from collections.abc import Iterator
+from io import StringIO
 from pathlib import Path
 from typing import NamedTuple
 
@@ -131,11 +133,19 @@ def test_the_product_never_imports_tests() -> None:
     assert not importing
 
 
+def has_name(path: Path, names: set[str]) -> bool:
+    """Whether the code itself has one of these names, and not just a string in it."""
+    text = path.read_text()
+    if not any(name in text for name in names):
+        return False
+    return any(each.string in names for each in tokenize.generate_tokens(StringIO(text).readline))
+
+
 def test_no_module_imports_by_string() -> None:
     hidden = [
         str(path.relative_to(ROOT))
         for path in sources()
         if path.relative_to(ROOT).parts[0] in FLOORS
-        if any(call in path.read_text() for call in ("import_module", "__import__"))
+        if has_name(path, {"import_module", "__import__"})
     ]
     assert not hidden, f"write an import statement, inside a function if it must be late: {hidden}"
