@@ -18,6 +18,7 @@ from typing import Self
 from urllib.parse import urlsplit
 
 from beside.client import PATIENCE, POLL_SECONDS, Connection
+from podling.aiokit.system import pidfds
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.identity.certificates import Authority, Subject
 from podling.kube.encoding import config_files
@@ -211,14 +212,14 @@ class WarmServers:
         with contextlib.suppress(OSError, KeyError):
             parent = own["forkserver"]
             children = Path(f"/proc/{parent}/task/{parent}/children").read_text().split()
-            self._pidfds += map(os.pidfd_open, set(map(int, children)) - set(own.values()))
+            self._pidfds += map(pidfds.pidfd_open, set(map(int, children)) - set(own.values()))
 
     def end(self) -> None:
         """End them, so that the next start is a cold one."""
         while self._pidfds:
             descriptor = self._pidfds.pop()
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(descriptor, signal.SIGTERM)
+                pidfds.pidfd_send_signal(descriptor, signal.SIGTERM)
             os.close(descriptor)
         # Only commands with equal `LC_*` variables share a warm server.
         os.environ["LC_BENCHMARK"] = uuid.uuid4().hex
