@@ -3,7 +3,7 @@
 Pure; `now` is the event loop's time in seconds.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Final, NamedTuple
 
 REQUESTS, CONNECTIONS = "requests", "connections"
@@ -32,7 +32,9 @@ class Edge(NamedTuple):
 class TrafficCounts:
     """The counts of one node."""
 
-    def __init__(self) -> None:
+    def __init__(self, unserved: Callable[[], Mapping[str, str]] = dict) -> None:
+        """`unserved` returns for each Service why the node does not serve all of its ports."""
+        self._unserved = unserved
         self.counting = False
         """Proxies check this before they build an `Edge`."""
         self.ejections: list[Callable[[], Iterable[tuple[str, str]]]] = []
@@ -70,6 +72,7 @@ class TrafficCounts:
             "now": now,
             "edges": [[*edge, *counts] for edge, counts in self._counts.items()],
             "ejected": sorted({each for source in self.ejections for each in source()}),
+            "unserved": self._unserved(),
         }
         if len(self._counts) >= EDGES_MAX or now - self._began >= RESTART_SECONDS:
             self._counts, self._began = {}, now

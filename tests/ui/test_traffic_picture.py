@@ -1,5 +1,6 @@
 """From the nodes' counts to the picture of the view Traffic."""
 
+import dataclasses
 from dataclasses import replace
 
 import msgspec
@@ -197,6 +198,18 @@ def test_a_port_without_an_endpoint_is_named():
     [web] = picture(known, "")["services"]
     assert web["problem"] == "No endpoint serves port 81."
     assert (web["isRefusing"], web["isMeasured"]) == (False, False)
+
+
+def test_a_service_whose_port_a_node_cannot_open_is_not_shown_as_idle():
+    rates = Rates()
+    rates.record("node-1", read(TrafficCounts(), 0))
+    rates.record("node-2", read(TrafficCounts(lambda: {WEB: "it has too many open files"}), 0))
+    known = dataclasses.replace(facts(), unserved=rates.unserved())
+    known.services["default/a"] = service("default", "a") | {"spec": {"type": "ExternalName"}}
+    web, _ = picture(known, "")["services"]
+    assert web["problem"] == "node-2 does not serve all of its ports: it has too many open files"
+    assert not web["isMeasured"]
+    assert web["caveat"].startswith("Refused calls are not counted")
 
 
 def test_cluster_dns_needs_no_pods():

@@ -123,7 +123,7 @@ class NodeNetwork:
         informers.adopt(self._slices)
         self.journal = Journal(layout.sightings(node.name), system_wall_clock)
         self.directory = PodDirectory(informers)
-        self.traffic = TrafficCounts()
+        self.traffic = TrafficCounts(self.unserved)
         self.failures, self.outcomes = FailureRecords(), Outcomes()
         self.failover = Failover(cluster.endpoint_failover, self._report_hidden)
         self._machines = machines

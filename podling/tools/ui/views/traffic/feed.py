@@ -75,6 +75,7 @@ class _Objects:
             rates.ejected(),
             [each for each in _all(self._denials) if "message" in each],
             self._callers.by_service,
+            rates.unserved(),
         )
 
     def _pod_at(self, address: str) -> Object | None:

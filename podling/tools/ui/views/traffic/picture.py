@@ -42,6 +42,8 @@ class Facts:
     """The Events about connections that policies have denied."""
     callers: Mapping[str, Sequence[Source]] = field(default_factory=dict)
     """Who has connected to each Service earlier."""
+    unserved: Mapping[str, str] = field(default_factory=dict)
+    """What `Rates.unserved` returns."""
 
 
 def picture(facts: Facts, search: str) -> Json:
@@ -83,7 +85,7 @@ def _is_plumbing(service: Object) -> bool:
 def _has_trouble(facts: Facts, key: str) -> bool:
     is_failing = any(rate.failed for rate in facts.rates.get(key, {}).values())
     has_ejected = any(service == key for service, _ in facts.ejected)
-    if is_failing or has_ejected or key not in facts.services:
+    if is_failing or has_ejected or key in facts.unserved or key not in facts.services:
         return True
     if _proxied_ports(facts.services[key]):
         return bool(_closed_ports(facts, key))
@@ -140,14 +142,15 @@ def _service(facts: Facts, key: str, routes: Mapping[Source, list[str]]) -> Json
         callers += [e._asdict() | earlier for e in facts.callers.get(key, ()) if e not in arriving]
     endpoints = _endpoints(facts, key, leaving)
     namespace, _, name = key.partition("/")
+    may_refuse = bool(closed) or key in facts.unserved
     return {
         "ns": namespace,
         "name": name,
         "detail": _ports(service) if service else "",
-        "isMeasured": (bool(routes) or _is_proxied(service)) and not closed,
+        "isMeasured": (bool(routes) or _is_proxied(service)) and not may_refuse,
         "isRefusing": is_refusing,
-        "problem": _problem(service, endpoints, closed),
-        "caveat": REFUSED if closed else _caveat(facts.rates.get(key, ())),
+        "problem": _problem(service, endpoints, closed) or facts.unserved.get(key, ""),
+        "caveat": REFUSED if may_refuse else _caveat(facts.rates.get(key, ())),
         "rates": _rates_json(whole),
         "sources": _top_rows(callers, SOURCES_MAX),
         "moreSources": max(0, len(callers) - SOURCES_MAX),

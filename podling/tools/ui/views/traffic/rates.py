@@ -22,6 +22,7 @@ class Reading(Struct, frozen=True):
     now: float
     edges: list[tuple[str, str, str, str, int, int]]
     ejected: list[tuple[str, str]]
+    unserved: dict[str, str] = {}
 
 
 @dataclass(slots=True)
@@ -79,3 +80,11 @@ class Rates:
             for endpoint in readings[-1].ejected:
                 found.setdefault(endpoint, []).append(node)
         return found
+
+    def unserved(self) -> dict[str, str]:
+        """Return a sentence for each Service of which a node does not serve all ports."""
+        return {
+            service: f"{node} does not serve all of its ports: {why}"
+            for node, readings in sorted(self._readings.items(), reverse=True)
+            for service, why in readings[-1].unserved.items()
+        }
