@@ -158,15 +158,16 @@ def test_a_cluster_inside_the_project_is_hidden(lan):
 
 
 @pytest.mark.release
-def test_without_namespaces_a_project_runs_and_a_warning_says_what_is_not_enforced(lan):
+def test_without_namespaces_a_project_runs_and_is_still_read_only(lan):
     machine = lan[1]
     # This limit applies only inside the new user namespace.
     limit = "echo 0 >/proc/sys/user/max_mnt_namespaces"
     up = f"{limit}; podling up --replicas 1 --nodes 1 --network loopback"
     machine(f"unshare --map-root-user sh -ec '{up}'; python -m venv --without-pip shop/.venv")
-    assert "pods can change the project" in machine("podling image map shop --project shop")
+    machine("podling image map shop --project shop")
     inside = start(machine, pod("plain", command=["sleep", "600"]))
     assert inside("pwd; which python") == "/mnt/shop\n/mnt/shop/.venv/bin/python"
+    assert "Permission denied" in inside("touch new")
 
 
 @pytest.mark.release
