@@ -1,37 +1,21 @@
 """Which volumes a backup has, and that a restore makes only whole ones and replaces no data."""
 
-import io
-import tarfile
 from dataclasses import replace
 
 import pytest
 
-from podling.admin.backups import archive, contents, filling, replacement, saved_volumes
+from podling.admin.backups import archive, filling, replacement, saved_volumes
 from podling.admin.backups.saved_volumes import VOLUMES
-from podling.admin.volumes import records
-from podling.admin.volumes.records import Begin, Block, End, Entry
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.store.key_values import KeyValue
 from tests.podling.admin.backups import stores
+from tests.podling.admin.backups.made_backups import backup, whole
 from tests.podling.diagnosis.placed_volumes import volume
 
 FOLDER = "local.podling.io/node-1/pv-data"
-
-
-def whole(folder, mode=0o755):
-    entries = Entry(b"", 0o40000 | mode, 0, 0, 0), Entry(b"file", 0o100600, 0, 0, 0, len(folder))
-    return [Begin(folder), *entries, Block(0, folder.encode()), End()]
-
-
-def backup(path, stream):
-    member, content = tarfile.TarInfo(f"{contents.VOLUMES}0"), b"".join(map(records.encode, stream))
-    member.size = len(content)
-    with tarfile.open(path, "w:gz") as file:
-        file.addfile(member, io.BytesIO(content))
-    return path
 
 
 def test_each_wanted_volume_is_made_from_its_own_records(tmp_path):
