@@ -3,17 +3,17 @@
 import ast
 import difflib
 import functools
-import inspect
 import sys
 from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from types import CodeType, FunctionType
+from types import FunctionType
 
 import libcst as cst
 import libcst.matchers as match
 from libcst.metadata import CodeRange, MetadataWrapper, WhitespaceInclusivePositionProvider
 from mutmut.mutation.mutators import mutation_operators
+from outer_functions import outer_functions
 
 NOISY_OPERATORS = {"argument.removal", "assignment", "match", "string.lower", "string.upper"}
 """Nearly all of their mutants crash at once, or repeat another one."""
@@ -73,15 +73,6 @@ def changes(node: cst.CSTNode) -> Iterator[tuple[cst.CSTNode, cst.CSTNode]]:
     yield from slips(node)
     for child in node.children:
         yield from changes(child)
-
-
-def outer_functions(code: CodeType) -> Iterator[CodeType]:
-    """The functions and methods of a module, in the order of their definitions."""
-    for inner in code.co_consts:
-        if isinstance(inner, CodeType) and inner.co_name.startswith("<generic parameters of "):
-            yield from outer_functions(inner)
-        elif isinstance(inner, CodeType) and not inner.co_name.startswith("<"):
-            yield from [inner] if inner.co_flags & inspect.CO_NEWLOCALS else outer_functions(inner)
 
 
 @dataclass
