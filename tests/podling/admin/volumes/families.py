@@ -7,6 +7,8 @@ import time
 from podling.admin.volumes import pausing, unpacking
 from podling.node.runtime.shim import process_table
 
+IDLE = "sh", "-c", "echo; read line"
+
 
 @contextlib.contextmanager
 def running(*command, **options):

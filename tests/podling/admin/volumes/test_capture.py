@@ -19,7 +19,7 @@ from podling.admin.volumes.records import Block, End, Entry
 from podling.admin.volumes.spool import BLOCK, CHUNK, Copy
 from podling.admin.volumes.trees import Tree
 from podling.node.runtime.shim import process_table
-from tests.podling.admin.volumes.families import Family, restored, running
+from tests.podling.admin.volumes.families import IDLE, Family, restored, running
 from tests.waiting import eventually
 
 MAPPING = """
@@ -135,7 +135,7 @@ def test_a_writer_that_is_not_paused_fails_the_capture(volume):
 
 
 def test_a_pause_that_would_be_too_long_is_not_tried(volume):
-    with running("sh", "-c", "echo; read line") as writer:
+    with running(*IDLE) as writer:
         family = Family(writer.pid)
         with (
             capturing(volume, family, 1e-9) as capture,
@@ -147,14 +147,14 @@ def test_a_pause_that_would_be_too_long_is_not_tried(volume):
 
 @pytest.mark.ci
 def test_processes_resume_if_the_one_that_paused_them_is_killed():
-    with running("sh", "-c", "echo; read line") as writer:
+    with running(*IDLE) as writer:
         with running(sys.executable, "-c", PAUSING, str(writer.pid)):
             assert process_table.stat(writer.pid).state == "T"
         eventually(lambda: process_table.stat(writer.pid).state != "T", 10, lambda: "SIGCONT")
 
 
 def test_a_process_that_somebody_else_has_stopped_stays_so():
-    with running("sh", "-c", "echo; read line") as writer:
+    with running(*IDLE) as writer:
         writer.send_signal(signal.SIGSTOP)
         os.waitpid(writer.pid, os.WUNTRACED)
         with pausing.paused(lambda: [process_table.stat(writer.pid)], lambda: None):

@@ -1,0 +1,81 @@
+"""Which pods and processes use a volume. The test's process is their shim."""
+
+import dataclasses
+import os
+
+import pytest
+
+from podling.admin.volumes import writers
+from podling.admin.volumes.sending import PodWriters
+from podling.cluster.layout import Layout
+from podling.node.cripb import api_pb2 as cri
+from podling.node.runtime.cri.record_files import RecordFiles
+from podling.node.runtime.cri.records import SandboxRecord
+from podling.node.runtime.shim import process_table
+from podling.node.runtime.shim.process_files import MARKER, ProcessFiles
+from podling.node.runtime.shim.protocol import ProcessRecord
+from tests.podling.admin.volumes.families import IDLE, running
+
+A, B = "local.podling.io/node-1/a", "local.podling.io/node-1/b"
+
+
+@pytest.fixture
+def layout(tmp_path):
+    return Layout(tmp_path)
+
+
+def mount(layout, uid, folder, node="node-1"):
+    (layout.volumes / folder).mkdir(parents=True, exist_ok=True)
+    (links := layout.data(node) / f"kubelet/pods/{uid}/volumes").mkdir(parents=True, exist_ok=True)
+    (links / f"{folder[-1]}-link").symlink_to(layout.volumes / folder)
+    (links / "config").mkdir(exist_ok=True)
+
+
+def record(layout, uid, process, **changes):
+    """Make a process the container `UID-app` of a pod that has the volume A."""
+    mount(layout, uid, A)
+    files = RecordFiles(layout.data("node-1") / "runtime")
+    files.folder(uid).mkdir(parents=True)
+    files.save_sandbox(SandboxRecord(uid, cri.PodSandboxConfig(metadata={"uid": uid}), 0, ()))
+    files.record_path(uid, f"{uid}-app").touch()
+    (shim := ProcessFiles(layout.shim_state("node-1"))).prepare()
+    began = process_table.stat(process.pid).start_ticks, process_table.boot_id()
+    shim.save(dataclasses.replace(ProcessRecord(f"{uid}-app", process.pid, *began, 1), **changes))
+
+
+def test_each_pod_is_found_with_those_of_its_volumes_that_are_asked_for(layout):
+    mount(layout, "both", A)
+    mount(layout, "both", B)
+    mount(layout, "one", B, "node-2")
+    mount(layout, "namesake", "shared.podling.io/a")
+    assert writers.pods(layout, [A]) == {("node-1", "both"): {A}}
+    assert writers.pods(layout, [A, B]) == {("node-1", "both"): {A, B}, ("node-2", "one"): {B}}
+
+
+def test_a_pod_s_processes_include_descendants_and_orphans_but_none_of_another_pod(layout):
+    with (
+        running("sh", "-c", "setsid sh -c 'echo; read line'; true") as main,
+        running(*IDLE, env=os.environ | {MARKER: "shim/db-app"}) as orphan,
+        running(*IDLE, env=os.environ | {MARKER: "shim/web-app"}) as other,
+    ):
+        record(layout, "db", main)
+        record(layout, "web", other)
+        [child] = process_table.descendants(main.pid)
+        found = writers.finder(layout, [("node-1", "db"), ("node-2", "web")])()
+        assert {each.pid for each in found} == {main.pid, child, orphan.pid}
+
+
+@pytest.mark.parametrize("change", [{}, {"finished_at": 2}, {"start_ticks": 1}, {"boot_id": "old"}])
+def test_a_record_counts_only_while_its_own_process_runs(layout, change):
+    with running(*IDLE) as process:
+        record(layout, "db", process, **change)
+        assert PodWriters(layout, [A], 1).are_running() == (not change)
+        assert not PodWriters(layout, [B], 1).are_running()
+
+
+def test_a_damaged_record_is_not_taken_for_a_pod_that_has_stopped(layout):
+    with running(*IDLE) as process:
+        record(layout, "db", process)
+        (layout.shim_state("node-1") / "processes/db-app.json").write_text("{]")
+        with pytest.raises(OSError, match="is damaged"):
+            PodWriters(layout, [A], 1).are_running()
