@@ -5,53 +5,14 @@ import pytest
 from podling.controlplane.controllers.apps import trials
 from podling.diagnosis.findings import Finding, Subject
 from podling.kube import kinds
-from podling.kube.objects import meta
 from podling.kube.objects.failing_requests import FIRST_FAILED, REASON, WORKER_KILLED
 from podling.kube.objects.first_request import FirstRequest
 from podling.kube.objects.timestamps import format_time
 from podling.tools.deploy import checks, own_objects
 from podling.tools.deploy.live import Live
-from podling.tools.deploy.model import Port, Service
 from podling.tools.deploy.rollouts import advice, init_scripts
 from podling.tools.deploy.rollouts.verdict import Verdict, about
-from tests.podling.tools.deploy import made_projects
-
-NOW = 1_800_000_000
-
-
-def deployment(name="web", *ports, **fields):
-    ports = [Port(each, is_published=True) for each in ports or [8000]]
-    made = made_projects.objects(Service(name, "app", ports=ports, **fields), images={".": "code"})
-    return next(each for each in made if each["kind"] == "Deployment")
-
-
-def running(name="web", uid="new", *, up=60, ready=True, restarts=0, events=()):
-    """Return a service's objects. Each Event is a reason, an age, and perhaps a message."""
-    made, since = deployment(name), format_time(NOW - up)
-    made["metadata"]["uid"] = name
-    made["status"] = {"replicas": 1, "updatedReplicas": 1, "availableReplicas": int(ready)}
-    owner = {"uid": f"{name}-set", "ownerReferences": [meta.controller_reference(made)]}
-    replica_set = made | {"kind": "ReplicaSet", "metadata": made["metadata"] | owner}
-    own = {
-        "name": f"{name}-x7",
-        "uid": uid,
-        "ownerReferences": [meta.controller_reference(replica_set)],
-    }
-    pod = made["spec"]["template"] | {"metadata": made["spec"]["template"]["metadata"] | own}
-    pod["status"] = {
-        "conditions": [{"type": "Ready", "status": str(ready), "lastTransitionTime": since}],
-        "containerStatuses": [
-            {"restartCount": restarts, "state": {"running": {"startedAt": since}}}
-        ],
-    }
-    involved = {"involvedObject": {"uid": uid}}
-    warnings = [
-        involved
-        | {"reason": reason, "lastTimestamp": format_time(NOW - age), "message": "".join(text)}
-        for reason, age, *text in events
-    ]
-    listed = {kinds.DEPLOYMENT: [made], kinds.REPLICA_SET: [replica_set], kinds.POD: [pod]}
-    return listed | {kinds.EVENT: warnings}
+from tests.podling.tools.deploy.rollouts.running_services import NOW, deployment, running
 
 
 def judged(web, *others, old=None):
