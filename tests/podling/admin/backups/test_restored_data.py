@@ -24,13 +24,13 @@ MACHINE = MachineEntry("a", "192.0.2.1", "uid", True)
 LOCAL, SHARED = "local.podling.io/node-1/pv-data", "shared.podling.io/pv-files"
 
 
-def restore(top, volumes, cluster, former=CLUSTER):
+def restore(top, volumes, cluster, former=CLUSTER, unsaved=()):
     """Restore into `top/cluster`, and return the PersistentVolumes that its store would have."""
     (layout := Layout.at(top / "cluster")).create()
     held = {own_volumes.folder(it["spec"]["csi"]): it["metadata"]["name"] for it in volumes}
     stored = [
         KeyValue(VOLUMES + it["metadata"]["name"].encode(), encoded.dump(it), 1, 1, 1, 0)
-        for it in volumes
+        for it in (*volumes, *unsaved)
     ]
     current_keys.save(OsDisk(), top / "snapshot", current_keys.CurrentKeys(1, stored, {}))
     plain = backup(top / "backup", [each for folder in held for each in whole(folder)])
@@ -67,3 +67,10 @@ def test_a_shared_volume_that_has_outlived_its_cluster_keeps_its_newer_files(tmp
     cluster = replace(CLUSTER, shared_volumes=str(tmp_path / "nfs"))
     restore(tmp_path, [volume("files", node="")], cluster)
     assert filled(tmp_path) == [] and (tmp_path / "nfs" / SHARED / "newer").exists()
+
+
+def test_a_volume_that_is_on_this_disk_or_not_in_the_backup_stays_with_its_node(tmp_path):
+    (layout := Layout.at(tmp_path / "cluster")).create()
+    (layout.volumes / "local.podling.io/node-b/pv-data").mkdir(parents=True)
+    stored = restore(tmp_path, [volume()], CLUSTER, unsaved=[volume("unsaved")])
+    assert [*map(volume_placement.owner, stored)] == ["node-b"] * 2 and not filled(tmp_path)

@@ -6,7 +6,7 @@ import pytest
 
 from podling.admin.backups import saved_volumes
 from podling.admin.backups.saved_volumes import Volume
-from podling.admin.volumes.records import Failed, Working
+from podling.admin.volumes.records import Begin, Failed, Working
 from podling.cluster.network.addresses import AGENT_PORT
 from tests.podling.admin.backups.made_backups import as_bytes, whole
 from tests.podling.cluster.served import closed_port, machines
@@ -66,3 +66,12 @@ def test_a_machine_that_is_down_fails_only_its_own_volumes(served):
     with closed_port(down.address, AGENT_PORT):
         found = [*saved_volumes.collect(served.layout, served.cluster, VOLUMES, failed)]
     assert found == whole(C) and failed.keys() == {"a", "b"} and "machine b: " in failed["a"]
+
+
+@pytest.mark.release
+def test_a_machine_captures_its_own_volumes_and_the_shared_ones_itself(served):
+    folders = ["local.podling.io/node-1/own", "shared.podling.io/common"]
+    for each in folders:
+        (served.layout.volumes / each).mkdir(parents=True)
+    found, failed = collect(served, None, [Volume(each, each) for each in folders])
+    assert ([each.folder for each in found if isinstance(each, Begin)], failed) == (folders, {})

@@ -1,10 +1,13 @@
 """What a release takes over from earlier ones."""
 
+from collections import Counter
+
 import pytest
 
 from podling.controlplane.controllers.apps import trials
 from podling.kube import kinds
 from podling.kube.objects.project_users import WRITTEN_BY
+from podling.tools.deploy.live import key
 from podling.tools.deploy.model import Project, Service
 from podling.tools.deploy.releases.release import Summary
 from podling.tools.deploy.settings import Recipe, Settings
@@ -16,8 +19,10 @@ def deploy(shop, version, writer=""):
     """Each kind of variable has the version, and so has the database's image."""
     recipe = Recipe({"DEFAULT": version}, [None], {"LITERAL": version}, {"PASSWORD": "${PIN}"})
     db = Service("db", f"postgres:{version}", recipe=recipe, claims=DATA)
-    settings = Settings(file={"PIN": version}, recipes={"db": recipe})
-    release = shop.record(shop.drafts.deploy(Project("shop", [db], settings), {}, Summary("")))
+    app = service("app", version)
+    settings = Settings(file={"PIN": version}, recipes={"app": app.recipe, "db": recipe})
+    project = Project("shop", [app, db], settings)
+    release = shop.record(shop.drafts.deploy(project, {}, Summary("")))
     record = shop.objects[kinds.CONFIG_MAP, trials.record_name(release.number)]
     record["metadata"]["annotations"] = {WRITTEN_BY: writer}
     return release
@@ -25,8 +30,11 @@ def deploy(shop, version, writer=""):
 
 def test_a_kept_database_has_its_variables_although_the_project_s_go_back():
     shop = Stored()
-    _, current = deploy(shop, "15"), deploy(shop, "16")
-    back = shop.record(shop.drafts.rollback(None, ()))
+    first, _ = deploy(shop, "15"), deploy(shop, "16")
+    current = shop.record(shop.drafts.env({"LITERAL": "overridden"}, ()))
+    back = shop.record(shop.drafts.rollback(1, ()))
+    assert back.workloads == {"app": first.workloads["app"], "db": current.workloads["db"]}
+    assert Counter(map(key, back.objects)) == Counter(map(key, first.objects))
     assert back.settings.file == {"PIN": "15"}
     assert back.settings.of("db") == current.settings.of("db")
     assert shop.drafts.env({}, ()).release.workloads["db"] == current.workloads["db"]

@@ -1,0 +1,145 @@
+"""The drivers alone. Nothing that deletes, copies or moves data rests on a cache."""
+
+import asyncio
+import contextlib
+from random import Random
+
+import pytest
+
+from podling.aiokit.system.ids import random_uuid
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.storage.copies.caches import CopyConfig
+from podling.controlplane.controllers.storage.copies.controller import VolumeCopyController
+from podling.controlplane.controllers.storage.copies.disks import Held
+from podling.controlplane.controllers.storage.copies.sweeper import VolumeSweeper
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.control.event_recorder import EventRecorder
+from podling.kube.control.informer import InformerFactory
+from podling.kube.objects import meta, volume_placement
+from podling.kube.objects.errors import NotFound
+from podling.kube.objects.volume_placement import Mark, Request, State, Version
+from podling.tools.simulate.api_link import ApiLink
+from podling.tools.simulate.cluster.disks import Drive, SimulatedDisks
+from tests.kube.objects.placed import VERSION, placed, record
+from tests.lean_api import LeanApiServer
+from tests.manifests import pod
+from tests.podling.cluster.served import node
+from tests.virtual_time import in_virtual_time
+
+FOLDER, FORMER, CONTENT = "local.podling.io/node-a/v", Version(1, 5), (1, 2)
+
+
+def clock():
+    return 1_800_000_000 + asyncio.get_running_loop().time()
+
+
+@contextlib.asynccontextmanager
+async def started(part):
+    await part.start()
+    try:
+        yield part
+    finally:
+        await part.stop()
+
+
+async def drive(driver, a, b, cached=(), unseen=()):
+    """Run a driver on two machines for ten seconds, and return the PersistentVolumes.
+
+    The objects in `unseen` are created or replaced behind the back of its caches.
+    """
+    disks = SimulatedDisks(Random(0), 0)
+    disks.drives = {"node-a": a, "node-b": b}
+    async with LeanApiServer(clock, random_uuid) as api:
+        client, link = Client(api, user_agent="test"), ApiLink(api)
+        for name in disks.drives:
+            await api.store(kinds.NODE, node(name))
+        for kind, each in cached:
+            await api.store(kind, each)
+        async with started(InformerFactory(Client(link, user_agent="test"), Random(0))) as caches:
+            recorder = EventRecorder(client, "test", clock)
+            context = ControllerContext(client, caches, recorder, clock, Random(0))
+            made = driver(context, CopyConfig(disks, 7, lambda *_: ""))
+            await asyncio.sleep(1)
+            link.watch_delay = lambda: 3600 * bool(unseen)
+            for kind, each in unseen:
+                with contextlib.suppress(NotFound):
+                    await client.delete(kind, meta.name(each), meta.namespace(each))
+                await api.store(kind, each)
+            async with started(made):
+                await asyncio.sleep(10)
+        return (await client.list(kinds.PERSISTENT_VOLUME)).items
+
+
+def holder(cluster=7):
+    return Drive(copies={"v": (Held(cluster, "id", VERSION), CONTENT)}, moments={"v": 0})
+
+
+def owner(version=VERSION):
+    return Drive(folders={FOLDER: CONTENT}, marks={FOLDER: Mark("id", version)})
+
+
+def volume(owner="node-a", **fields):
+    made = placed(record(**fields), owner) | {"status": {"phase": "Bound"}}
+    made["spec"] |= {"claimRef": {"namespace": "default", "name": "data"}}
+    made["spec"] |= {"persistentVolumeReclaimPolicy": "Delete", "volumeMode": "Filesystem"}
+    return kinds.PERSISTENT_VOLUME, made
+
+
+@pytest.mark.parametrize(("cluster", "aside"), [(7, []), (6, [CONTENT])])
+@in_virtual_time
+async def test_a_copy_without_a_volume_is_deleted_only_if_it_is_this_cluster_s(cluster, aside):
+    await drive(VolumeSweeper, Drive(is_up=False), b := holder(cluster))
+    assert (b.copies, b.aside) == ({}, aside)
+
+
+@in_virtual_time
+async def test_the_copy_of_a_volume_that_the_cache_lacks_stays():
+    await drive(VolumeSweeper, owner(), b := holder(), unseen=[volume(holder="node-b")])
+    assert b == holder()
+
+
+@pytest.mark.parametrize(("version", "aside"), [(FORMER, []), (Version(1, 6), [CONTENT])])
+@in_virtual_time
+async def test_a_former_directory_is_deleted_only_if_it_is_as_it_was_handed_over(version, aside):
+    moved = volume("node-b", handed_over=FORMER, tried=1)
+    await drive(VolumeSweeper, a := owner(version), Drive(), [moved])
+    assert (a.folders, a.aside) == ({}, aside)
+
+
+@in_virtual_time
+async def test_a_copy_is_recorded_with_a_moment_that_is_not_after_it_was_made():
+    began = clock()
+    [stored] = await drive(VolumeCopyController, owner(), b := Drive(), [volume()])
+    found, (held, content) = volume_placement.of(stored), b.copies["v"]
+    assert (found.holder, found.version, content) == ("node-b", held.version, CONTENT)
+    assert began < found.moment <= b.moments["v"] + 0.01
+
+
+@in_virtual_time
+async def test_the_record_of_another_cluster_counts_for_nothing():
+    foreign = volume(cluster=6, holder="node-b")
+    [stored] = await drive(VolumeCopyController, owner(), b := holder(6), [foreign])
+    found = volume_placement.of(stored)
+    assert (found.cluster, b.aside) == (7, [CONTENT]) and found.identity != "id"
+
+
+@pytest.mark.parametrize("has_pod", [True, False])
+@in_virtual_time
+async def test_a_move_heeds_a_pod_that_the_cache_lacks(has_pod):
+    claim = {"metadata": {"name": "data", "namespace": "default"}, "spec": {"volumeName": "v"}}
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    bare = pod(namespace="default", nodeName="node-a", volumes=volumes, phase="Pending")
+    cached = (kinds.PERSISTENT_VOLUME_CLAIM, claim), volume(request=Request.MOVE)
+    [stored] = await drive(
+        VolumeCopyController, owner(), Drive(), cached, [(kinds.POD, bare)] * has_pod
+    )
+    found = volume_placement.owner(stored), volume_placement.of(stored).request
+    assert found == ("node-a" if has_pod else "node-b", Request.NONE)
+
+
+@in_virtual_time
+async def test_no_copy_is_made_by_a_record_that_has_changed_since_it_was_cached():
+    unfit = volume(state=State.UNFIT)
+    await drive(VolumeCopyController, owner(), b := Drive(), [volume()], [unfit])
+    assert not b.copies
