@@ -58,3 +58,9 @@ def test_a_deployment_is_complete_only_if_all_counts_are_current_and_as_wanted(l
     deployment = {"metadata": {"generation": 1}, "spec": {"replicas": 1}, "status": status}
     assert trials.is_complete(deployment) == (not lacking)
     assert not trials.is_complete(deployment | {"status": status | {"replicas": 2}})
+
+
+def test_the_labels_of_format_1_are_read():
+    fields = {"release": "2", "revision": "hash", "replicas": "3", "strategy": "Recreate"}
+    labels = {f"trial.podling.io/{name}": value for name, value in fields.items()}
+    assert trials.of({"metadata": {"labels": labels}}) == Trial(2, "hash", 3, "Recreate")

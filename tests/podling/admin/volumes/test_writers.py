@@ -79,3 +79,11 @@ def test_a_damaged_record_is_not_taken_for_a_pod_that_has_stopped(layout):
         (layout.shim_state("node-1") / "processes/db-app.json").write_text("{]")
         with pytest.raises(OSError, match="is damaged"):
             PodWriters(layout, [A], 1).are_running()
+
+
+@pytest.mark.parametrize("has_namespace", [True, False])
+def test_whatever_shares_a_container_s_own_mounts_belongs_to_its_pod(layout, has_namespace):
+    with running(*IDLE) as main, running(*IDLE) as unmarked:
+        record(layout, "db", main, has_namespace=has_namespace)
+        found = writers.finder(layout, [("node-1", "db")])()
+        assert (unmarked.pid in {each.pid for each in found}) == has_namespace
