@@ -18,7 +18,9 @@ from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta, volume_placement
 from podling.kube.objects.errors import NotFound
-from podling.kube.objects.volume_placement import Mark, Request, State, Version
+from podling.kube.objects.own_volumes import HOSTNAME, node_affinity
+from podling.kube.objects.timestamps import format_time
+from podling.kube.objects.volume_placement import FINALIZER, Mark, Request, State, Version
 from podling.tools.simulate.api_link import ApiLink
 from podling.tools.simulate.cluster.disks import Drive, SimulatedDisks
 from tests.kube.objects.placed import VERSION, placed, record
@@ -28,6 +30,10 @@ from tests.podling.cluster.served import node
 from tests.virtual_time import in_virtual_time
 
 FOLDER, FORMER, CONTENT = "local.podling.io/node-a/v", Version(1, 5), (1, 2)
+CLAIM = (
+    kinds.PERSISTENT_VOLUME_CLAIM,
+    {"metadata": {"name": "data", "namespace": "default"}, "spec": {"volumeName": "v"}},
+)
 
 
 def clock():
@@ -43,8 +49,8 @@ async def started(part):
         await part.stop()
 
 
-async def drive(driver, a, b, cached=(), unseen=()):
-    """Run a driver on two machines for ten seconds, and return the PersistentVolumes.
+async def drive(driver, a, b, cached=(), unseen=(), result=kinds.PERSISTENT_VOLUME):
+    """Run a driver on two machines for two seconds, and return the objects of one kind.
 
     The objects in `unseen` are created or replaced behind the back of its caches.
     """
@@ -53,7 +59,7 @@ async def drive(driver, a, b, cached=(), unseen=()):
     async with LeanApiServer(clock, random_uuid) as api:
         client, link = Client(api, user_agent="test"), ApiLink(api)
         for name in disks.drives:
-            await api.store(kinds.NODE, node(name))
+            await api.store(kinds.NODE, node(name, labels={HOSTNAME: f"{name}.lan"}))
         for kind, each in cached:
             await api.store(kind, each)
         async with started(InformerFactory(Client(link, user_agent="test"), Random(0))) as caches:
@@ -67,8 +73,8 @@ async def drive(driver, a, b, cached=(), unseen=()):
                     await client.delete(kind, meta.name(each), meta.namespace(each))
                 await api.store(kind, each)
             async with started(made):
-                await asyncio.sleep(10)
-        return (await client.list(kinds.PERSISTENT_VOLUME)).items
+                await asyncio.sleep(2)
+        return (await client.list(result)).items
 
 
 def holder(cluster=7):
@@ -84,6 +90,12 @@ def volume(owner="node-a", **fields):
     made["spec"] |= {"claimRef": {"namespace": "default", "name": "data"}}
     made["spec"] |= {"persistentVolumeReclaimPolicy": "Delete", "volumeMode": "Filesystem"}
     return kinds.PERSISTENT_VOLUME, made
+
+
+def user(**fields):
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    usual = {"namespace": "default", "nodeName": "node-a", "phase": "Pending"}
+    return kinds.POD, pod(volumes=volumes, **usual, **fields)
 
 
 @pytest.mark.parametrize(("cluster", "aside"), [(7, []), (6, [CONTENT])])
@@ -127,15 +139,11 @@ async def test_the_record_of_another_cluster_counts_for_nothing():
 @pytest.mark.parametrize("has_pod", [True, False])
 @in_virtual_time
 async def test_a_move_heeds_a_pod_that_the_cache_lacks(has_pod):
-    claim = {"metadata": {"name": "data", "namespace": "default"}, "spec": {"volumeName": "v"}}
-    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
-    bare = pod(namespace="default", nodeName="node-a", volumes=volumes, phase="Pending")
-    cached = (kinds.PERSISTENT_VOLUME_CLAIM, claim), volume(request=Request.MOVE)
-    [stored] = await drive(
-        VolumeCopyController, owner(), Drive(), cached, [(kinds.POD, bare)] * has_pod
-    )
+    cached, bare = (CLAIM, volume(request=Request.MOVE)), user()
+    [stored] = await drive(VolumeCopyController, owner(), Drive(), cached, [bare] * has_pod)
     found = volume_placement.owner(stored), volume_placement.of(stored).request
     assert found == ("node-a" if has_pod else "node-b", Request.NONE)
+    assert stored["spec"]["nodeAffinity"] == node_affinity("node-a" if has_pod else "node-b.lan")
 
 
 @in_virtual_time
@@ -143,3 +151,14 @@ async def test_no_copy_is_made_by_a_record_that_has_changed_since_it_was_cached(
     unfit = volume(state=State.UNFIT)
     await drive(VolumeCopyController, owner(), b := Drive(), [volume()], [unfit])
     assert not b.copies
+
+
+@pytest.mark.parametrize("at", ["node-a", "node-b"])
+@in_virtual_time
+async def test_a_drain_waits_for_a_pod_until_its_volume_has_left_its_node(at):
+    stopping = {"deletionTimestamp": format_time(clock() + 30), "deletionGracePeriodSeconds": 30}
+    held = user(metadata=stopping | {"finalizers": [FINALIZER, "example.com/other"]})
+    (a := owner()).mounts = {"pod": [FOLDER]}
+    cached = CLAIM, volume(at), held
+    [stored] = await drive(VolumeCopyController, a, Drive(), cached, result=kinds.POD)
+    assert (FINALIZER in meta.finalizers(stored)) == (at == "node-a")
