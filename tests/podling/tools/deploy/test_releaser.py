@@ -1,4 +1,4 @@
-"""What is checked before a release changes anything."""
+"""What a take-down removes, and what it leaves."""
 
 import pytest
 
@@ -7,9 +7,11 @@ from podling.kube.objects import meta
 from podling.tools.deploy import own_objects
 from podling.tools.deploy.live import CLAIM
 from podling.tools.deploy.model import ProjectError
+from podling.tools.deploy.rollouts.watch import DeployFailed
+from tests.controlplane.controllers.simulated import simulated
 from tests.podling.tools.deploy import made_projects
 from tests.podling.tools.deploy.rollouts.running_services import served_shop
-from tests.podling.tools.deploy.simulated_projects import DATA, service
+from tests.podling.tools.deploy.simulated_projects import DATA, Shop, broken, service
 from tests.virtual_time import in_virtual_time
 
 
@@ -25,3 +27,15 @@ async def test_a_take_down_that_its_check_refuses_removes_nothing():
         for kind in kinds.DEPLOYMENT, CLAIM:
             [kept] = (await shop.listed(kind)).values()
             assert not meta.is_deleting(kept)
+
+
+@pytest.mark.release
+@simulated()
+async def test_what_a_failed_first_deploy_has_left_goes_but_its_volume_only_on_request(user):
+    shop = Shop(user)
+    with pytest.raises(DeployFailed):
+        await shop.deploy(broken("db", claims=DATA))
+    assert await shop.down()
+    assert not await shop.listed(kinds.DEPLOYMENT) and await shop.listed(CLAIM)
+    assert await shop.down(with_volumes=True)
+    assert not await shop.listed(CLAIM)

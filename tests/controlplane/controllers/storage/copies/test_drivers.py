@@ -85,8 +85,8 @@ def owner(version=VERSION):
     return Drive(folders={FOLDER: CONTENT}, marks={FOLDER: Mark("id", version)})
 
 
-def volume(owner="node-a", **fields):
-    made = placed(record(**fields), owner) | {"status": {"phase": "Bound"}}
+def volume(owner="node-a", name="v", **fields):
+    made = placed(record(**fields), owner, name) | {"status": {"phase": "Bound"}}
     made["spec"] |= {"claimRef": {"namespace": "default", "name": "data"}}
     made["spec"] |= {"persistentVolumeReclaimPolicy": "Delete", "volumeMode": "Filesystem"}
     return kinds.PERSISTENT_VOLUME, made
@@ -162,3 +162,11 @@ async def test_a_drain_waits_for_a_pod_until_its_volume_has_left_its_node(at):
     cached = CLAIM, volume(at), held
     [stored] = await drive(VolumeCopyController, a, Drive(), cached, result=kinds.POD)
     assert (FINALIZER in meta.finalizers(stored)) == (at == "node-a")
+
+
+@in_virtual_time
+async def test_a_volume_keeps_its_identity_when_a_new_one_joins_its_group():
+    kind, new = volume(name="w")
+    cached = volume(together=("w",)), (kind, volume_placement.recorded(new, None))
+    found = map(volume_placement.of, await drive(VolumeCopyController, owner(), Drive(), cached))
+    assert [each.identity == "id" for each in found] == [True, False]

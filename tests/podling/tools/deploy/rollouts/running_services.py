@@ -62,8 +62,10 @@ class Programs(ApiLink):
 
     async def request(self, request, *, timeout):
         if request.path.endswith("/log"):
-            text = self.previous_log if "previous" in request.query else self.log
-            return HttpResponse(200, {}, text.encode())
+            query = request.query
+            text = self.previous_log if query.get("previous") == "true" else self.log
+            end = "".join(text.splitlines(keepends=True)[-int(query.get("tailLines", 0)) :])
+            return HttpResponse(200, {}, end.encode()[: int(query.get("limitBytes", len(end)))])
         return await super().request(request, timeout=timeout)
 
     async def stream(self, request, *, timeout):
@@ -86,10 +88,11 @@ class EmptyAnswer:
 
 @contextlib.asynccontextmanager
 async def served_shop(*services, **programs):
-    """Yield a `Shop` with these results of `running`. `programs` has attributes of `Programs`."""
+    """Yield a `Shop` with these results of `running`. `programs` sets up its `programs`."""
     async with LeanApiServer(lambda: NOW, random_uuid) as api:
         vars(link := Programs(api)).update(programs)
         shop = Shop(SimpleNamespace(client=Client(link, user_agent="test"), clock=lambda: NOW))
+        shop.programs = link
         await Client(api, user_agent="test").create(kinds.NAMESPACE, {"metadata": {"name": "shop"}})
         for kind, listed in (item for each in services for item in each.items()):
             for each in listed:

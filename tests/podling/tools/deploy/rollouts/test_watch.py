@@ -21,7 +21,9 @@ from tests.virtual_time import in_virtual_time
 
 FINAL, USABLE = Await(["web"], ["web"], is_final=True), Await(["web"], ["web"])
 LATE = "web did not become ready within the --timeout"
-BEGUN = f"running {init_scripts.FOLDER}/a.sql\n"
+OUTPUT = f"{'x' * 99}\n" * 700
+"""This is more than one look at a log shows."""
+BEGUN = f"running {init_scripts.FOLDER}/a.sql\n{OUTPUT}"
 ENDED = f"{BEGUN}init process complete\n"
 
 
@@ -119,3 +121,12 @@ async def test_a_restart_during_the_init_scripts_fails_and_marks_the_volume(
         assert found == "an init script of web has failed" * has_failed
         claim = (await shop.listed(CLAIM))["data"]
         assert (init_scripts.FAILED in meta.annotations(claim)) == has_failed
+
+
+@in_virtual_time
+async def test_the_end_of_the_init_scripts_is_remembered_when_later_lines_hide_it():
+    web = database()
+    web[kinds.POD][0]["metadata"]["annotations"] = {ANNOTATION: '{"is_http":true}'}
+    async with served_shop(web, log=ENDED, status=0) as shop:
+        asyncio.get_running_loop().call_later(1, setattr, shop.programs, "log", ENDED + OUTPUT)
+        assert not await outcome(shop, timeout=2 * HANG_SECONDS)
