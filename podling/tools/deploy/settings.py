@@ -22,6 +22,8 @@ class Recipe(msgspec.Struct, omit_defaults=True):
     """Texts that use the project's variables. None passes on the variable of the same name."""
     is_own_code: bool = False
     """Whether it gets every variable of `project env`, and not only those that it names."""
+    ignored: list[str] = []
+    """The variables of `project env` that a rollback has restored while it kept this service."""
 
     @property
     def takes_all(self) -> bool:
@@ -71,9 +73,8 @@ class Settings(msgspec.Struct, omit_defaults=True):
                 secret[name] = variables.interpolate(text, known, lambda *_: "")
             elif name in known:
                 secret[name] = known[name]
-        given = {
-            name: it for name, it in self.overrides.items() if recipe.takes_all or name in named
-        }
+        overrides = _without(self.overrides, recipe.ignored)
+        given = {name: it for name, it in overrides.items() if recipe.takes_all or name in named}
         return _without(plain, given), secret | given
 
     def sources(self) -> dict[str, str]:
@@ -105,6 +106,10 @@ class Settings(msgspec.Struct, omit_defaults=True):
             file=_without(self.file, unset),
             shell=_without(self.shell, unset),
             overrides=_without(self.overrides, unset) | dict(values),
+            recipes={
+                name: msgspec.structs.replace(it, ignored=sorted({*it.ignored} - values.keys()))
+                for name, it in self.recipes.items()
+            },
         )
 
     def _gets(self, service: str, name: str) -> bool:

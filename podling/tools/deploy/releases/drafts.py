@@ -87,7 +87,11 @@ class Drafts:
             objects += [it for it in later.objects if _belongs(it, name) or _is_claim(it, objects)]
             plain, secret = later.settings.of(name)
             recipes[name] = msgspec.structs.replace(
-                later.settings.recipes[name], files=[secret], literals=plain, templates={}
+                later.settings.recipes[name],
+                files=[secret],
+                literals=plain,
+                templates={},
+                ignored=sorted(goal.settings.overrides),
             )
             notes.append(
                 f"{name} stays as it is, because {image} has written to its volume; "

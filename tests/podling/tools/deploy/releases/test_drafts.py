@@ -40,6 +40,20 @@ def test_a_kept_database_has_its_variables_although_the_project_s_go_back():
     assert shop.drafts.env({}, ()).release.workloads["db"] == current.workloads["db"]
 
 
+def test_a_variable_that_a_rollback_brings_back_reaches_a_kept_database_only_if_it_is_set_again():
+    shop = Stored()
+    deploy(shop, "15")
+    goal = shop.record(shop.drafts.env({"PASSWORD": "old"}, ()))
+    deploy(shop, "16")
+    current = shop.record(shop.drafts.env({"PASSWORD": "new"}, ()))
+    shop.record(shop.drafts.rollback(goal.number, ()))
+
+    unrelated = shop.record(shop.drafts.env({"OTHER": "1"}, ()))
+    assert unrelated.workloads["db"] == current.workloads["db"]
+    again = shop.drafts.env({"PASSWORD": "old"}, ()).release
+    assert again.settings.values("db")["PASSWORD"] == "old"
+
+
 def test_a_release_that_is_made_from_a_user_s_stays_within_that_user_s_limits():
     shop = Stored()
     deploy(shop, "15", writer="ann")
