@@ -12,6 +12,7 @@ from podling.tools.simulate.cluster.scenarios import (
     clocks,
     housekeeping,
     nodes,
+    projects,
     storage,
 )
 from podling.tools.simulate.cluster.world import Scenario
@@ -20,6 +21,7 @@ SCENARIOS: Mapping[str, Scenario] = {
     "deployments": apps.deployments,
     "daemon-sets": apps.daemon_sets,
     "autoscaling": apps.autoscaling,
+    "projects": projects.projects,
     "stateful-sets": storage.stateful_sets,
     "volumes": storage.volumes,
     "attachments": attachments.attachments,
