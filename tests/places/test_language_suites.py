@@ -30,6 +30,7 @@ KNOWN = {
     "*LoopTests.test_create_server": ADDRESSES,
     "*LoopTests.test_create_server_sock": ADDRESSES,
     "*LoopTests.test_create_server_ssl*": ADDRESSES,
+    "TestListenIPv6WildcardAddr": ADDRESSES,
     "*UDPLITE*": "io_uring, UDP-Lite, raw sockets",
 }
 """The tests that differ, each with the subject of its row in the manual."""
