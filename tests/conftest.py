@@ -1,6 +1,7 @@
 """For all tests."""
 
 import gc
+import signal
 import sys
 
 import pytest
@@ -21,6 +22,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     gc.set_threshold(50_000, 20, 50)  # as in Podling's own processes
+    # A shell starts background jobs with SIGINT ignored, which the tests' processes would inherit.
+    if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
     config.pluginmanager.register(leaks)
     config.pluginmanager.register(temporary_home)
     config.pluginmanager.register(skips.Skips(strict=config.getoption("--no-skips")))

@@ -84,8 +84,6 @@ def test_an_interruption_leaves_no_process_even_one_that_the_operator_has_detach
         [*EXPLORE, "--step=sleep 600", "--", "sh", "-c", operator],
         stdout=subprocess.PIPE,
         text=True,
-        # A shell starts its background jobs, such as these tests, with SIGINT ignored.
-        preexec_fn=lambda: signal.signal(number, signal.SIG_DFL),
     ) as process:
         wait_for(lambda: len(pids.read_text().split()) == 3, 120, lambda: "three operators")
         process.send_signal(number)
