@@ -128,8 +128,8 @@ class OsFile:
                 else:
                     written = os.pwrite(self._handle, view, offset)
                 view, offset = view[written:], offset + written
-        if sync and not flags:
-            self.sync()
+            if sync and not flags:
+                portable.sync(self._handle, metadata=False)
         if sync and self._on_synced is not None:
             self._on_synced(time.perf_counter() - began)
 

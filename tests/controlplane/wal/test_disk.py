@@ -125,3 +125,11 @@ def test_a_refused_lock_leaves_no_descriptor(tmp_path):
         OsDisk().lock(tmp_path / "lock")
     lock.release()
     assert open_files(tmp_path) == []
+
+
+@pytest.mark.parametrize("sync", [True, False])
+def test_an_injected_fault_meets_a_write_once_even_if_its_sync_is_a_second_call(tmp_path, sync):
+    met = []
+    with contextlib.closing(OsDisk(before_write=met.append).open(tmp_path / "file")) as file:
+        file.write(0, b"data", sync=sync)
+    assert met == [sync]
