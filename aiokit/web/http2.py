@@ -83,9 +83,10 @@ def first_request(data: bytes) -> dict[bytes, bytes] | None:
 
 
 def _limit_unsent(connection: socket.socket | None) -> None:
-    if connection is not None and hasattr(socket, "TCP_NOTSENT_LOWAT"):
+    if connection is not None:
+        option = getattr(socket, "TCP_NOTSENT_LOWAT", 25)  # conda's Python lacks Linux's number.
         with contextlib.suppress(OSError):  # It is closed already, or not TCP.
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _WRITE_BYTES)
+            connection.setsockopt(socket.IPPROTO_TCP, option, _WRITE_BYTES)
 
 
 class Http2Stream:
