@@ -72,7 +72,7 @@ def test_the_flaws_of_pods_on_another_machine_are_found(lan):
     report, results = drill(first, url, "rollout", "crash", "kill-node")
     assert results == {"rollout": "failed", "crash": "skipped", "kill-node": "skipped"}, report
     assert "no-prestop" in causes(report)
-    assert "unknown" not in causes(report)
+    assert "unknown" not in causes(report), json.dumps(report["findings"])
     assert all("drain node-vm2" in each["reason"] for each in report["notJudged"])
 
     deploy(first, handler="SIG_IGN")
