@@ -159,12 +159,15 @@ class Tracer:
     def _unproxied_suspect(self, request: Request) -> Suspect | None:
         """Find a stopping pod by timing alone, for callers that bypass the service proxy.
 
-        Ingress controllers do that, by connecting to pod IPs directly.
+        Ingress controllers do that, by connecting to pod IPs directly. A proxy records nothing
+        either if a NetworkPolicy denies an endpoint whose pod is gone: it resets the connection.
         """
         record = self._record
         workload = record.drill.workload
         pods = record.ready(workload, record.began) if workload in record.serving else []
-        if any(each.address in self._proxied for each in pods):
+        is_seen = f"{record.client_address}:{request.port}" in self._by_client
+        is_reset = request.failure == BROKEN and not is_seen
+        if any(each.address in self._proxied for each in pods) and not is_reset:
             return None
         gaps = {name for name in self._gaps if self._is_in_gap(request, name)}
         if gaps - {workload} or self._has_no_successor(workload):

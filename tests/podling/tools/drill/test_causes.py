@@ -137,3 +137,17 @@ def test_a_single_pod_behind_an_ingress_controller_needs_a_second_one_and_no_hoo
     assert found(record) == [("one-replica", WEB)]
     record.serving = set()
     assert found(record) == [("unknown", WEB)]
+
+
+@pytest.mark.parametrize(
+    ("start", "failure", "causes"),
+    [(12, "broken", []), (12, "error", ["unknown"]), (25, "broken", ["unknown"])],
+)
+def test_a_connection_that_a_proxy_resets_for_a_pod_that_is_gone_needs_a_hook_too(
+    start, failure, causes
+):
+    """A NetworkPolicy denies the address of a pod that is gone, so no endpoint is dialed."""
+    record = round_of("rollout", leaving("a"), life("b"))
+    request(record, 11, "refused", "a")
+    request(record, start, failure)
+    assert sorted(cause for cause, _ in found(record)) == ["no-prestop", *causes]
