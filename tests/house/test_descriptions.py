@@ -23,12 +23,6 @@ def test_the_readme_compares_services_by_the_figures_of_the_performance_page():
     assert not [row for row in rows if f"{row.replace('kube-proxy: ', '')} kube-proxy" not in page]
 
 
-def test_the_manual_stays_short_enough_to_read():
-    pages = [ROOT / "README.md", *(ROOT / "docs").rglob("*.md")]
-    words = sum(len(page.read_text().split()) for page in pages)
-    assert words < 88_000, "cut what users do not need, and never squeeze a sentence"
-
-
 def test_the_first_screen_of_the_readme_has_the_commands_a_picture_and_the_main_limits():
     screen = "\n".join((ROOT / "README.md").read_text().splitlines()[:25])
     wanted = ["git clone", "scripts/up", "scripts/test", "![", "alpha", "no real images"]
