@@ -42,7 +42,7 @@ class Concern(NamedTuple):
     text: str
     """What is the matter, and the remedy."""
     is_problem: bool = False
-    """Whether the volume cannot be mounted. Nothing else may fail a watchdog's check."""
+    """Whether the volume cannot be mounted, or lacks the copy that it should have."""
     is_exposed: bool = True
     """Whether the volume lacks a recent copy that could take its place."""
 
@@ -53,7 +53,7 @@ class Concern(NamedTuple):
     @property
     def sentence(self) -> str:
         """The text, as a `Problem` unless it will pass, is intended, or has another cause."""
-        is_urgent = self.is_problem or self.cause in ("late-copy", "no-copy")
+        is_urgent = self.is_problem or self.cause == "no-copy"
         return Problem.of(self.trouble, self.text) if is_urgent else self.text
 
 
@@ -138,7 +138,8 @@ def _of_volume(situation: Situation, volume: Volume) -> Iterator[Concern]:
         yield Concern("waits", volume.claim, text)
     elif record is not None:
         if lack := _lack(situation, volume, record):
-            yield Concern(lack[0], volume.claim, f"the volume {volume} {lack[1]}")
+            is_problem = lack[0] in ("late-copy", "no-copy") and len(situation.members) > 1
+            yield Concern(lack[0], volume.claim, f"the volume {volume} {lack[1]}", is_problem)
         elif record.problem:
             text = f"the volume {volume} has a recent copy, but {record.problem}"
             yield Concern("copy-trouble", volume.claim, text, is_exposed=False)
@@ -174,18 +175,23 @@ def _unusable(situation: Situation, volume: Volume) -> tuple[str, str] | None:
     return "owner-down", f"{why}: run `podling up` there, or if it is lost, {remove}, {then}"
 
 
+def _setting_interval(volume: Volume, interval: str) -> str:
+    namespace, _, name = volume.claim.partition("/")
+    annotation = f"{volume_placement.INTERVAL}={interval}"
+    return wording.kubectl(namespace, "annotate", "--overwrite", "pvc", name, annotation)
+
+
 def _lack(situation: Situation, volume: Volume, record: Placement) -> tuple[str, str] | None:
     """Return why a volume has no recent copy."""
-    namespace, _, name = volume.claim.partition("/")
     if not record.is_copied:
-        annotation = f"{volume_placement.INTERVAL}={seconds(DEFAULT_INTERVAL)}"
-        command = wording.kubectl(namespace, "annotate", "--overwrite", "pvc", name, annotation)
+        command = _setting_interval(volume, seconds(DEFAULT_INTERVAL))
         return "copies-off", f"gets no copies; unless its application replicates it, run: {command}"
     if record.state is State.ARRIVING:
         return "moving", f"is starting on {machine_of(record.target)}, and gets a new copy then"
     if volume.holder not in situation.members:
         if record.problem:
-            return "no-copy", f"has no copy: {record.problem}"
+            off = _setting_interval(volume, "off")
+            return "no-copy", f"has no copy: {record.problem}. If it needs none, run: {off}"
         return "first-copy", "has no copy yet; the first one is under way"
     holder = machine_of(volume.holder)
     if volume.holder in situation.unreached - situation.silent:
@@ -197,7 +203,9 @@ def _lack(situation: Situation, volume: Volume, record: Placement) -> tuple[str,
     except ValueError:
         every = DEFAULT_INTERVAL
     age = volume.copy_age(situation.now) or 0
-    if age <= every + max(every, SLACK) + 2 * record.took:
+    # A copy that takes long is older when the next one arrives. A slow failure excuses nothing.
+    has_succeeded = record.moment >= record.tried
+    if age <= every + max(every, SLACK) + (2 * record.took if has_succeeded else 0):
         return None
     why = record.problem or f"see `podling logs` on {machine_of(volume.owner)} and {holder}"
     return "late-copy", f"has a copy on {holder} that is {seconds(age)} old: {why}"

@@ -30,7 +30,7 @@ def test_a_newer_release_that_has_failed_is_shown_beside_the_current_one():
     ("changes", "tone", "copy", "note"),
     [
         ({}, "good", "on b, 12s old", ""),
-        ({"now": 1588.0}, "warning", "on b, 10m old", "that is 10m old"),
+        ({"now": 1588.0}, "bad", "on b, 10m old", "that is 10m old"),
         ({"silent": {"node-b"}}, "warning", "on b, 12s old", "on b, which is down"),
         ({"silent": {"node-a"}}, "bad", "on b, 12s old", "cannot be mounted"),
         ({"members": {"node-a"}}, "warning", "none", "has no copy"),

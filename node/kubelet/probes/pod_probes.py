@@ -11,6 +11,7 @@ from functools import cache, partial
 
 from podling.aiokit.concurrency.activity import Activity
 from podling.aiokit.concurrency.tasks import TaskSet
+from podling.kube.objects import meta
 from podling.kube.objects.first_request import FirstRequest
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers import expansion
@@ -102,7 +103,7 @@ class PodProbes:
     def _begin(
         self, pod: Object, spec: Object, container: Container, address: str
     ) -> _ContainerProbes:
-        target = Target(container.id, spec, address)
+        target = Target(container.id, spec, address, meta.uid(pod))
         probes = _ContainerProbes(
             target,
             self._prober,

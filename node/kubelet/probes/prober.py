@@ -64,6 +64,8 @@ class Target:
     """The container's spec, which is used to resolve named ports."""
     address: str
     """The pod's address."""
+    pod: str = ""
+    """The pod's UID, by which a probe learns of its pauses."""
 
 
 class Prober:
@@ -87,11 +89,11 @@ class Prober:
         return None
 
     async def ask(self, question: Object, target: Target, timeout: float) -> Answer:
-        """Run a probe against `target`, again if it fails while pods are paused. Never raises."""
+        """Run a probe against `target`, again if a pause of its pod made it fail. Never raises."""
         attempt = partial(self._ask_once, question, target, timeout)
         if self._pauses is None:
             return await attempt()
-        return await self._pauses.undisturbed(attempt, lambda answer: answer.success)
+        return await self._pauses.undisturbed(target.pod, attempt, lambda answer: answer.success)
 
     async def _ask_once(self, question: Object, target: Target, timeout: float) -> Answer:
         try:

@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 import aiohttp
 
 from podling import __version__
+from podling.aiokit.web.http_proxies import proxy_for
 
 SECONDS: Final = 10.0
 
@@ -31,7 +32,7 @@ async def call(url: str, message: object = None, seconds: float = SECONDS) -> st
             aiohttp.ClientSession(
                 timeout=aiohttp.ClientTimeout(total=seconds),
                 headers={"User-Agent": f"podling/{__version__}"},
-                trust_env=True,
+                proxy=proxy_for(url, os.environ),
             ) as session,
             session.request(
                 "GET" if message is None else "POST", url, json=message, allow_redirects=False

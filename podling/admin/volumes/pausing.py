@@ -3,6 +3,9 @@
 Before a process gets SIGSTOP, it becomes the owner of a pipe whose signal is SIGCONT (`F_SETSIG` in
 fcntl(2)). Only we hold that pipe, so whatever ends us sends that signal. The cgroup freezer would
 be invisible to the pods, but it outlasts whoever set it, and many nodes have no cgroups.
+
+The kernel drops that signal if the process has changed its user since the pipe was prepared, which
+it can do until it has stopped. Such a process gets a second pipe, and an ordinary SIGCONT.
 """
 
 import contextlib
@@ -35,12 +38,15 @@ def paused(
         while new := {each.pid: each for each in find() if each.pid not in seen}:
             while new:
                 level = [each for each in new.values() if each.parent not in new]
-                for each in level:
-                    _stop(new.pop(each.pid), resuming)
-                    seen.add(each.pid)
+                users = {each.pid: _stop(new.pop(each.pid), resuming) for each in level}
+                seen.update(users)
                 while level := [each for each in level if not _is_still(each.pid)]:
                     check_time()
                     select.select([], [], [], _POLL_SECONDS)
+                for pid, user in users.items():
+                    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                        if user is not None and user != (now := _user_of(pid)):
+                            _resume_on_close(pid, now, resuming)
             check_time()
         yield seen
 
@@ -60,18 +66,32 @@ def shared_mappings(pids: set[int]) -> set[int] | None:
     return inodes
 
 
-def _stop(process: Stat, resuming: contextlib.ExitStack) -> None:
+def _stop(process: Stat, resuming: contextlib.ExitStack) -> int | None:
+    """Return the user that the process had just before, or None if it was not sent the signal."""
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
         now = process_table.stat(process.pid)
         if now and now.start_ticks == process.start_ticks and not _is_still(process.pid):
-            _resume_on_close(process.pid, resuming)
+            user = _user_of(process.pid)
+            resuming.callback(_resume_if_changed, process.pid, user)
+            _resume_on_close(process.pid, user, resuming)
             os.kill(process.pid, signal.SIGSTOP)
+            return user
+    return None
 
 
-def _resume_on_close(pid: int, closing: contextlib.ExitStack) -> None:
+def _user_of(pid: int) -> int:
     status = Path(f"/proc/{pid}/status").read_bytes()
-    owner, own = int(status.partition(b"\nUid:")[2].split()[0]), os.geteuid()
-    ends = os.pipe()
+    return int(status.partition(b"\nUid:")[2].split()[0])
+
+
+def _resume_if_changed(pid: int, user: int) -> None:
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        if _user_of(pid) != user:
+            os.kill(pid, signal.SIGCONT)
+
+
+def _resume_on_close(pid: int, owner: int, closing: contextlib.ExitStack) -> None:
+    own, ends = os.geteuid(), os.pipe()
     for end in ends:
         closing.callback(os.close, end)
     # The kernel checks the user who set the owner, and grants the root of a namespace nothing.
@@ -95,7 +115,7 @@ def check_kernel() -> None:
     before = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCONT])
     try:
         with contextlib.ExitStack() as closing:
-            _resume_on_close(os.getpid(), closing)
+            _resume_on_close(os.getpid(), os.getuid(), closing)
         if signal.SIGCONT not in signal.sigpending():
             raise OSError("this kernel cannot pause pods safely, so stop them first")
     finally:

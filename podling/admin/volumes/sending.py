@@ -40,6 +40,7 @@ class PodWriters:
 
     def __init__(self, layout: Layout, folders: Sequence[str], limit: float) -> None:
         self._layout, self._folders, self._limit = layout, folders, limit
+        self._record = PauseRecord(layout.pause_record)
 
     def are_running(self) -> bool:
         pods = writers.pods(self._layout, self._folders)
@@ -51,13 +52,15 @@ class PodWriters:
     def paused(self, check_time: Callable[[], object]) -> Iterator[set[int] | None]:
         pausing.check_kernel()
         # The lock admits one pause at a time, so no other capture resumes these pods early.
-        with PauseRecord(self._layout.pause_record).held():
-            find = writers.finder(self._layout, writers.pods(self._layout, self._folders))
+        with self._record.held():
+            pods = writers.pods(self._layout, self._folders)
+            find = writers.finder(self._layout, pods)
             signal.setitimer(signal.ITIMER_REAL, self._limit + GRACE)
             try:
-                check_time()
-                with pausing.paused(find, check_time) as pids:
-                    yield pausing.shared_mappings(pids)
+                with self._record.announced([uid for _, uid in pods]):
+                    check_time()
+                    with pausing.paused(find, check_time) as pids:
+                        yield pausing.shared_mappings(pids)
             finally:
                 signal.setitimer(signal.ITIMER_REAL, 0)
 

@@ -11,6 +11,7 @@ MEMBERS = {"node-a", "node-b"}
 RECOVER = "podling volume recover shop/data"
 COMPLETE, UNFIT = {"state": State.COMPLETE}, {"state": State.UNFIT, "problem": "it was emptied"}
 NO_COPY, OLD = {"holder": ""}, {"moment": NOW - 600}
+SLOW_FAILURE = {"tried": NOW - 400, "took": 305, "problem": "too busy"}
 B_IS_DOWN = {"silent": {"node-b"}}
 
 
@@ -33,9 +34,16 @@ def claim(interval):
         (volume(), B_IS_DOWN, "owner-down", f"`podling machine remove b`, and then `{RECOVER}`"),
         (volume(**COMPLETE), B_IS_DOWN, "owner-down", "from its complete copy"),
         (volume(**NO_COPY), B_IS_DOWN, "owner-down", "no copy: run `podling up` there"),
+        (volume(**NO_COPY, problem="no room"), {}, "no-copy", "has no copy: no room"),
+        (volume(**NO_COPY, problem="no room"), {}, "no-copy", f"pvc data {INTERVAL}=off"),
+        (volume(**OLD, problem="too\nbusy"), {}, "late-copy", "that is 10m old: too busy"),
+        (volume(**OLD, **SLOW_FAILURE), {}, "late-copy", "that is 10m old: too busy"),
+        (volume(**OLD), claim("soon"), "late-copy", "see `podling logs` on b and a"),
     ],
 )
-def test_a_volume_that_cannot_be_mounted_is_a_problem(stored, facts, cause, words):
+def test_a_volume_that_cannot_be_mounted_or_lacks_its_copy_is_a_problem(
+    stored, facts, cause, words
+):
     (found,) = volume_safety.concerns(given := situation(stored, **facts))
     assert (found.cause, found.is_problem) == (cause, True) and words in found.text
     assert "1 of 1 local" in volume_safety.verdict(given, [found])
@@ -46,17 +54,16 @@ def test_a_volume_that_cannot_be_mounted_is_a_problem(stored, facts, cause, word
     [
         (volume(**NO_COPY), {}, "first-copy", "under way"),
         (volume(holder="node-c"), {}, "first-copy", "no copy yet"),
-        (volume(**NO_COPY, problem="no room"), {}, "no-copy", "has no copy: no room"),
         (volume(**NO_COPY, is_copied=False), {}, "copies-off", f"pvc data {INTERVAL}=30s"),
-        (volume(**OLD, problem="too\nbusy"), {}, "late-copy", "that is 10m old: too busy"),
-        (volume(**OLD), claim("soon"), "late-copy", "see `podling logs` on b and a"),
         (volume(), {"silent": {"node-a"}}, "holder-down", "on a, which is down"),
         (volume(), {"unreached": {"node-a"}}, "holder-down", "on a, which does not answer"),
         (volume(node="node-c", state=State.NEW), {}, "waits", "volume recover shop/data"),
         (volume(node="node-c", recorded=False), {}, "waits", "join again as c"),
     ],
 )
-def test_a_missing_or_late_copy_fails_no_check(stored, facts, cause, words):
+def test_a_lack_that_will_pass_is_intended_or_has_another_cause_fails_no_check(
+    stored, facts, cause, words
+):
     (found,) = volume_safety.concerns(given := situation(stored, **facts))
     assert (found.cause, found.is_problem) == (cause, False) and words in found.text
     assert "not all data would survive" in volume_safety.verdict(given, [found])
@@ -79,6 +86,12 @@ def test_a_copy_that_is_as_recent_as_it_should_be_is_no_concern(stored, facts, a
     assert (f"the last {age} of writes" if age else "any machine:") in volume_safety.verdict(
         given, []
     )
+
+
+def test_the_only_machine_is_not_expected_to_have_a_copy():
+    stored = local_volumes.among([volume(**NO_COPY, problem="there is no other machine")])
+    (found,) = volume_safety.concerns(Situation(stored, {"node-b"}, NOW))
+    assert (found.cause, found.is_problem) == ("no-copy", False)
 
 
 def test_a_failed_drain_and_files_that_were_set_aside_are_named_but_expose_nothing():

@@ -1,5 +1,6 @@
 """Webhooks that fail, and what is said about them."""
 
+import asyncio
 import socket
 
 import pytest
@@ -32,3 +33,19 @@ async def test_a_server_that_is_silent_or_gone_is_a_failure_without_the_url():
 )
 def test_what_is_no_web_address_is_refused(url):
     assert not delivery.is_valid(url)
+
+
+async def test_a_proxy_without_a_scheme_is_used_with_its_password(monkeypatch):
+    heard = asyncio.Future()
+
+    async def refuse(reader, writer):
+        heard.set_result(await reader.readuntil(b"\r\n\r\n"))
+        writer.close()
+
+    async with await asyncio.start_server(refuse, "127.0.0.1", 0) as proxy:
+        monkeypatch.setenv("HTTPS_PROXY", f"a:b@127.0.0.1:{proxy.sockets[0].getsockname()[1]}")
+        monkeypatch.setenv("NO_PROXY", "other.test")
+        why = await delivery.call("https://hooks.test/", MESSAGE)
+    assert heard.done(), why
+    assert heard.result().startswith(b"CONNECT hooks.test:443 ")
+    assert b"Proxy-Authorization: Basic YTpi" in heard.result()

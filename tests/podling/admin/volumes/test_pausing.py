@@ -5,11 +5,15 @@ import dataclasses
 import itertools
 import mmap
 import os
+import signal
+import sys
+from pathlib import Path
 
 import pytest
 
 from podling.admin.volumes import pausing
 from podling.node.runtime.shim import process_table
+from tests.podling.admin.volumes import changing_user
 from tests.podling.admin.volumes.families import IDLE, running
 from tests.waiting import eventually
 
@@ -67,3 +71,19 @@ def test_only_files_that_are_mapped_shared_are_reported_also_after_an_ended_proc
     ):
         found = pausing.shared_mappings([ended.pid, os.getpid()])
     assert [each.name for each in tmp_path.iterdir() if each.stat().st_ino in found] == ["shared"]
+
+
+@pytest.mark.ci_root
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can map any IDs")
+@pytest.mark.parametrize("ending", ["resumed", "late", "killed"])
+def test_a_process_that_changes_its_user_while_it_is_being_stopped_resumes(ending):
+    with running(sys.executable, "-m", changing_user.__name__, ending) as pauser:
+        Path(f"/proc/{pauser.pid}/uid_map").write_text("0 200000 100\n")
+        os.write(pauser.stdin.fileno(), b"\n")
+        child = int(pauser.stdout.readline())
+        try:
+            assert pauser.wait(30) == (-signal.SIGKILL if ending == "killed" else 0)
+            assert "\nUid:\t200033" in Path(f"/proc/{child}/status").read_text()
+            eventually(lambda: process_table.stat(child).state == "S", 5, lambda: "SIGCONT")
+        finally:
+            os.kill(child, signal.SIGKILL)
