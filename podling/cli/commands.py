@@ -85,6 +85,8 @@ def _operating(name: str) -> click.Command:  # noqa: C901 - one case for each co
             from podling.cli.operating.maintenance import upgrade as command
         case "backup":
             from podling.cli.operating.backup import backup as command
+        case "after-restore":
+            from podling.cli.operating.after_restore import after_restore as command
         case "alert":
             from podling.cli.operating.alert import alert as command
         case "volume":
@@ -128,8 +130,8 @@ SECTIONS = {
     ),
     "Operate machines": _section(
         _operating,
-        "join token machine install uninstall supervise upgrade backup alert volume encryption "
-        "unshare",
+        "join token machine install uninstall supervise upgrade backup after-restore alert "
+        "volume encryption unshare",
     ),
     "Run one component in the foreground": _section(
         _components, "server node store apiserver kubelet runtime"
@@ -149,6 +151,7 @@ INSTEAD = {
     "ps": "podling kubectl get pods or podling status",
     "run": "podling deploy, podling project run or podling kubectl run",
     "rollback": "podling project rollback",
+    "restore": "podling up --restore or podling volume restore",
     "init": "podling up",
     "help": "podling --help or podling COMMAND --help",
 }

@@ -4,12 +4,15 @@ cluster.yaml                 the replicas, nodes, addresses, ports and settings
 kubeconfig                   the administrator's, for kubectl and every other client
 machines.json                the other machines, if the cluster has several
 backups/, backups.json       backups, unless they go elsewhere, and their schedule
+backup-mounts.json           the mounted file systems that backups have gone to
+restore-hold.json            what a restore holds back, until `podling after-restore`
 user-ids.json                the subordinate IDs of images and volumes, if the cluster has them
 images/                      pulled images, as an OCI image layout
 pki/ca.crt, pki/ca.key       the cluster's own certificate authority
 pki/NAME.crt, pki/NAME.key   one certificate for each identity
 pki/sa.key                   signs the tokens of service accounts
 pki/encryption.yaml          the keys with which Secrets are stored
+pki/restic-variables.json    the credentials of the storage of scheduled backups
 data/NAME/                   a replica's log and snapshots; a node's pods and their state
 data/volumes/DRIVER/         the volumes that claims are bound to
 data/moved_ports.1/          the ports that the cluster leaves to the machine, in format 1
@@ -129,6 +132,18 @@ class Layout:
     @property
     def backup_schedule(self) -> Path:
         return self.root / "backups.json"
+
+    @property
+    def backup_mounts(self) -> Path:
+        return self.root / "backup-mounts.json"
+
+    @property
+    def restic_variables(self) -> Path:
+        return self.pki / "restic-variables.json"
+
+    @property
+    def hold(self) -> Path:
+        return self.root / "restore-hold.json"
 
     @property
     def last_backups(self) -> Path:

@@ -21,6 +21,8 @@ FILES = (
     "clock.json",
     "restoring",
     "backups.json",
+    "backup-mounts.json",
+    "restore-hold.json",
     "service",
     "service.env",
     "cluster.yaml",

@@ -18,6 +18,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import SHIM_SUFFIX, shim_of
 from podling.cluster.waiting import Deadline, wait_for
+from podling.launcher import shutdown_time
 from podling.launcher.forking import fork_client, process_lock
 from podling.node.runtime.shim import leftovers, process_table
 from podling.node.runtime.shim.process_files import StateError
@@ -62,6 +63,7 @@ class PodStopping:
 
         `grace` limits every pod's grace period, in seconds. A node that fails is only reported.
         """
+        grace = shutdown_time.fitting(grace)
         shims = sorted(path.stem for path in self._layout.root.glob(f"run/*{SHIM_SUFFIX}.lock"))
         nodes = [shim.removesuffix(SHIM_SUFFIX) for shim in shims if self._resume(shim)]
         request = json.dumps({"version": VERSION, "grace": grace}).encode() + b"\n"

@@ -19,7 +19,7 @@ from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import AGENT
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.kube.objects import own_volumes
-from podling.launcher import supervision
+from podling.launcher import shutdown_time, supervision
 from podling.launcher.forking import process_lock
 
 SECONDS = 60.0
@@ -46,6 +46,7 @@ def is_needed(layout: Layout) -> bool:
 
 def leave_copies(layout: Layout, say: Callable[[str], None], seconds: float = SECONDS) -> None:
     """Ask for complete copies, and wait. The node and its pods must have stopped. Never fails."""
+    seconds = min(seconds, shutdown_time.left() * shutdown_time.STEP_SHARE)
     try:
         me = membership.entry(cluster_file.load(layout.cluster_file))
         tls = mutual_context(layout.certificate(AGENT), layout.key(AGENT), layout.certificate("ca"))

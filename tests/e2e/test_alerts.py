@@ -56,6 +56,30 @@ def test_a_late_backup_and_the_end_of_the_api_are_reported(podling: Shell, inbox
     assert inbox.told() == ["+late-backup:", "-late-backup:", "+no-quorum:"]
 
 
+@pytest.mark.ci(only=["resume"])
+@pytest.mark.parametrize("choice", ["resume", "drop"])
+def test_a_restore_holds_the_heartbeat_and_the_backups_and_says_so(
+    podling: Shell, inbox: Inbox, choice: str
+) -> None:
+    layout, folder = begin(podling, inbox, "--nodes", "0"), podling.root.with_name("saved")
+    saved = podling("backup", str(folder), "--every=6h").split()[1]
+    podling("down", "--purge")
+    beats = inbox.beats
+
+    said = podling("up", "--restore", saved)
+    hears(inbox, "+held-after-restore:")
+    held = "the backup schedule and the heartbeat on hold"
+    assert held in said and held in podling("status", "--check", fails=True)
+    assert inbox.beats == beats and not layout.backup_schedule.exists()
+
+    podling("after-restore", choice)
+    hears(inbox, "-held-after-restore:")
+    is_resumed = choice == "resume"
+    assert ("heartbeats" in podling("alert", "list")) == is_resumed
+    assert len(os.listdir(folder)) == 1 + is_resumed
+    eventually(lambda: (inbox.beats > beats) == is_resumed, 60, lambda: podling("status"))
+
+
 @pytest.mark.release
 def test_an_application_s_alert_outlasts_restarts_and_ends_with_a_restore(
     podling: Shell, inbox: Inbox

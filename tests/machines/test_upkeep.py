@@ -96,8 +96,10 @@ def test_a_backup_is_restored_on_new_machines(lan: Lan) -> None:
     lan[3](join_line(restored))
 
     assert "podling backup /mnt/all --every 6h --keep 28" in restored
-    assert "the machine that made scheduled backups is gone" in lan[3]("podling status")
-    lan[2]("podling backup --every 0")
+    status = lan[3]("podling status")
+    assert "the machine that made scheduled backups is gone" in status
+    assert "on vm2, the restore has put the backup schedule on hold" in status
+    lan[2]("podling after-restore drop")
     lan[3].wait_until_well()
     wait_until_locked_out(lan[5], lan[3])
     assert "vm1" not in lan[3]("podling kubectl get nodes")

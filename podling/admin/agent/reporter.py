@@ -14,7 +14,7 @@ from podling import __version__
 from podling.admin.agent import agent_client, path_probe
 from podling.admin.agent.replica_monitor import ReplicaMonitor
 from podling.admin.agent.store_members import StoreMembers
-from podling.admin.backups import schedule
+from podling.admin.backups import hold, schedule
 from podling.admin.machines import tunnel_probe
 from podling.aiokit.timing.clock import WallClock
 from podling.cluster.identity import certificates, secret_keys, shared_keys
@@ -101,6 +101,8 @@ class Reporter:
             certificates_expire=certificates.validity(self.layout.certificate(AGENT))[1],
             backup_overdue=schedule.is_overdue(self.layout, self.clock()),
             backup_failures=tuple(schedule.failures(self.layout)[:10]),
+            backup_error=schedule.last_error(self.layout),
+            hold=hold.problem(self.layout),
             unbound_ports=self._unbound_ports(uid),
             cluster_version=version,
             paused=tuple(filter(ClusterProcesses(self.layout).is_paused, names)),

@@ -6,6 +6,7 @@
     images.yaml    image names that are mapped to commands, if there are any
     clock.json     how far the cluster's time is ahead, if it was ever advanced
     backups.json   the machine's backup schedule, if it has one
+    backup-mounts.json   the file systems that its backups go to, if they are mounted apart
     pki/           the CA, the signing key of service account tokens, and the keys of Secrets
 
 Format 2 added the last of these, without which a reader of format 1 would lose all Secrets. Format
@@ -32,6 +33,7 @@ from podling.admin.backups import (
     contents,
     destinations,
     etcd_transfer,
+    hold,
     inheritance,
     passphrases,
     relocation,
@@ -60,6 +62,8 @@ from podling.admin.backups.backup_files import (
     scratch_folder,
 )
 from podling.admin.backups.contents import Contents
+from podling.admin.backups.hold import Hold
+from podling.admin.backups.restic import FILE as WHOLE_IN_RESTIC
 from podling.admin.backups.restic import Repository
 from podling.admin.backups.saved_volumes import VOLUMES
 from podling.admin.backups.schedule import Schedule
@@ -72,7 +76,7 @@ from podling.aiokit.system import ids
 from podling.cluster import cluster_spec, etcd_access
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.identity import secret_keys, shared_keys
-from podling.cluster.layout import RESTORING, Layout
+from podling.cluster.layout import ALERTS, RESTORING, Layout
 from podling.cluster.machines import membership
 from podling.cluster.network import addresses
 from podling.cluster.network.cluster_network import ClusterNetwork
@@ -97,6 +101,14 @@ REVISION_BUMP = restored_stores.REVISION_BUMP
 
 Progress = Callable[[Callable[[], str]], contextlib.AbstractContextManager[object]]
 """Shows the text that the given function returns, for as long as the context lasts."""
+
+
+class Incomplete(BackupError):
+    """The backup lacks something, and was given up so that it takes no whole one's place."""
+
+    def __init__(self, place: object, held: Contents) -> None:
+        super().__init__(f"{place} is left as it is, because {'; '.join(held.failures())}")
+        self.held = held
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -148,11 +160,14 @@ def save(
 
 
 def _check_overwrite(path: Path | Repository, held: Contents) -> None:
-    """A file that is written in place, such as a bind mount, has no room beside it."""
-    if isinstance(path, Repository) or output_files.is_replaceable(path):
+    """Neither a snapshot nor a file that is written in place can get another name afterward."""
+    if not held.failures():
         return
-    if held.failures() and destinations.has_backup(path):
-        raise BackupError(f"{path} is left as it is, because {'; '.join(held.failures())}")
+    if isinstance(path, Repository):
+        if path.file == WHOLE_IN_RESTIC:
+            raise Incomplete("the repository", held)
+    elif not output_files.is_replaceable(path) and destinations.has_backup(path):
+        raise Incomplete(path, held)
 
 
 @contextlib.contextmanager
@@ -188,8 +203,9 @@ def _members(layout: Layout, cluster: Cluster, scratch: Path, options: Options) 
     members |= {name: (layout.root / name).resolve() for name in KEYS}
     optional = {name: (layout.root / name).resolve() for name in OPTIONAL}
     optional |= {ENCRYPTION: scratch / "keys", SCHEDULE: layout.backup_schedule}
-    if options.planned is not None:  # The first one is made before its schedule is saved.
-        schedule.save(Layout(scratch), options.planned)
+    # The first backup is made before its schedule is saved.
+    if planned := options.planned or hold.load(layout).schedule:
+        schedule.save(Layout(scratch), planned)
         optional[SCHEDULE] = scratch / SCHEDULE
     return members | {name: source for name, source in optional.items() if source.exists()}
 
@@ -281,7 +297,7 @@ def restore(
     passphrase: bytes = b"",
     say: Callable[[str], None] = lambda _: None,
     relocate: bool = False,
-) -> Schedule | None:
+) -> None:
     """Create a new cluster from a backup's objects, keys and settings, with the `given` options of
     `spec`.
 
@@ -289,14 +305,13 @@ def restore(
     With `new_keys`, keys and static tokens are not restored and `up` generates new keys. The keys
     of Secrets are always restored, and the caller must then rotate them.
 
-    Return the old backup schedule, which is not resumed automatically because its directory may be
-    gone. Raises LauncherError.
+    The backup schedule and the heartbeat are put on `hold`. Raises LauncherError.
     """
     check_beginning(path)
     with path.open("rb") as file:
         source = f"{hashlib.file_digest(file, 'sha256').hexdigest()} {new_keys} {spec.etcd_servers}"
     if _lacks_only_its_start(layout, source):
-        return None
+        return
     _undo_interrupted(layout)
     _check_restorable(layout, given)
     spec = dataclasses.replace(spec, encrypt_secrets=False)  # No key is generated.
@@ -329,14 +344,19 @@ def restore(
         for name in OPTIONAL if new_keys else (*KEYS, *OPTIONAL):
             if (scratch / name).exists():
                 write_private(layout.root / name, input_files.read(scratch / name), durable=True)
-        planned = None
-        with contextlib.suppress(TypeError, ValueError):
-            planned = schedule.load(Layout(scratch))
+        hold.save(layout, _hold(scratch, backup))
     write_private(layout.root / SOURCE, source)
     cluster_spec.create(layout, cluster, spec)
     (layout.root / RESTORING).unlink()
     sync_folder(layout.root)
-    return planned
+
+
+def _hold(scratch: Path, backup: Opened) -> Hold:
+    """The webhooks may be encrypted, so any counts as a heartbeat until the API can be asked."""
+    planned, webhooks = None, "/registry/secrets/{}/{}".format(*ALERTS).encode()
+    with contextlib.suppress(TypeError, ValueError):
+        planned = schedule.load(Layout(scratch))
+    return Hold(planned, any(each.key == webhooks for each in backup.keys().records))
 
 
 def _machine_name(

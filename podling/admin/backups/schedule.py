@@ -27,6 +27,7 @@ log = logging.getLogger(__name__)
 INTERVAL, RETRY = 5.0, 60.0
 """Seconds between checks of the schedule, and before retrying a failed backup."""
 SUFFIX, ENCRYPTED_SUFFIX = ".tar.gz", ".tar.gz.enc"
+_ERROR = "run/backup-error"
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,6 +112,19 @@ def is_overdue(layout: Layout, now: float) -> bool:
     except OSError, TypeError, ValueError:
         return True
     return schedule is not None and now > schedule.last + schedule.every + 5 * RETRY
+
+
+def note_error(layout: Layout, text: str) -> None:
+    """Note why the last attempt has failed, or with "", that it has not."""
+    with contextlib.suppress(OSError):
+        write_private(layout.root / _ERROR, text.encode(errors="replace"))
+
+
+def last_error(layout: Layout) -> str:
+    try:
+        return (layout.root / _ERROR).read_text(errors="replace")
+    except OSError:
+        return ""
 
 
 def failures(layout: Layout) -> list[str]:

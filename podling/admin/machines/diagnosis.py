@@ -351,7 +351,10 @@ def _neglected(name: str, report: Report, now: float) -> Iterator[str]:
             "Ingresses or hostPorts need: stop it, or have it listen on another address or port"
         )
     if report.backup_overdue:
-        text = f"scheduled backups fail on {name}; see the log of its store"
+        why = f": {report.backup_error}" if report.backup_error else ""
+        text = f"scheduled backups fail on {name}{why}; see the log of its store"
         yield Problem.of_machine("late-backup", name, text)
+    if report.hold:
+        yield Problem.of_machine("held-after-restore", name, f"on {name}, {report.hold}")
     for failure in report.backup_failures:
         yield Problem.of_machine("incomplete-backup", name, f"on {name}, {failure}")

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from podling.admin.alerts import delivery, messages
 from podling.admin.alerts.notifier import Account
 from podling.admin.alerts.records import Records, Settings, Webhook
+from podling.admin.backups import hold
 from podling.aiokit.system import ids
 from podling.cli.shared.options import directory
 from podling.cli.shared.tables import aligned
@@ -95,6 +96,23 @@ def remove(layout: Layout, name: str) -> None:
         kept = tuple(each for each in settings.webhooks if each != webhook)
         records.save_settings(replace(settings, webhooks=kept), version)
     click.echo(f"removed {webhook!r}")
+    release_absent_heartbeat(layout)
+
+
+def remove_heartbeats(layout: Layout) -> None:
+    with _records(layout) as records:
+        settings, version = records.settings()
+        kept = tuple(each for each in settings.webhooks if not each.is_heartbeat)
+        if kept != settings.webhooks:
+            records.save_settings(replace(settings, webhooks=kept), version)
+
+
+def release_absent_heartbeat(layout: Layout) -> None:
+    """End a restore's hold on the heartbeat if there is none. Raises LauncherError."""
+    if hold.load(layout).has_heartbeat:
+        with _records(layout) as records:
+            if not any(each.is_heartbeat for each in records.settings()[0].webhooks):
+                hold.release_heartbeat(layout)
 
 
 def _named(settings: Settings, name: str) -> Webhook:

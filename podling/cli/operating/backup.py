@@ -3,6 +3,7 @@
 import contextlib
 import os
 import sys
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -10,16 +11,26 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
-from podling.admin.backups import archive, destinations, last_backups, passphrases, schedule
+from podling.admin.backups import (
+    archive,
+    destinations,
+    hold,
+    last_backups,
+    mounts,
+    passphrases,
+    restic_variables,
+    schedule,
+)
 from podling.admin.backups.contents import Contents
-from podling.admin.backups.restic import FILE as RESTIC_FILE
-from podling.admin.backups.restic import Repository
+from podling.admin.backups.restic import INCOMPLETE_FILE, Repository
 from podling.admin.backups.schedule import Schedule
 from podling.admin.images import expected_images
 from podling.admin.images.catalogue import CatalogueError
 from podling.admin.machines.administration import Administration
 from podling.aiokit.files import durable_files, output_files
+from podling.aiokit.system import os_errors
 from podling.aiokit.timing.clock import system_wall_clock
+from podling.cli.operating import alert
 from podling.cli.shared.launching import local_cluster
 from podling.cli.shared.options import directory, duration
 from podling.cli.shared.progress import progress, say
@@ -73,11 +84,18 @@ from podling.node.images.image_store import ImageStore
     metavar="REPOSITORY",
     default="",
     help="Save the backup in this restic repository, whose password is in --passphrase-file or "
-    "restic's variables (default: save it to PATH).",
+    "restic's variables. A schedule keeps this shell's variables for the storage (default: "
+    "save it to PATH).",
+)
+@click.option(
+    "--allow-unmounted",
+    is_flag=True,
+    help="No longer expect the missing file system that earlier backups to this place went to "
+    "(default: fail until it is mounted again).",
 )
 @click.option("--scheduled", is_flag=True, hidden=True)
 @click.pass_obj
-def backup(
+def backup(  # noqa: PLR0913 - one for each option
     layout: Layout,
     path: Path | None,
     every: float | None,
@@ -85,6 +103,7 @@ def backup(
     passphrase_file: Path | None,
     volumes: bool,
     restic: str,
+    allow_unmounted: bool,
     scheduled: bool,
 ) -> None:
     """Back up the cluster's objects, keys, volumes and images to the file or directory PATH.
@@ -93,45 +112,74 @@ def backup(
     a volume cannot be saved, the rest is, and the command fails. Without PATH, the backup goes to
     `backups` in the cluster's directory. Restore it with `podling up --restore FILE`.
     """
-    context = click.get_current_context()
-    cluster = cluster_file.load_or_copy(layout.cluster_file, lambda _: None)  # `save` warns.
+    cluster_file.load_or_copy(layout.cluster_file, lambda _: None)  # `save` warns.
     layout.check_owner()
     if restic and (path or not volumes):
         raise click.UsageError("--restic excludes PATH and --no-volumes")
     if restic and every and not passphrase_file:
         raise click.UsageError("a schedule with --restic needs --passphrase-file FILE")
-    path, restic = (
+    restic = os.path.abspath(restic) if os.path.isdir(restic) else restic
+    path, secret = (
         path or layout.backups,
-        os.path.abspath(restic) if os.path.isdir(restic) else restic,
+        str(passphrase_file.absolute() if passphrase_file else ""),
     )
-    secret = str(passphrase_file.absolute()) if passphrase_file else ""
-    if (restic or not every) and context.get_parameter_source(
-        "keep"
-    ) == ParameterSource.COMMANDLINE:
+    has_keep = (
+        click.get_current_context().get_parameter_source("keep") == ParameterSource.COMMANDLINE
+    )
+    if has_keep and (restic or not every):
         say(f"warning: --keep has no effect {'with --restic' if restic else 'without --every'}")
+    destination = Repository(layout, restic, secret) if restic else path
     held = Contents()
-    with locked(layout.busy("backup"), Deadline(LOCK_SECONDS, say), "another backup"):
+    with _one_at_a_time(layout):
+        if allow_unmounted and (place := _place_of(destination)):
+            mounts.forget_missing(layout, place)
         if scheduled:
-            if planned := schedule.load(layout):
-                held = _follow(layout, planned)
+            held = _save_scheduled(layout)
         elif every is None:
-            options = archive.Options(_passphrase(secret), volumes)
-            held = _save_once(layout, Repository(restic, secret) if restic else path, options)
+            held = _save_once(layout, destination, archive.Options(_passphrase(secret), volumes))
         elif every:
-            prefix = (
-                f"{cluster.machine.name if cluster.machine else 'podling'}-{cluster.cluster_id:x}"
-            )
-            durable_files.make_folder(path, 0o700)
-            planned = Schedule(every, keep, str(path.absolute()), prefix, 0, secret, volumes)
-            held = _follow(layout, replace(planned, last_good=_last_good(layout), restic=restic))
+            wanted = Schedule(every, keep, str(path.absolute()), "", 0, secret, volumes)
+            held = _begin_schedule(layout, replace(wanted, restic=restic))
         else:
-            layout.backup_schedule.unlink(missing_ok=True)
-            durable_files.sync_folder(layout.root)
-            if cluster.machine and roster.load(layout).has_lost_backups:
-                Administration(layout, system_wall_clock, say).forget_lost_backups()
+            end_schedule(layout)
             click.echo("no more backups are scheduled on this machine")
     if failures := held.failures():
         raise LauncherError(f"the backup has everything else, but {'; '.join(failures)}")
+
+
+def _one_at_a_time(layout: Layout) -> contextlib.AbstractContextManager[object]:
+    return locked(layout.busy("backup"), Deadline(LOCK_SECONDS, say), "another backup")
+
+
+def resume_schedule(layout: Layout, former: Schedule) -> None:
+    """Go on with the schedule that a restore has put on hold. Raises LauncherError and OSError."""
+    with _one_at_a_time(layout):
+        for failure in _begin_schedule(layout, former).failures():
+            say(f"warning: {failure}")
+
+
+def end_schedule(layout: Layout) -> None:
+    layout.backup_schedule.unlink(missing_ok=True)
+    durable_files.sync_folder(layout.root)
+    restic_variables.save(layout, {})
+    hold.release_schedule(layout)
+    cluster = cluster_file.load_or_copy(layout.cluster_file, lambda _: None)
+    if cluster.machine and roster.load(layout).has_lost_backups:
+        Administration(layout, system_wall_clock, say).forget_lost_backups()
+
+
+def _begin_schedule(layout: Layout, wanted: Schedule) -> Contents:
+    """Make a first backup. Only if that is saved does the schedule replace the former one."""
+    cluster = cluster_file.load_or_copy(layout.cluster_file, lambda _: None)
+    prefix = f"{cluster.machine.name if cluster.machine else 'podling'}-{cluster.cluster_id:x}"
+    if not wanted.restic:
+        mounts.check(layout, Path(wanted.folder))
+        durable_files.make_folder(Path(wanted.folder), 0o700)
+    variables = restic_variables.among(os.environ) if wanted.restic else {}
+    held = _follow(layout, replace(wanted, prefix=prefix, last_good=_last_good(layout)), variables)
+    restic_variables.save(layout, variables)
+    hold.release_schedule(layout)
+    return held
 
 
 def _last_good(layout: Layout) -> dict[str, str]:
@@ -141,15 +189,25 @@ def _last_good(layout: Layout) -> dict[str, str]:
     return {}
 
 
-def _follow(layout: Layout, planned: Schedule) -> Contents:
+def _save_scheduled(layout: Layout) -> Contents:
+    try:
+        planned = schedule.load(layout)
+        return _follow(layout, planned, restic_variables.load(layout)) if planned else Contents()
+    except (LauncherError, OSError) as error:
+        schedule.note_error(layout, os_errors.describe(error))
+        raise
+
+
+def _follow(layout: Layout, planned: Schedule, variables: Mapping[str, str]) -> Contents:
     """Make a scheduled backup, and delete old ones only after the new one is on disk."""
     now = system_wall_clock()
     options = archive.Options(_passphrase(planned.passphrase_file), bool(planned.volumes), planned)
-    repository = Repository(planned.restic, planned.passphrase_file)
+    repository = Repository(layout, planned.restic, planned.passphrase_file, variables)
     held = _save(layout, repository if planned.restic else planned.next_file(now), options)
     planned = planned.after(now, held.volumes.values(), held.failed_volumes)
     planned.prune()
     schedule.save(layout, replace(planned, failures=held.failures()))
+    schedule.note_error(layout, "")
     return held
 
 
@@ -183,15 +241,40 @@ def _passphrase(file: str) -> bytes:
 
 def _save(layout: Layout, path: Path | Repository, options: archive.Options) -> Contents:
     began = system_wall_clock()
+    if place := _place_of(path):
+        mounts.check(layout, place)
+        mounts.note(layout, place)
     write = partial(archive.save, layout, say=say, options=options, progress=progress)
     if isinstance(path, Repository):
-        held, name, is_data = write(path), f"{RESTIC_FILE} with restic", False
+        file, held = _save_with_restic(path, write)
+        name, is_data = f"{file} with restic", False
     else:
         written, held = destinations.save(path, write)
         name, is_data = str(written), output_files.is_standard_output(path)
     last_backups.note(layout, held.volumes, began)
     click.echo(f"saved {name}{', but not everything' * bool(held.failures())}", err=is_data)
     return held
+
+
+def _place_of(destination: Path | Repository) -> Path | None:
+    """Return the directory or file on this machine that gets a backup, unless it is a stream."""
+    if isinstance(destination, Repository):
+        return destination.folder
+    is_stream = destination.exists() and not (destination.is_file() or destination.is_dir())
+    return None if is_stream else destination
+
+
+def _save_with_restic(
+    repository: Repository, write: Callable[[Repository], Contents]
+) -> tuple[str, Contents]:
+    """Return the backup's name in its snapshot, which restic must know before the backup begins."""
+    try:
+        return repository.file, write(repository)
+    except archive.Incomplete as first:
+        say(f"the backup is incomplete, so it is made again as {INCOMPLETE_FILE}")
+        second = write(replace(repository, file=INCOMPLETE_FILE))
+        # Even if this one is whole, the usual restore does not find it.
+        return INCOMPLETE_FILE, second if second.failures() else first.held
 
 
 def passphrase_to_restore(path: Path, passphrase_file: Path | None) -> bytes:
@@ -219,7 +302,7 @@ def restore(
     say(f"restoring {path}")
     deadline = Deadline(archive.SNAPSHOT_SECONDS, say)
     with progress(lambda: "restoring the stores"), local_cluster(layout).one_at_a_time(deadline):
-        former = archive.restore(
+        archive.restore(
             layout,
             path,
             spec,
@@ -235,14 +318,18 @@ def restore(
         f"since: join and bootstrap tokens, {signed}roles and their bindings, passwords in "
         "Secrets, and what policies, OIDC settings or --allow-from allowed"
     )
-    if former is not None:
-        say(f"warning: the backup schedule was not restored; to resume it, run: {former.command()}")
 
 
 @click.command()
 @click.pass_obj
 def name_missing_data(layout: Layout) -> None:
-    """After a restore, name the images and volumes that it could not bring back."""
+    """After a restore, name what it has put on hold, and what it could not bring back."""
+    with contextlib.suppress(LauncherError):
+        alert.release_absent_heartbeat(layout)
+    if former := hold.load(layout).schedule:
+        say(f"the backups were scheduled with: {former.command()}")
+    if held := hold.problem(layout):
+        say(f"warning: {held}")
     cluster, store = cluster_file.load(layout.cluster_file), ImageStore(layout.image_store)
     wanted = set(cluster.real_images.split())
     try:

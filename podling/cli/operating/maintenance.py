@@ -1,5 +1,6 @@
 """The commands `podling install`, `uninstall`, `supervise` and `upgrade`."""
 
+import contextlib
 import os
 import pwd
 import re
@@ -11,6 +12,7 @@ import click
 
 from podling import __version__
 from podling.admin import newly_enforced
+from podling.admin.backups import restic_variables, schedule
 from podling.admin.machines import diagnosis, upgrades
 from podling.aiokit.files import durable_files
 from podling.cli.shared.launching import announcing_enforcement, local_cluster
@@ -24,7 +26,7 @@ from podling.cluster.machines import membership
 from podling.cluster.private_files import write_private
 from podling.cluster.state import cluster_file
 from podling.controlplane.store.machine import commands
-from podling.launcher import keeper, other_hosts, outdated, supervision
+from podling.launcher import keeper, other_hosts, outdated, shutdown_time, supervision
 from podling.launcher.forking.process_lock import AlreadyRunning
 from podling.launcher.local_cluster import LocalCluster
 from podling.node.runtime.shim import protocol
@@ -61,6 +63,7 @@ def install(layout: Layout, unit: str) -> None:
     _check_unit(layout, unit, path)
     durable_files.make_folder(path.parent)
     supervision.save_private_environment(layout)
+    _keep_restic_variables(layout)
     durable_files.write(path.resolve(), os.fsencode(supervision.unit(layout, user=user)), 0o644)
     click.echo(f"wrote {path}")
     if not SYSTEMD_RUNS.is_dir():
@@ -79,6 +82,8 @@ def install(layout: Layout, unit: str) -> None:
     write_private(layout.service, shlex.join([*systemctl, "start", path.name]), durable=True)
     launcher.up(ClusterSpec(), TIMEOUT)
     click.echo(f"{path.name} runs, and starts at boot")
+    if user and (advice := shutdown_time.advice()):
+        say(f"warning: {advice}")
 
 
 @click.command()
@@ -112,6 +117,14 @@ def uninstall(layout: Layout) -> None:
             say("if no other service of yours must start at boot, run: loginctl disable-linger")
         if layout.cluster_file.exists():
             click.echo(f"the data stays in {layout.root}; start the cluster with: podling up")
+
+
+def _keep_restic_variables(layout: Layout) -> None:
+    """A schedule without its own variables has had those of `podling up`, which a service lacks."""
+    with contextlib.suppress(TypeError, ValueError):  # `podling status` names a damaged schedule.
+        planned = schedule.load(layout)
+        if planned and planned.restic and not layout.restic_variables.exists():
+            restic_variables.save(layout, restic_variables.among(os.environ))
 
 
 def _check_may_control(layout: Layout) -> None:

@@ -9,7 +9,7 @@ import click
 
 import podling
 from podling.admin.alerts import examination
-from podling.admin.backups import schedule
+from podling.admin.backups import hold, schedule
 from podling.admin.machines import diagnosis
 from podling.admin.machines.diagnosis import MachineState
 from podling.admin.placements import survey
@@ -64,9 +64,6 @@ from podling.traffic.ports.full_ports import FullPorts
 
 ALL_AS_TEXT = "all"
 """The output that is text with every finding."""
-OVERDUE = Problem.of_machine(
-    "late-backup", "", "scheduled backups are overdue; see the log of the first replica's store"
-)
 NOT_CHECKED = (
     "most checks were not made, because the cluster's fork server cannot be reached from here"
 )
@@ -288,10 +285,20 @@ def _one(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health.Hos
         *health.cluster_problems(seen, host, has_stores=bool(cluster.stores)),
         *stores.problems(found, [each.name for each in replicas if each.serves]),
         *port_status.problems(layout, cluster),
-        *([OVERDUE] if schedule.is_overdue(layout, system_wall_clock()) else []),
-        *(Problem.of_machine("incomplete-backup", "", each) for each in schedule.failures(layout)),
+        *_of_backups(layout),
     ]
     return _Whole(problems, found, notes=[*early_warnings.low_disks({"": host.disk_free})])
+
+
+def _of_backups(layout: Layout) -> Iterator[Problem]:
+    if schedule.is_overdue(layout, system_wall_clock()):
+        why = f": {error}" if (error := schedule.last_error(layout)) else ""
+        text = f"scheduled backups are overdue{why}; see the log of the first replica's store"
+        yield Problem.of_machine("late-backup", "", text)
+    for failure in schedule.failures(layout):
+        yield Problem.of_machine("incomplete-backup", "", failure)
+    if text := hold.problem(layout):
+        yield Problem.of_machine("held-after-restore", "", text)
 
 
 def _several(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health.Host) -> _Whole:

@@ -116,6 +116,10 @@ class Report:
     """When the machine's certificates expire, in Unix time."""
     backup_overdue: bool = False
     backup_failures: tuple[str, ...] = ()
+    backup_error: str = ""
+    """Why the last attempt at a scheduled backup has failed, if it has."""
+    hold: str = ""
+    """The problem that a restore has put something on hold, if it has."""
     unbound_ports: tuple[int, ...] = ()
     """The machine's TCP ports on which nothing listens yet, for example while it starts."""
     cluster_version: int = 0

@@ -11,8 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from podling.admin.backups import archive, passphrases, schedule
+from podling.admin.backups import archive, hold, passphrases, schedule
 from podling.admin.backups.backup_files import BackupError
+from podling.admin.backups.hold import Hold
 from podling.admin.backups.schedule import Schedule
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
@@ -46,7 +47,7 @@ def target(tmp_path):
 def restore(layout, backup, *, new_keys=False, relocate=False, passphrase=b"", **given):
     spec = ClusterSpec(user_ids="single", **given)
     options = {"new_keys": new_keys, "relocate": relocate, "passphrase": passphrase}
-    return archive.restore(layout, backup, spec, set(given), **options)
+    archive.restore(layout, backup, spec, set(given), **options)
 
 
 def members(backup):
@@ -70,8 +71,9 @@ def test_objects_keys_and_settings_come_back_under_a_new_identity(stopped, backu
     schedule.save(source, DAILY)
     archive.save(source, backup, print)
     assert not backup.stat().st_mode & 0o077, "it has all secrets"
-    assert restore(target, backup) == DAILY
-    assert not target.backup_schedule.exists(), "the schedule's directory may be gone"
+    restore(target, backup)
+    assert hold.load(target) == Hold(DAILY)
+    assert not target.backup_schedule.exists(), "the restore may be a rehearsal"
     for name in ("pki/ca.crt", "pki/ca.key", "pki/sa.key", "pki/encryption.yaml", "images.yaml"):
         assert (target.root / name).read_bytes() == (source.root / name).read_bytes(), name
     revision, objects = stores.read(target)
@@ -89,7 +91,8 @@ def test_new_keys_leave_out_every_credential_but_not_the_keys_of_secrets(stopped
     secret_keys.save(stopped.layout, secret_keys.first_file())
     archive.save(stopped.layout, backup, print, archive.Options(planned=DAILY))
     given = {"service_account_algorithm": "RS256", "replicas": 3}
-    assert restore(target, backup, new_keys=True, **given) == DAILY
+    restore(target, backup, new_keys=True, **given)
+    assert hold.load(target).schedule == DAILY
     assert {each.stem for each in target.pki.iterdir()} == {"encryption"}
     new = cluster_file.load(target.cluster_file)
     assert (new.static_tokens, new.service_account_algorithm) == ("", "RS256")
@@ -101,7 +104,8 @@ def test_a_restore_can_be_repeated_only_until_its_cluster_has_run(stopped, backu
     archive.save(stopped.layout, backup, print)
     (target.root / RESTORING).touch()
     (target.data("replica-2") / "half").mkdir(parents=True)
-    assert restore(target, backup) is None
+    restore(target, backup)
+    assert not target.hold.exists()
     assert not target.data("replica-2").exists() and not target.encryption.exists()
     first = cluster_file.load(target.cluster_file)
     restore(target, backup)
@@ -159,7 +163,8 @@ def test_a_backup_of_format_1_is_read_and_no_foreign_member_is_written(stopped, 
     content = members(backup) | {"../stray": b"", "backups.json": b"{"}
     del content["version"]
     repack(backup, content)
-    assert restore(target, backup) is None
+    restore(target, backup)
+    assert not target.hold.exists()
     assert target.cluster_file.exists() and not list(target.root.rglob("stray"))
 
 
