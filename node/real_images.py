@@ -6,6 +6,8 @@ ANNOTATION = "podling.io/ran-real-image"
 """The annotation of an ImageSpec with which the kubelet forbids the runtime to fall back."""
 PROGRAM_ANNOTATION = "podling.io/ran-program"
 """The annotation with which it says that the container last ran programs of the node."""
+TRIAL_ANNOTATION = "podling.io/trial"
+"""With this one, ImageStatus fails if the node lacks a program that the image's containers need."""
 
 
 def program_id(image: str) -> str:

@@ -58,7 +58,7 @@ from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
 from podling.node.runtime.cri.substitutes import Choice, StandInRules, Substitutes
 from podling.node.runtime.official_images import sleeping, versions, written_volumes
 from podling.node.runtime.official_images.catalogue import OfficialImage
-from podling.node.runtime.official_images.stand_in import NotInstalled, StandIn
+from podling.node.runtime.official_images.stand_in import NotInstalled, StandIn, find_program
 
 OUT_OF_REACH: Final = 60.0
 """Seconds for which an unreachable registry is not contacted again."""
@@ -186,6 +186,18 @@ class ContainerImages:
             why = self.substitution(name, level) or "it is not on this node"
             remedy = "correct the name, load the image (podling image load)"
         raise CriError("not_found", prefix + substitutes.refusal(name, choice.match, why, remedy))
+
+    async def check_installed(self, wanted: cri.ImageSpec) -> None:
+        """Raise CriError if the node lacks a packed project's Python, or a stand-in's program."""
+        name, official = wanted.image, self._programs.official(wanted.image)
+        if packed_names.is_packed(name):
+            self.packed.open(name)
+        elif official and not self.find(name, wanted.runtime_handler):
+            try:
+                if not (await self.choose(wanted)).is_other_version:
+                    find_program(official, name, self._search_path)
+            except NotInstalled as error:
+                raise CriError("not_found", str(error)) from None
 
     def ignores_sigterm(self, record: ContainerRecord) -> bool:
         """Return whether a container stands in for a PID 1 that would never get its SIGTERM."""

@@ -52,6 +52,8 @@ class ImageCalls:
     async def ImageStatus(self, request: cri.ImageStatusRequest) -> cri.ImageStatusResponse:
         name, level = request.image.image, request.image.runtime_handler
         _check(name)
+        if real_images.TRIAL_ANNOTATION in request.image.annotations:
+            await self._images.check_installed(request.image)
         if packed_names.is_reserved(name):
             return cri.ImageStatusResponse(image=self._find(request.image))
         if not self._images.keeps_stand_in(request.image):

@@ -8,7 +8,7 @@ import contextlib
 import socket
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cached_property, partial
 from typing import Final
 
 import msgspec
@@ -34,6 +34,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.machines import membership, roster
 from podling.cluster.state import cluster_file
 from podling.controlplane.controllers.storage.copies.disks import Arrival, Order
+from podling.controlplane.controllers.storage.copies.needs import Needs
 
 DEADLINE: Final = web.RequestKey("deadline", asyncio.Timeout)
 """The timeout of a request, which is lifted for work that may take any time."""
@@ -64,10 +65,13 @@ class DiskRoutes:
         self._authorize, self._authorize_administrator = authorize, authorize_administrator
         self._senders = Senders(layout)
         self._awaited: dict[str, _Awaited] = {}
-        self._node = ""
+
+    @cached_property
+    def _node(self) -> str:
+        return f"node-{membership.entry(cluster_file.load(self._layout.cluster_file)).name}"
 
     def routes(self) -> list[web.RouteDef]:
-        orders = "adopt|receive|send|arrive|drop-copy|drop-directory"
+        orders = "examine|adopt|receive|send|arrive|drop-copy|drop-directory"
         return [
             web.post("/v1/disk", self._look),
             web.post(f"/v1/disk/{{order:{orders}}}", self._order),
@@ -83,9 +87,6 @@ class DiskRoutes:
     async def _look(self, request: web.Request) -> web.Response:
         self._authorize(request, MASTERS)
         folders = msgspec.json.decode(await request.read() or b"null", type=list[str] | None)
-        if not self._node:
-            cluster = cluster_file.load(self._layout.cluster_file)
-            self._node = f"node-{membership.entry(cluster).name}"
         disk = await _in_thread(partial(directories.look, self._layout, self._node, folders))
         return web.json_response(body=msgspec.json.encode(disk))
 
@@ -123,6 +124,10 @@ class DiskRoutes:
     def _carry_out(self, order: str, body: bytes, say: _Say) -> Awaitable[object]:
         layout, decode = self._layout, partial(msgspec.json.decode, body)
         match order:
+            case "examine":
+                from podling.admin.agent import pod_needs  # Only a move needs the kubelet's code.
+
+                return pod_needs.examine(layout, self._node, decode(type=Needs))
             case "receive":
                 return self._receive(decode(type=Order), say)
             case "send":

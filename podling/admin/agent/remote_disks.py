@@ -35,6 +35,7 @@ from podling.controlplane.controllers.storage.copies.disks import (
     HolderError,
     Order,
 )
+from podling.controlplane.controllers.storage.copies.needs import Fitness, Needs
 from podling.kube.objects.volume_placement import Mark, Version
 
 LOOK_SECONDS: Final = 3.0
@@ -79,6 +80,13 @@ class RemoteDisks:
             disk = part
         assert disk is not None
         return disk
+
+    async def examine(self, node: str, needs: Needs) -> Fitness:
+        try:
+            async with self._request(self._machine(node), "/examine", needs) as answers:
+                return await answers.result(Fitness)
+        except _Outdated:  # Machines are drained in the course of an upgrade.
+            return Fitness()
 
     async def adopt(self, node: str, folder: str, identity: str) -> None:
         """This refuses while a replica could lead whose controllers would ignore the record."""

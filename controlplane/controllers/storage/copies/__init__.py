@@ -4,6 +4,7 @@
 
 disks          what the controller asks of the machines, and their answers
 groups         the volumes that are used together, and what is known about them
+needs          what pods need of a machine, such as images
 destinations   chooses the machine for a copy or a move
 steps          what the driver can be told to do
 plan           the next step for a group; it leaves moves and recoveries to `moves`

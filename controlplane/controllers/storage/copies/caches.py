@@ -102,6 +102,7 @@ class Caches:
             {node: self._host(node, pods, siblings) for node in members if node != owner},
             {name: node for name, node in nodes.items() if node != owner},
             partial(self._obstacle, own, pods),
+            tuple(followers(pods)),
         )
 
     def _volume(self, volume: Object) -> Volume:

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import dataclasses
 from collections.abc import Iterable, Sequence
 from typing import Final
 
@@ -9,17 +10,18 @@ import msgspec
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
-from podling.controlplane.controllers.storage.copies import plan
-from podling.controlplane.controllers.storage.copies.caches import Caches, CopyConfig, followers
+from podling.controlplane.controllers.storage.copies import needs, plan
+from podling.controlplane.controllers.storage.copies.caches import Caches, CopyConfig
 from podling.controlplane.controllers.storage.copies.disks import Copied, Disk, DiskError
 from podling.controlplane.controllers.storage.copies.groups import STRANDING, Group, Seen, is_held
+from podling.controlplane.controllers.storage.copies.needs import Fitness, Needs
 from podling.controlplane.controllers.storage.copies.steps import (
     POLL,
     Adopt,
     Arrive,
     Attempt,
+    Examine,
     Send,
-    Step,
     Write,
 )
 from podling.kube import kinds
@@ -108,13 +110,17 @@ class VolumeCopyController(KeyController):
             spaces = sorted({meta.namespace(self._caches.claim_of(each)) for each in live} - {""})
             pods = [p for s in spaces for p in (await self._client.list(kinds.POD, s)).items]
         group = self._caches.group(cached.owner, live, pods)
-        step = plan.decide(group, await self._look(group))
+        seen = await self._look(group)
+        while isinstance(step := plan.decide(group, seen), Examine):
+            objections = {**seen.objections, step.node: await self._objection(group, step.node)}
+            # A pull takes time, in which a machine may have gone.
+            seen = dataclasses.replace(await self._look(group), objections=objections)
         if isinstance(step, Send) and (group.request or group.held):
-            self._caches.promised[key] = step.order.holder, followers(group.pods)
+            self._caches.promised[key] = step.order.holder, group.followers
         write = await self._carry_out(group, step)
         for record in filter(None, write.records.values()):
             if record.target:
-                self._caches.promised[key] = record.target, followers(group.pods)
+                self._caches.promised[key] = record.target, group.followers
         await self._write(live, write)
         return RequeueAfter(write.wait, repeats=True)
 
@@ -157,7 +163,29 @@ class VolumeCopyController(KeyController):
             errors[group.owner] = f"no machine of the cluster has the node {group.owner}"
         return Seen(self._context.clock(), disks, errors)
 
-    async def _carry_out(self, group: Group, step: Step) -> Write:
+    async def _objection(self, group: Group, node: str) -> str:
+        disks, needed, own = self._config.disks, await self._needs(group.followers), Fitness()
+        try:
+            found = await disks.examine(node, needed)
+        except DiskError as error:
+            return str(error)
+        with contextlib.suppress(DiskError):
+            own = await disks.examine(
+                group.owner, needed if found.lacks else needed.without_pulls()
+            )
+        return needs.objection(found, own)
+
+    async def _needs(self, pods: Sequence[Object]) -> Needs:
+        handlers, secrets, namespace = {}, [], meta.namespace(pods[0])
+        for name in sorted({pod["spec"].get("runtimeClassName", "") for pod in pods} - {""}):
+            with contextlib.suppress(NotFound):
+                handlers[name] = (await self._client.get(kinds.RUNTIME_CLASS, name))["handler"]
+        for name in sorted({name for pod in pods for name in needs.pull_secrets(pod)}):
+            with contextlib.suppress(NotFound):
+                secrets.append(await self._client.get(kinds.SECRET, name, namespace))
+        return needs.of(pods, handlers, secrets)
+
+    async def _carry_out(self, group: Group, step: Write | Adopt | Send | Arrive) -> Write:
         disks = self._config.disks
         match step:
             case Adopt():

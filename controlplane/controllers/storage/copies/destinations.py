@@ -37,7 +37,8 @@ def for_move(group: Group, seen: Seen, wanted: str) -> str:
             return why
         if group.hosts[node].is_cordoned:
             return f"{node} is cordoned"
-        return (why := group.obstacle(node)) and f"the pods cannot run on {node}: {why}"
+        why = seen.objections.get(node) or group.obstacle(node)
+        return why and f"the pods cannot run on {node}: {why}"
 
     fitting = _fitting({node: reason(node) for node in ([wanted] if wanted else group.hosts)})
     return min(

@@ -9,6 +9,7 @@ from typing import Protocol
 
 import msgspec
 
+from podling.controlplane.controllers.storage.copies.needs import Fitness, Needs
 from podling.kube.objects.volume_placement import Directory, Mark, Version
 
 
@@ -113,6 +114,10 @@ class Disks(Protocol):
 
     async def look(self, node: str, folders: Sequence[str] | None = None) -> Disk:
         """Report on these directories and their copies, or on all. This fails within seconds."""
+        ...
+
+    async def examine(self, node: str, needs: Needs) -> Fitness:
+        """Report on what pods need. This pulls their images, so it may take minutes."""
         ...
 
     async def adopt(self, node: str, folder: str, identity: str) -> None:

@@ -51,6 +51,8 @@ class Group:
     """The node of each volume that is used with these, but has another owner."""
     obstacle: Callable[[str], str] = lambda node: ""
     """Returns why the scheduler would not put the pods on a node now, or ""."""
+    followers: tuple[Object, ...] = ()
+    """Pods like those that will use the volumes after a move."""
 
     @property
     def held(self) -> list[Object]:
@@ -119,6 +121,8 @@ class Seen:
     now: float
     disks: Mapping[str, Disk]
     errors: Mapping[str, str] = field(default_factory=dict)
+    objections: Mapping[str, str] = field(default_factory=dict)
+    """For each node that was examined for a move, what it lacks to run the pods, or ""."""
 
     def silence(self, node: str) -> str:
         return self.errors.get(node, f"the node {node} is not ready")

@@ -22,6 +22,7 @@ from podling.controlplane.controllers.storage.copies.steps import (
     POLL,
     Arrive,
     Attempt,
+    Examine,
     Send,
     Step,
     Write,
@@ -70,6 +71,8 @@ def _begin(group: Group, seen: Seen, wanted: str) -> Step:
         target = destinations.for_move(group, seen, wanted)
     except destinations.Nowhere as error:
         return steps.failed(group, str(error))
+    if group.followers and target not in seen.objections:
+        return Examine(target)
     if group.held or not group.writers or not group.are_all(State.OPEN):
         return Write(_closed(steps.changed(group.volumes), target, seen.now))
 

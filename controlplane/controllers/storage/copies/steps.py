@@ -64,7 +64,14 @@ class Arrive:
     then: Callable[[Mapping[str, Version] | DiskError], Write]
 
 
-type Step = Write | Adopt | Send | Arrive
+@dataclass(frozen=True, slots=True)
+class Examine:
+    """Find out whether a node has what the pods need, and decide again with that."""
+
+    node: str
+
+
+type Step = Write | Adopt | Send | Arrive | Examine
 
 
 def changed(volumes: Iterable[Volume], **fields: Any) -> dict[str, Placement]:

@@ -23,6 +23,7 @@ from podling.controlplane.controllers.storage.copies.disks import (
     Owned,
     Source,
 )
+from podling.controlplane.controllers.storage.copies.needs import Fitness, Needs
 from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
 from podling.kube.objects import own_volumes
 from podling.kube.objects.meta import Object
@@ -43,6 +44,8 @@ class Drive:
     is_member: bool = True
     node_runs: bool = True
     is_full: bool = False
+    fitness: Fitness = field(default_factory=Fitness)
+    """What it answers about the needs of any pods."""
     folders: dict[str, Content] = field(default_factory=dict)
     marks: dict[str, Mark] = field(default_factory=dict)
     copies: dict[str, _Copy] = field(default_factory=dict)
@@ -85,6 +88,9 @@ class SimulatedDisks(VolumeFolders):
 
     def members(self) -> Sequence[str]:
         return [node for node, drive in self.drives.items() if drive.is_member]
+
+    async def examine(self, node: str, needs: Needs) -> Fitness:
+        return await self._call(node, lambda drive: drive.fitness)
 
     async def look(self, node: str, folders: Sequence[str] | None = None) -> Disk:
         def report(drive: Drive) -> Disk:

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from podling.controlplane.controllers.storage.copies.needs import Fitness
 from podling.kube import kinds
 from podling.kube.objects import meta, volumes
 from podling.kube.objects.volume_placement import ANNOTATION, Request, State
@@ -20,6 +21,7 @@ from tests.controlplane.controllers.storage.copies.operated import (
 pytestmark = pytest.mark.ci
 
 DATA = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+NO_IMAGE = Fitness({"app": "the image cannot be pulled"})
 
 
 @operated()
@@ -39,6 +41,24 @@ async def test_a_drain_returns_when_the_other_machine_has_everything(operator):
     assert events(operator.user, "data", "VolumeMoved")
 
 
+@pytest.mark.parametrize(
+    ("of_owner", "of_holder", "is_fit"),
+    [
+        (Fitness(), NO_IMAGE, False),
+        (Fitness(mapped=("app",)), Fitness(unmapped=("app",)), False),
+        (NO_IMAGE, NO_IMAGE, True),
+    ],
+)
+@operated()
+async def test_a_drain_passes_over_a_machine_that_lacks_what_the_owner_has(
+    operator, of_owner, of_holder, is_fit
+):
+    owner, (holder, third), drives = operator.owner, others(operator), operator.disks.drives
+    drives[owner].fitness, drives[holder].fitness = of_owner, of_holder
+    await operator.drain(owner)
+    assert operator.owner == (holder if is_fit else third)
+
+
 @operated()
 async def test_an_eviction_from_a_node_that_is_not_cordoned_moves_nothing(operator):
     owner, turn = operator.owner, operator.record().turn
@@ -53,6 +73,9 @@ async def test_an_eviction_from_a_node_that_is_not_cordoned_moves_nothing(operat
         ("cordoned", "is cordoned"),
         ("busy", "Insufficient cpu"),
         ("full", "is full"),
+        ("pressed", "its disk is nearly full"),
+        ("tainted", "a taint that they do not tolerate"),
+        ("no image", "the image cannot be pulled"),
         ("off", "does not answer"),
         ("other pod", "the pod other still uses it"),
     ],
@@ -64,6 +87,10 @@ async def test_a_drain_that_cannot_move_a_volume_leaves_it(operator, obstacle, r
     operator.disks.drives[holder].is_full = obstacle == "full"
     operator.disks.drives[holder].is_up = obstacle != "off"
     await user.change(kinds.NODE, holder, unschedulable=obstacle == "cordoned")
+    if key := {"pressed": "node.kubernetes.io/disk-pressure", "tainted": "gpu"}.get(obstacle):
+        await user.change(kinds.NODE, holder, taints=[{"key": key, "effect": "NoExecute"}])
+    if obstacle == "no image":
+        operator.disks.drives[holder].fitness = NO_IMAGE
     if obstacle == "busy":
         await user.create(kinds.POD, "large", specs.pod(cpu="3950m", nodeName=holder))
     if obstacle == "other pod":

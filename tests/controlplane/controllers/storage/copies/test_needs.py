@@ -1,0 +1,29 @@
+"""What is asked of a machine before pods move to it."""
+
+from podling.controlplane.controllers.storage.copies import needs
+from podling.controlplane.controllers.storage.copies.needs import NeededImage, Needs
+
+
+def test_all_images_of_a_pod_are_needed_and_the_paths_that_nothing_creates():
+    spec = {
+        "runtimeClassName": "light",
+        "imagePullSecrets": [{"name": "login"}],
+        "initContainers": [{"name": "init", "image": "a"}],
+        "containers": [{"name": "main", "image": "b", "imagePullPolicy": "Never"}],
+        "volumes": [
+            {"image": {"reference": "c", "pullPolicy": "Always"}},
+            {"hostPath": {"path": "/given"}},
+            {"hostPath": {"path": "/made", "type": "DirectoryOrCreate"}},
+        ],
+    }
+    pod = {"spec": spec, "status": {"containerStatuses": [{"name": "main", "imageID": "id"}]}}
+    secret = {"metadata": {"name": "login"}, "data": {"key": "value"}}
+    assert needs.of([pod, pod], {"light": "process"}, [secret]) == Needs(
+        (
+            NeededImage("a", "", "process", "", ("login",)),
+            NeededImage("b", "Never", "process", "id", ("login",)),
+            NeededImage("c", "Always", "process", "", ("login",)),
+        ),
+        ("/given",),
+        {"login": {"data": {"key": "value"}}},
+    )
