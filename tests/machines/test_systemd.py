@@ -166,6 +166,32 @@ def test_the_service_has_the_cluster_also_after_down_and_a_reboot(
     assert "no service is installed" in machine("podling uninstall")
 
 
+@pytest.mark.ci_root
+@pytest.mark.parametrize("lan", [USER], ids=["user"], indirect=True)
+def test_a_user_s_pods_stop_before_systemd_kills_all_services_of_that_user(
+    machine: SystemdMachine,
+) -> None:
+    manager, drop_ins = f"user@{USER}.service", "/etc/systemd/system/user@.service.d"
+    machine.root(
+        f"mkdir -p {drop_ins}; printf '[Service]\\nTimeoutStopSec=20\\n' >{drop_ins}/timeout.conf; "
+        f"systemctl daemon-reload; loginctl enable-linger tester; systemctl start {manager}"
+    )
+    machine("podling up --replicas 1 --nodes 1")
+    *_, warning, line = machine("podling install").splitlines()
+    assert "systemd gives your services only 20s" in warning
+    volume = {"hostPath": {"path": f"{HOME}/diaries", "type": "DirectoryOrCreate"}}
+    pod = diary_pod("web", volume, lifecycle={"preStop": {"exec": {"command": ["sleep", "600"]}}})
+    pod["spec"]["terminationGracePeriodSeconds"] = 600
+    machine.apply(pod)
+    until(machine, "cat diaries/web", "started")
+
+    machine.root(f"systemctl stop {manager}")
+
+    assert machine("cat diaries/web").split() == ["started", "stopped"]
+    machine.root(line.replace("sudo ", ""))
+    assert machine.root(f"systemctl show -P TimeoutStopUSec {manager}") == "30min\n"
+
+
 @pytest.mark.release
 @pytest.mark.parametrize("lan", [0, USER], ids=["root", "user"], indirect=True)
 def test_pods_outlive_the_supervisor(lan: Lan, machine: SystemdMachine) -> None:

@@ -1,6 +1,5 @@
 """What a machine with a real runtime says that it lacks."""
 
-
 import pytest
 
 from podling.admin.agent import pod_needs

@@ -117,6 +117,7 @@ def fake_restic(tmp_path, monkeypatch):
     return install
 
 
+@pytest.mark.ci
 def test_a_restic_that_ends_early_fails_the_backup(fake_restic, tmp_path):
     fake_restic("exit 0")
     (tmp_path / "run").mkdir()
