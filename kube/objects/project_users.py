@@ -12,6 +12,9 @@ from podling.kube.objects.meta import Object
 NAMESPACE: Final = "podling-users"
 CONFINED: Final = "podling.io/confined"
 """The annotation of a pod that a project's user has written. Admission copies it from the user."""
+LIMITED: Final = "podling.io/limited-reach"
+"""The annotation of a pod template that a deploy or a project's user has written; see
+`limited_reach`."""
 ALWAYS: Final = "always"
 WHERE_POSSIBLE: Final = "where-possible"
 """The value of CONFINED with which a pod also runs where it gets no namespaces."""
@@ -28,4 +31,5 @@ def is_one(username: str) -> bool:
 
 def marks(template: Object) -> dict[str, str]:
     """Return the annotations that every copy of a pod template must keep."""
-    return {key: each for key, each in meta.annotations(template).items() if key == CONFINED}
+    notes = meta.annotations(template)
+    return {key: notes[key] for key in (CONFINED, LIMITED) if key in notes}

@@ -91,6 +91,37 @@ def hide_machine(pods: IPv4Network, ranges: Sequence[IPv4Network], client_ports:
     return Chain(name, nft.INPUT, nft.FILTER, rules)
 
 
+def closing_chain(pod: IPv4Address) -> str:
+    return f"close-machine-{pod}"
+
+
+def close_machine(
+    pod: IPv4Address,
+    openings: Sequence[tuple[IPv4Network, int]],
+    closed: Sequence[IPv4Network],
+    ranges: Sequence[IPv4Network],
+    client_ports: range,
+) -> Chain:
+    """Return the chain that rejects a pod's calls of the machine's servers, except at `openings`.
+
+    Those are the servers at the `closed` addresses, at local addresses outside the cluster's
+    `ranges`, and on 0.0.0.0. The chain precedes DNAT, and so covers Docker's published ports.
+    """
+    replies = nft.l4proto(socket.IPPROTO_UDP) + nft.dport(client_ports[0], client_ports[-1])
+    rules = [nft.tcp_not_syn() + nft.accept(), nft.ct_established_or_related() + nft.accept()]
+    rules += [nft.daddr(each) + replies + nft.accept() for each in ranges]  # These are untracked.
+    for network, port in openings:
+        rules += [
+            nft.daddr(network) + p + nft.dport(port, port) + nft.accept() for p in _TCP_AND_UDP
+        ]
+    rules += [nft.daddr(each) + reject for each in closed for reject in reject_rules()]
+    rules += [nft.fib_daddr_local() + nft.socket_wildcard() + each for each in reject_rules()]
+    rules += [nft.daddr(each) + nft.accept() for each in ranges]
+    rules += [nft.fib_daddr_local() + each for each in reject_rules()]
+    own = [nft.saddr(IPv4Network(pod)) + each for each in rules]
+    return Chain(closing_chain(pod), nft.PREROUTING, nft.DSTNAT - 20, own)
+
+
 def egress(ranges: Sequence[IPv4Network], exempt: Sequence[IPv4Network] = ()) -> Chain:
     """Return the chain that masquerades traffic which leaves `ranges`, except to `exempt`."""
     rules = [

@@ -7,9 +7,9 @@ network, and gives a namespace to the pods that request one.
 
 import logging
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from ipaddress import IPv4Address, IPv4Interface, IPv4Network, ip_address
+from ipaddress import IPv4Address, IPv4Interface, IPv4Network, ip_address, ip_network
 from typing import Protocol
 
 from podling.aiokit.sockets import addresses
@@ -67,6 +67,15 @@ class PodNetwork(Protocol):
         """Attach a new sandbox to the network, at the address `preferred` if that is free.
 
         Raises NetworkError, and then changes nothing.
+        """
+
+    def close_machine(
+        self, sandbox_id: str, openings: Iterable[tuple[str, int]], outer: Iterable[str]
+    ) -> None:
+        """Keep a sandbox with a namespace from the machine's servers, until it is detached.
+
+        `openings` has the networks and ports that stay open, and `outer` the machine's addresses
+        that this process's network namespace lacks. Raises OSError.
         """
 
     async def detach(self, sandbox_id: str) -> None:
@@ -139,6 +148,11 @@ class LoopbackNetwork:
             await self.detach(sandbox_id)
             raise NetworkError(error.strerror) from None
 
+    def close_machine(
+        self, sandbox_id: str, openings: Iterable[tuple[str, int]], outer: Iterable[str]
+    ) -> None:
+        """No sandbox has a namespace here."""
+
     async def detach(self, sandbox_id: str) -> None:
         self.host_ports.release(sandbox_id)
         self._pool.held.pop(sandbox_id, None)
@@ -180,6 +194,14 @@ class BridgeNetwork(LoopbackNetwork):
     def repair(self) -> bool:
         """Restore the machine's routes, and return whether any was missing. Raises OSError."""
         return self.router.repair(self._pool.range)
+
+    def close_machine(
+        self, sandbox_id: str, openings: Iterable[tuple[str, int]], outer: Iterable[str]
+    ) -> None:
+        parsed = ((ip_network(network), port) for network, port in openings)
+        of_ipv4 = [(each, port) for each, port in parsed if isinstance(each, IPv4Network)]
+        addresses = [*map(IPv4Network, outer)]
+        self.router.close_machine(self._pool.held[sandbox_id], of_ipv4, addresses)
 
     async def detach(self, sandbox_id: str) -> None:
         address = self._pool.held.get(sandbox_id)

@@ -18,7 +18,7 @@ import contextlib
 import errno
 import functools
 import socket
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network, ip_address, summarize_address_range
 
 from podling.aiokit.sockets.addresses import client_ports, socket_for
@@ -201,6 +201,16 @@ class Router:
         ranges = [pods] if self.has_services else [pods, *self.service_ranges]
         self.put_rules(firewall.hide_machine(pods, ranges, client_ports()))
 
+    def close_machine(
+        self,
+        pod: IPv4Address,
+        openings: Sequence[tuple[IPv4Network, int]],
+        outer: Sequence[IPv4Network],
+    ) -> None:
+        """Keep a pod from the machine's servers, also at `outer` addresses, until `remove_pod`."""
+        closed = [IPv4Network(self.host_address), *outer]
+        self.put_rules(firewall.close_machine(pod, openings, closed, self.ranges, client_ports()))
+
     def add_bridge(self, name: str) -> None:
         """Create a bridge in the router if it is missing, and give it the router's address."""
         with contextlib.suppress(FileExistsError):
@@ -224,6 +234,7 @@ class Router:
         namespace.
         """
         bridge = self.inside.link(_bridge_name(address.network))
+        self._open_machine(address.ip)  # A node process may have died before `remove_pod`.
         # Without root, containers are in a user namespace, which must own their network.
         create = Namespace.create_with_owner if rootless.is_active() else Namespace.create
         with contextlib.ExitStack() as undo:
@@ -254,6 +265,7 @@ class Router:
         """Route a pod's address to the machine again. Its veth is deleted with its namespace."""
         self.host.delete_route(self._host_route(address))
         self.inside.delete_route(Route(IPv4Network(address), link=0))
+        self._open_machine(address)
 
     def remove_policy_tables(self, pods: IPv4Network) -> None:
         with self.namespace.entered(), netlink.connect(netlink.NETFILTER) as tables:
@@ -284,6 +296,9 @@ class Router:
         with self.transparent_socket(socket.SOCK_STREAM) as made:
             made.bind((str(pods[-1]), 0))
             yield made
+
+    def _open_machine(self, pod: IPv4Address) -> None:
+        nftables.delete_chain(self.table, link_name(self.network), firewall.closing_chain(pod))
 
     def _host_route(self, pod: IPv4Address, source: IPv4Address | None = None) -> Route:
         # It must be in the same table as the node's `local` route, since that table is read first.

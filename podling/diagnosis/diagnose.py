@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from podling.diagnosis import causes, workloads
+from podling.diagnosis import causes, open_projects, workloads
 from podling.diagnosis.facts import Facts
 from podling.diagnosis.findings import Diagnosis, Finding, Subject
 from podling.diagnosis.network import dependencies, requests
@@ -30,12 +30,14 @@ def diagnose(facts: Facts) -> Diagnosis:
     facts.not_checked.clear()
     found: list[Finding] = []
     calls: Mapping[Subject, frozenset[Subject]] = {}
+    notes: tuple[str, ...] = ()
     try:
         grouped = workloads.group(facts)
         found += _find(facts, grouped)
         found += requests.find(facts, grouped, tuple(found))
         if any(each.is_symptom for each in found):
             calls = dependencies.failing_calls(facts, grouped)
+        notes = tuple(open_projects.notes(facts))
     except _UNEXPECTED as error:  # No user's object may keep `status` from judging the cluster.
         facts.not_checked["some applications"] = f"{RULE_FAILED} {error!r}"
     kept = [*map(_printable, sorted(causes.without_symptoms(found, calls), key=_rank))]
@@ -44,6 +46,7 @@ def diagnose(facts: Facts) -> Diagnosis:
         tuple(each for each in kept if not each.excuse),
         tuple(printable(f"not checked: {topic}: {why}") for topic, why in sorted(reasons.items())),
         tuple(each for each in kept if each.excuse),
+        notes,
     )
 
 

@@ -74,6 +74,8 @@ class Diagnosis(NamedTuple):
     not_checked: tuple[str, ...] = ()
     excused: tuple[Finding, ...] = ()
     """What is no finding yet, but tells someone who waits for a workload why it is not ready."""
+    notes: tuple[str, ...] = ()
+    """What an administrator should know about the applications, although nothing is broken."""
 
     def without_excuses(self) -> Diagnosis:
         return Diagnosis((*self.findings, *self.excused), self.not_checked)

@@ -64,6 +64,7 @@ from podling.controlplane.apiserver.admission.plugins.pod_topology_labels import
 from podling.controlplane.apiserver.admission.plugins.priority import Priority
 from podling.controlplane.apiserver.admission.plugins.project_users import (
     ProjectConnections,
+    ProjectPods,
     ProjectWrites,
 )
 from podling.controlplane.apiserver.admission.plugins.resource_quota import ResourceQuota
@@ -163,6 +164,7 @@ ORDERED_PLUGINS = (
     Row("UnenforcedPolicies", lambda d: UnenforcedPolicies(d.existing(kinds.NODE)), required=True),
     # Upstream has no users of projects.
     Row("ProjectWrites", lambda d: ProjectWrites(d.existing, d.access.catch_up), required=True),
+    Row("ProjectPods", lambda d: ProjectPods(d.existing, d.access.catch_up), required=True),
     Row(
         "ProjectConnections",
         lambda d: ProjectConnections(d.existing, d.access.catch_up),

@@ -6,7 +6,7 @@ The labels are those that crictl and every other CRI tool look for.
 import re
 from collections.abc import Iterator, Mapping, Sequence
 
-from podling.kube.objects import meta
+from podling.kube.objects import limited_reach, meta
 from podling.kube.objects.meta import Object
 from podling.node import container_notes
 from podling.node.cripb import api_pb2 as cri
@@ -80,6 +80,8 @@ def container(
     if record := stop_record.of(pod, spec):
         config.annotations[STOP_RECORD] = record
     config.annotations.update(_neighbor_notes(pod, spec))
+    if limited_reach.is_of_earlier_deploy(pod, meta.namespace(pod)):
+        config.annotations[container_notes.OF_EARLIER_DEPLOY] = "true"
     if signal := (spec.get("lifecycle") or {}).get("stopSignal"):
         config.stop_signal = cri.Signal.Value(signal.replace("+", "PLUS").replace("-", "MINUS"))
     security_context.apply_to_container(pod, spec, config.linux.security_context)

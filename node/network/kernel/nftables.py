@@ -188,6 +188,18 @@ def delete_tables(
     commit(connection, f"delete the nftables table {name}", *deletions)
 
 
+def delete_chain(connection: socket.socket, table: str, name: str) -> None:
+    """Delete a chain of an IPv4 table with its rules, if it exists."""
+    named = _fields(table, None, name)
+    # A failed transaction is slow, and a process that shares `connection` could take the reply.
+    try:
+        with netlink.connect(netlink.NETFILTER) as own:
+            netlink.request(own, "find a chain", _message(IP, _GETCHAIN, 0, named))
+    except FileNotFoundError:
+        return
+    commit(connection, f"delete the nftables chain {name}", _message(IP, _DELCHAIN, 0, named))
+
+
 def commit(connection: socket.socket, what: str, *messages: Message) -> None:
     """Send messages as one transaction. Raises OSError with a text about `what`."""
     batch = struct.pack("!xxH", _SUBSYSTEM)

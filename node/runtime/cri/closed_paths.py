@@ -10,7 +10,7 @@ from podling.node import container_notes
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import ContainerRecord
 from podling.node.runtime.cri.shim_client import ShimClient
-from podling.node.runtime.shim.isolation.mount_plan import is_among
+from podling.node.runtime.shim.isolation.mount_plan import KERNEL, PRIVATE, is_among
 from podling.node.runtime.shim.protocol import GRANTS, Grants
 
 _BYTES: Final = 4096
@@ -42,9 +42,12 @@ class ClosedPaths:
         if sandbox.isolated:
             mounted = [each.container_path for each in record.config.mounts]
             message = of_covered(text, [*record.grants.shown, *mounted], self._homes)
+            message = message or of_hidden(text, record.grants, mounted, _MISSING)
         else:
             own = self._table.files.folder(sandbox.id), self._table.files.changes(record)
+            given = [*map(str, own), *record.grants.read_only, *record.grants.writable]
             message = of_confined(text, record.grants, [*map(str, own)])
+            message = message or of_hidden(text, record.grants, given, _DENIED)
         if message:
             record.config.annotations[container_notes.PATH_NOT_GIVEN] = message
 
@@ -59,6 +62,24 @@ def of_covered(text: str, given: Sequence[str], homes: Sequence[str]) -> str:
                 "Mount it as a hostPath volume, or name it in the command or an --env of "
                 "`podling image map`."
             )
+    return ""
+
+
+def of_hidden(text: str, grants: Grants, volumes: Sequence[str], error: re.Pattern[str]) -> str:
+    """Return the message about a path that is hidden outside the homes, or "" if none applies."""
+    for path in _paths(text, error):
+        if is_among(path, (*volumes, *KERNEL, *PRIVATE)):
+            continue
+        if is_among(path, grants.hidden):
+            why = "backups and other secrets are hidden from pods"
+        elif grants.only_shown and not is_among(path, grants.shown) and os.path.lexists(path):
+            why = "packed code and stand-ins see only the system's directories"
+        else:
+            continue
+        return (
+            f"The container does not see {path}, since {why}. Copy it into the project, or mount "
+            "it as a hostPath volume."
+        )
     return ""
 
 

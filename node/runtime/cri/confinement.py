@@ -19,6 +19,11 @@ def applies(sandbox: SandboxRecord) -> bool:
     return container_notes.CONFINED in sandbox.config.annotations
 
 
+def is_limited(config: cri.ContainerConfig) -> bool:
+    """Whether a container's reach is limited, which for a project begins with its next deploy."""
+    return container_notes.OF_EARLIER_DEPLOY not in config.annotations
+
+
 def check_level(sandbox: SandboxRecord) -> None:
     """Raise CriError if a confined pod has no namespaces, unless its user was trusted so far."""
     mark = sandbox.config.annotations.get(container_notes.CONFINED)

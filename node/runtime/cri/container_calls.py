@@ -10,6 +10,7 @@ import signal
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Executor
 from dataclasses import replace
+from typing import NamedTuple
 
 from podling.aiokit.files.file_trees import remove_tree
 from podling.aiokit.system.ids import IdSource
@@ -33,6 +34,7 @@ from podling.node.runtime.cri import (
 )
 from podling.node.runtime.cri.container_images import ContainerImages
 from podling.node.runtime.cri.cri_errors import Code, CriError
+from podling.node.runtime.cri.machine_access import Machine
 from podling.node.runtime.cri.nri.plugins import Plugins
 from podling.node.runtime.cri.packed_containers import PackedContainer
 from podling.node.runtime.cri.packed_images import PackedImage
@@ -45,10 +47,13 @@ from podling.node.runtime.nripb import nri_pb2 as nri
 from podling.node.runtime.shim.protocol import (
     AWAITS_CLIENT,
     GRANTS,
+    MACHINE_ACCESS,
+    ONLY_SHOWN,
     SIGNALS_ALL,
     ULIMITS,
     ErrorCode,
     ExecSpec,
+    Grants,
     ShimError,
 )
 from podling.node.runtime.streaming.process_streams import Wanted
@@ -69,6 +74,13 @@ _CODES: Mapping[ErrorCode, Code] = {
 }
 
 
+class Reach(NamedTuple):
+    """What decides which of the machine's files and servers a container gets."""
+
+    files: given_paths.GivenPaths
+    servers: Machine
+
+
 class ContainerCalls:
     """Implements CRI's container methods. Each takes a request, and may raise CriError."""
 
@@ -81,7 +93,7 @@ class ContainerCalls:
         environment: Mapping[str, str],
         streaming: StreamingServer,
         remover: Executor,
-        given: given_paths.GivenPaths,
+        reach: Reach,
     ) -> None:
         """`environment` holds the variables that every container gets besides its own.
 
@@ -94,7 +106,7 @@ class ContainerCalls:
         self._images = container_images
         self._ids = ids
         self._environment = environment
-        self._given = given
+        self._given, self.machine = reach
         self._streaming = streaming
         self._remover = remover
         self._starting: dict[str, asyncio.Event] = {}
@@ -162,10 +174,12 @@ class ContainerCalls:
         """Settle a new container's user, files and volumes. Raises CriError and OSError."""
         config, files, loop = record.config, self._table.files, asyncio.get_running_loop()
         security = config.linux.security_context
-        if is_confined := confinement.applies(sandbox):
+        if confinement.applies(sandbox):
             confinement.check_level(sandbox)
             if project or not self._images.find(config.image.image, sandbox.level):
-                self._given.check_confined(project or config.image.image)
+                self._given.check_confined(
+                    project or config.image.image, confinement.is_limited(config)
+                )
         if security.run_as_username and (
             project
             or not self._images.find(config.image.image, sandbox.level)
@@ -188,15 +202,26 @@ class ContainerCalls:
         else:
             self._images.apply(record, sandbox, own)
         if record.image is None and not security.privileged:
-            choice = None if project else await self._images.choose(config.image)
-            program = choice.match.program if choice and choice.is_other_version else ""
-            grants = self._given.of_image(project or config.image.image, program, is_confined)
+            grants = await self._grants(config, sandbox, project)
             record.grants = given_paths.of_container(grants, record, sandbox, mounts)
-            if is_confined:
-                confinement.check_mounts(config.mounts, grants)
         if filling:
             await loop.run_in_executor(None, filling.run)
         postgres_passwords.require(record, sandbox, own, self._table.containers(sandbox.id))
+
+    async def _grants(
+        self, config: cri.ContainerConfig, sandbox: SandboxRecord, project: PackedImage | None
+    ) -> Grants:
+        """Return what a container on the node's files gets by its image. Raises CriError."""
+        wanted = project or config.image.image
+        is_confined, is_limited = confinement.applies(sandbox), confinement.is_limited(config)
+        choice = None if project else await self._images.choose(config.image)
+        program = choice.match.program if choice and choice.is_other_version else ""
+        # An older shim cannot hide the rest, and `podling status` says so.
+        can_hide = ONLY_SHOWN in self._shim.capabilities
+        grants = self._given.of_image(wanted, program, is_confined, is_limited and can_hide)
+        if is_confined:
+            confinement.check_mounts(config.mounts, grants)
+        return self._given.without_backups(grants, wanted) if is_limited else grants
 
     async def StartContainer(
         self, request: cri.StartContainerRequest
@@ -218,6 +243,8 @@ class ContainerCalls:
             own = files.changes(record)
             grants = given_paths.with_own_directories(record.grants, sandbox, folder, own)
             spec = replace(spec, grants=grants)
+        if MACHINE_ACCESS in self._shim.capabilities:
+            spec = replace(spec, machine_access=self.machine.access_of(sandbox))
         if not sandbox.ready:
             raise CriError("failed_precondition", f"pod sandbox {sandbox.id} is stopped")
         settled = self._starting[record.id] = asyncio.Event()

@@ -10,7 +10,7 @@ from pathlib import PurePath
 from podling.node import container_notes, os_text
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.mapped_images import substitute
-from podling.node.runtime.cri import isolation, linux_capabilities, pod_files
+from podling.node.runtime.cri import isolation, linux_capabilities, machine_access, pod_files
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
 from podling.node.runtime.official_images.relocation import Relocation
@@ -44,6 +44,8 @@ def process_spec(
     security = record.config.linux.security_context
     # In the node's network namespace they would capture and forge all of the machine's packets.
     raw_sockets = sandbox.has_network_namespace or sandbox.host_network
+    # The rules that keep a project's user from the machine know a pod by its source address.
+    raw_sockets = raw_sockets and not machine_access.is_limited(sandbox)
     servers, notes = sandbox.config.dns_config.servers, record.config.annotations
     return ProcessSpec(
         argv=record.argv,

@@ -4,6 +4,9 @@ They follow from the node's PATH and from the image, which are the user's own ch
 only its volumes, which admission can judge. Its command, variables and working directory add
 nothing, not even through a `$(NAME)` in the mapped command.
 
+A mapped program sees the node's files outside the homes. Packed code and stand-ins see only the
+system's there. None of them sees a backup.
+
 The image of a confined pod is not the user's choice, and adds only one of the node's own Pythons.
 """
 
@@ -19,14 +22,20 @@ from typing import Final
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.mapped_images import MappedImage
-from podling.node.runtime import open_folders
+from podling.node.runtime import open_folders, system_paths
 from podling.node.runtime.cri import confinement, linux_capabilities
 from podling.node.runtime.cri.images import ImageTable
 from podling.node.runtime.cri.packed_images import PackedImage
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
 from podling.node.runtime.installations import Search
-from podling.node.runtime.shim.isolation import homes
-from podling.node.runtime.shim.isolation.mount_plan import is_among, is_in, outermost
+from podling.node.runtime.shim.isolation import backup_places, homes
+from podling.node.runtime.shim.isolation.mount_plan import (
+    KERNEL,
+    PRIVATE,
+    is_among,
+    is_in,
+    outermost,
+)
 from podling.node.runtime.shim.protocol import Grants
 
 _SEPARATORS: Final = re.compile(r"[\s:=,;'\"<>|&()]+|^-\w(?=/)")
@@ -43,25 +52,30 @@ class GivenPaths:
         self._search_path = search_path
         self._searches: dict[object, Search] = {}
 
-    def check_confined(self, wanted: str | PackedImage) -> None:
+    def check_confined(self, wanted: str | PackedImage, is_limited: bool = False) -> None:
         """Raise CriError if an image would bring files of the user's into a confined pod."""
         if isinstance(wanted, str):
             if self._mappings.mapped_name(wanted):
                 raise confinement.refusal(f'run the image "{wanted}", which is mapped on this node')
         elif wanted.settings.paths:
             raise confinement.refusal("run code that was packed with --path")
-        elif is_among(wanted.interpreter, (*self.homes, "/tmp")):
+        elif wanted.interpreter and self._is_private(wanted.interpreter, is_limited):
             of_node = self._current(None) or self._search_node()
             if not is_among(wanted.interpreter, {*of_node.paths, realpath(sys.base_prefix)}):
                 text = f"use {wanted.interpreter}, which is not on the PATH of `podling up`"
                 raise confinement.refusal(text)
 
     def of_image(
-        self, wanted: str | PackedImage, program: str = "", is_confined: bool = False
+        self,
+        wanted: str | PackedImage,
+        program: str = "",
+        is_confined: bool = False,
+        is_limited: bool = False,
     ) -> Grants:
         """Return what every container of a packed image, or of an image name, gets.
 
-        `program` is that of a stand-in, if the node's PATH leads to another version.
+        `program` is that of a stand-in, if the node's PATH leads to another version. Only the
+        container of an earlier release's deploy is not `is_limited`.
         """
         image = self._mappings.mapped(wanted) if isinstance(wanted, str) else wanted
         of_node = self._current(None) or self._search_node()
@@ -85,9 +99,35 @@ class GivenPaths:
             if is_in(path, place)
         }
         grants = Grants(tuple(sorted(shown)), tuple(sorted(_variable_files(foreign))))
+        is_mapped = isinstance(wanted, str) and self._mappings.mapped_name(wanted)
+        if is_limited and not is_mapped:
+            elsewhere = self._outside_homes(paths | self._of_system())
+            return replace(grants, shown=(*grants.shown, *elsewhere), only_shown=True)
         if isinstance(image, MappedImage) and image.writable:
             return replace(grants, writable=(image.project,))
         return grants
+
+    def without_backups(self, grants: Grants, wanted: str | PackedImage) -> Grants:
+        """Hide the backups, apart from a directory of them that has since got a mapped project."""
+        project = self._mappings.mapped(wanted).project if isinstance(wanted, str) else ""
+        places = outermost(each for each in backup_places.known() if not is_in(project, each))
+        return replace(grants, hidden=(*grants.hidden, *places))
+
+    def _is_private(self, path: str, is_limited: bool) -> bool:
+        """Whether a container sees a path only if that is given to it."""
+        if is_among(path, (*self.homes, "/tmp")):
+            return True
+        return is_limited and not is_among(realpath(path), self._of_system())
+
+    def _of_system(self) -> set[str]:
+        search = Search(self.homes)
+        for path in system_paths.find():
+            search.add(path)
+        return search.paths
+
+    def _outside_homes(self, paths: Iterable[str]) -> list[str]:
+        apart = (*self.homes, *KERNEL, *PRIVATE)
+        return outermost(each for each in paths if not is_among(each, apart))
 
     def _current(self, key: object) -> Search | None:
         found = self._searches.get(key)

@@ -20,13 +20,14 @@ from podling.node.images.registry_settings import RegistrySettings
 from podling.node.network.pod_network import PodNetwork
 from podling.node.runtime.cri import image_sweeper, rpc, stopped_sandboxes
 from podling.node.runtime.cri.closed_paths import ClosedPaths
-from podling.node.runtime.cri.container_calls import ContainerCalls
+from podling.node.runtime.cri.container_calls import ContainerCalls, Reach
 from podling.node.runtime.cri.container_images import ContainerImages
 from podling.node.runtime.cri.container_process import DEFAULT_ENVIRONMENT
 from podling.node.runtime.cri.events import EventStream
 from podling.node.runtime.cri.given_paths import GivenPaths
 from podling.node.runtime.cri.image_calls import ImageCalls
 from podling.node.runtime.cri.images import ImageTable
+from podling.node.runtime.cri.machine_access import Machine
 from podling.node.runtime.cri.memory_watch import MemoryWatch
 from podling.node.runtime.cri.node_calls import NodeCalls
 from podling.node.runtime.cri.nri.plugins import Plugins
@@ -80,6 +81,7 @@ class RuntimeConfig:
     """Whether a pull falls back on the stored image, and a port-forward on the pod's address."""
     oom_kill: bool = False
     """Whether to kill a container that exceeds a memory limit which no cgroup enforces."""
+    machine: Machine = field(default_factory=Machine)
     sweep_interval: float = 30.0
     """Seconds between two searches for the files of replaced images."""
 
@@ -192,7 +194,7 @@ class RuntimeServer:
         )
         containers = ContainerCalls(
             table, self._shim, images, self._ids, self._config.environment, self._streaming,
-            remover, given,
+            remover, Reach(given, self._config.machine),
         )  # fmt: skip
         sandboxes = SandboxCalls(
             table, self._shim, self._network, containers, self._ids, remover, self._streaming,

@@ -196,6 +196,9 @@ class SandboxCalls:
             record.socket_address = "" if namespace else record.addresses[0]
             forget_address(record.socket_address)
         with contextlib.closing(namespace) if namespace else contextlib.nullcontext():
+            machine = self._containers.machine
+            if namespace and (access := machine.access_of(record)) and not access.is_open:
+                self._network.close_machine(record.id, access.openings, machine.outer_addresses())
             if record.isolated:
                 path = namespace.path if namespace else ""
                 spec = isolation.sandbox_spec(record.config, path, self._offered()[record.level])

@@ -30,11 +30,11 @@ from typing import NoReturn
 
 from podling.node import process_reserve, rootless
 from podling.node.runtime.shim import linux, resources
-from podling.node.runtime.shim.isolation import privileges
+from podling.node.runtime.shim.isolation import landlock, privileges
 from podling.node.runtime.shim.isolation.landlock import Confinement
 from podling.node.runtime.shim.isolation.namespaces import Namespaces
 from podling.node.runtime.shim.protocol import ProcessSpec
-from podling.node.runtime.shim.sockets import seccomp
+from podling.node.runtime.shim.sockets import detours, seccomp
 
 EXIT_SETUP = 128
 """The exit code when setup fails before the command runs (containerd's StartError)."""
@@ -60,6 +60,7 @@ class ChildPlan:
     lent_sockets: bool = False
     """Whether the shim creates the child's IP sockets."""
     confinement: Confinement | None = None
+    landlock_version: int = 0
     pod_tasks: int = field(default_factory=process_reserve.for_pods)
 
 
@@ -147,8 +148,7 @@ def _set_up_and_exec(
         if plan.confinement is not None:
             plan.confinement.enter()
         if calls is not None:
-            direct = seccomp.direct_calls(plan.spec.argv, plan.spec.direct_calls)
-            seccomp.hand_over(calls, creation=plan.lent_sockets, direct=direct)
+            _filter_sockets(plan, calls)
         _reset_signals()
         if os.read(go, 1) != b"g":
             os._exit(EXIT_SETUP)
@@ -187,6 +187,16 @@ def _isolate(plan: ChildPlan, kept: list[int]) -> None:
         # namespaces of other pods open.
         linux.close_all_but([*kept, *plan.namespaces.descriptors()])
         plan.namespaces.enter_root()
+
+
+def _filter_sockets(plan: ChildPlan, calls: socket.socket) -> None:
+    direct = seccomp.direct_calls(plan.spec.argv, plan.spec.direct_calls)
+    seccomp.hand_over(calls, creation=plan.lent_sockets, direct=direct)
+    if access := plan.spec.machine_access:
+        detours.refuse()
+        # Without namespaces, the shim's own domain already keeps out the machine's sockets.
+        if plan.namespaces is not None and not access.is_open:
+            landlock.close_abstract_sockets(plan.landlock_version)
 
 
 def _reset_signals() -> None:

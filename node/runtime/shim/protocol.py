@@ -40,8 +40,14 @@ AWAITS_CLIENT = "awaits_client"
 SIGNALS_ALL = "signals_all"
 ULIMITS = "ulimits"
 GRANTS = "grants"
-LATER_FEATURES = (AWAITS_CLIENT, GRANTS, SIGNALS_ALL, ULIMITS)
-"""The capabilities that a shim of an earlier release lacks. Only what needs one is refused."""
+ONLY_SHOWN = "only_shown"
+MACHINE_ACCESS = "machine_access"
+LATER_FEATURES = (AWAITS_CLIENT, GRANTS, MACHINE_ACCESS, ONLY_SHOWN, SIGNALS_ALL, ULIMITS)
+"""The capabilities that a shim of an earlier release lacks. Only what needs one is refused.
+
+Each is named after the field that such a shim would not accept.
+"""
+_LATER_FIELDS = frozenset(LATER_FEATURES)
 
 FRAME_LIMIT = 64 * 1024 * 1024
 """The largest frame in bytes; it fits an exec response with 16 MiB of each output in base64."""
@@ -144,7 +150,7 @@ class Grants:
     """What a process on the node's files is given beyond the system's own."""
 
     shown: tuple[str, ...] = ()
-    """Paths in homes and in /tmp, and the links on the way to them."""
+    """Paths in homes and in /tmp, or with `only_shown` anywhere, and the links on their way."""
     hidden: tuple[str, ...] = ()
     """The exceptions to those."""
     read_only: tuple[str, ...] = ()
@@ -154,6 +160,18 @@ class Grants:
     """Whether naming an entry of the node's /tmp is not enough to see it."""
     signals_others: bool = False
     """Without a sandbox, whether it may signal other containers."""
+    only_shown: bool = False
+    """Whether the rest of the node's files is hidden, also outside the homes."""
+
+
+@dataclass(frozen=True, slots=True)
+class MachineAccess:
+    """Which of the machine's own servers the pod of a project's user may call."""
+
+    is_open: bool = False
+    """Whether an administrator has allowed all of them."""
+    openings: tuple[tuple[str, int], ...] = ()
+    """Otherwise, the networks and ports that are allowed, for TCP and UDP."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -228,6 +246,8 @@ class ProcessSpec:
     """The number, the soft value and the hard value of each limit for setrlimit(2)."""
     grants: Grants | None = None
     """With None, homes are not covered, and a process without a sandbox is not confined."""
+    machine_access: MachineAccess | None = None
+    """If it is set, a process with an `address` also loses the ways around its socket filter."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -312,6 +332,7 @@ def spec_from_json(values: dict[str, Any]) -> ProcessSpec:
                 "withheld": tuple(values.get("withheld", ())),
                 "ulimits": tuple(map(tuple, values.get(ULIMITS, ()))),
                 "grants": grants_from_json(values.get(GRANTS)),
+                "machine_access": _access_from_json(values.get(MACHINE_ACCESS)),
             }
         )
     except (TypeError, KeyError) as error:
@@ -320,6 +341,12 @@ def spec_from_json(values: dict[str, Any]) -> ProcessSpec:
 
 def grants_from_json(values: dict[str, Any] | None) -> Grants | None:
     return None if values is None else Grants(**_tuples(values))
+
+
+def _access_from_json(values: dict[str, Any] | None) -> MachineAccess | None:
+    if values is None:
+        return None
+    return MachineAccess(**{**values, "openings": tuple(map(tuple, values["openings"]))})
 
 
 def _tuples(values: dict[str, Any]) -> dict[str, Any]:
@@ -343,7 +370,7 @@ def encode(message: dict[str, Any]) -> bytes:
 
 def _fields(value: Any) -> dict[str, Any]:
     fields = {name: getattr(value, name) for name in value.__slots__}
-    for name in (AWAITS_CLIENT, GRANTS, SIGNALS_ALL, ULIMITS):
+    for name in _LATER_FIELDS:
         if name in fields and not fields[name]:
             del fields[name]  # A shim of the previous release would refuse it.
     return fields

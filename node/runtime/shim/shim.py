@@ -38,6 +38,7 @@ from podling.node.runtime.shim.protocol import (
     ShimError,
 )
 from podling.node.runtime.shim.reaper import Reaper
+from podling.node.runtime.shim.sockets.machine_servers import MachineServers
 from podling.node.runtime.shim.sockets.pod_cuts import PodCuts
 from podling.node.runtime.shim.sockets.pod_sockets import PodSockets
 from podling.node.runtime.shim.sockets.socket_keeper import SocketKeeper
@@ -381,8 +382,8 @@ class Shim:
             confinement = landlock.Confinement(
                 spec.grants, self._node_files, self._landlock, container > 0
             )
-        is_lent, null = self._socket_access == "lent", self._null
-        return child.ChildPlan(spec, namespaces, null, null, null, is_lent, confinement)
+        is_lent, null, abi = self._socket_access == "lent", self._null, self._landlock
+        return child.ChildPlan(spec, namespaces, null, null, null, is_lent, confinement, abi)
 
     def _exec_plan(self, record: ProcessRecord, command: ExecSpec) -> child.ChildPlan:
         container = self._running[record.id]
@@ -412,11 +413,12 @@ class Shim:
             self._cuts,
             dns,
             guards_low_ports=spec.guards_low_ports,
+            machine=spec.machine_access and MachineServers(spec, self.networks),
         )
         if is_guarded := spec.grants and not spec.sandbox and self._landlock < landlock.SOCKETS:
             keeper.closed = landlock.socket_places(self._node_files)
         key = (spec.address, spec.guards_low_ports, bool(is_guarded), *spec.name_servers)
-        return self._keepers.setdefault(key, keeper)
+        return self._keepers.setdefault((*key, spec.machine_access), keeper)
 
     def _open_log(self, path: str) -> LogFile | None:
         if not path:

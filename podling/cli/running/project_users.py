@@ -48,8 +48,8 @@ def grant(
         _say(f"warning: where pods have no namespaces, {name} can take the cluster over")
     elif not cluster.has_private_network:
         _say(
-            f"warning: pods share the machine's network, so those of {name} can call the servers "
-            "on its localhost, and listen at its addresses"
+            f"warning: pods share the machine's network, so a malicious program of {name} may get "
+            "past NetworkPolicies, and reach the machine's own servers"
         )
     if cluster.machine is None:
         _say("note: this is a cluster of one machine, so other machines cannot reach that server")

@@ -215,6 +215,7 @@ def examine(layout: Layout, output: str = "json", *, shows_pids: bool = True) ->
     problems += _faults_in_api(layout, seen)
     abilities = machine_limits.of_nodes(layout, cluster)
     problems += machine_limits.problems(abilities)
+    notes += (*diagnosed.notes, *machine_limits.notes(abilities))
     here = cluster.machine.name if cluster.machine else ""
     content["not_checked"] = not_checked = [paths.not_checked] if paths.not_checked else []
     warnings = *notes, *notices, *whole.warnings, *(Problem.of(UNCHECKED, e) for e in not_checked)

@@ -14,7 +14,7 @@ def lines(diagnosis: Diagnosis, *, shows_all: bool) -> Iterator[str]:
     for each in diagnosis.findings if shows_all else diagnosis.findings[:SHOWN]:
         yield from (*paragraph(each), "")
     yield from diagnosis.not_checked if shows_all else diagnosis.not_checked[:SHOWN]
-    if not shows_all and max(map(len, diagnosis)) > SHOWN:
+    if not shows_all and max(len(diagnosis.findings), len(diagnosis.not_checked)) > SHOWN:
         yield f"only the first {SHOWN} are shown; see all with: podling status --all"
 
 

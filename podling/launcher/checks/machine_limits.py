@@ -34,6 +34,11 @@ OLD_SHIM = (
     "the nodes' shims are from an earlier release, so pods can still read your home; the restart "
     "that ends this empties what pods keep outside volumes, such as a database without one"
 )
+OPEN_MACHINE = (
+    "the shims of this machine are from an earlier release, so packed code and stand-ins can read "
+    "its files outside the homes, and the pods of projects' users can call its own servers unless "
+    f"they have a network namespace. To end that, restart the pods of this machine: {RESTART}"
+)
 NO_IMAGES = "images cannot run, so a pod of a pulled or loaded image waits unless it is mapped"
 CHANGED_USER = (
     "a process that changes its user without starting a new program escapes NetworkPolicies, and "
@@ -210,6 +215,12 @@ def problems(abilities: Abilities | None) -> list[str]:
     found = find(abilities, System.detect()) if abilities else ()
     check = _SOCKET_CHECKS[Feature.OWN_PORTS]
     return [f"pods have no ports of their own: {one.remedy}" for one in found if one.check == check]
+
+
+def notes(abilities: Abilities | None) -> list[str]:
+    """Return what pods can reach only because their shim is too old to limit them."""
+    wanted = {protocol.MACHINE_ACCESS, protocol.ONLY_SHOWN}
+    return [OPEN_MACHINE] if abilities and not wanted <= abilities.tried.keys() else []
 
 
 def remind(abilities: Abilities | None) -> list[str]:

@@ -44,6 +44,7 @@ from podling.node.runtime.cri.substitutes import StandInRules
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from podling.node.substitute_log import SubstituteLog
 from podling.programs.adapters.local_cloud_provider import ThisMachine
+from podling.programs.node import own_machine
 from podling.programs.node.api_access import ApiAccess
 from podling.programs.node.halt_server import HaltServer
 from podling.programs.node.network import NodeNetwork, internal_address, machine_address
@@ -163,6 +164,7 @@ def _runtime(
             registries=cluster.registries,
             lenient=cluster.lenient_pods,
             oom_kill=cluster.oom_kill,
+            machine=own_machine.describe(cluster, node),
             stand_ins=StandInRules(
                 cluster.stand_ins == STAND_INS_FIRST,
                 WrittenVolumes(layout.volumes),

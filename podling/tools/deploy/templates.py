@@ -7,6 +7,7 @@ import orjson
 
 from podling.kube.objects import compose_annotations as notes
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_users import LIMITED
 from podling.tools.deploy import addresses, model, shell_commands
 from podling.tools.deploy.model import APP, Project, Service
 from podling.tools.deploy.own_objects import INSTANCE, NAME, WRITES, Secrets, literal, present
@@ -71,6 +72,7 @@ class Template:
             and ",".join([service.name, *addresses.aliases(service)]),
             notes.USER: not self._user_ids() and service.user,
             notes.ULIMITS: ulimits,
+            LIMITED: "true",
         }
         return {name: str(value) for name, value in wanted.items() if value}
 

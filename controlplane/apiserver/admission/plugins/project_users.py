@@ -11,7 +11,7 @@ from podling.controlplane.apiserver.admission.attributes import CONNECT, CREATE,
 from podling.controlplane.apiserver.admission.listers import Existing
 from podling.kube import kinds
 from podling.kube.kinds import Kind
-from podling.kube.objects import project_users
+from podling.kube.objects import meta, project_users
 
 if TYPE_CHECKING:
     from podling.controlplane.apiserver.admission.project_limits.judge import Judge
@@ -47,6 +47,17 @@ class ProjectWrites(_Plugin):
     async def validate(self, admission: Admission) -> None:
         if project_users.is_one(admission.user.name):
             await self._judge.check_write(admission)
+
+
+class ProjectPods(_Plugin):
+    """Controllers create the pods, so what an administrator allows is looked up for each one."""
+
+    applies_to = (kinds.POD,)
+    operations = (CREATE,)
+
+    async def mutate(self, admission: Admission) -> None:
+        if project_users.CONFINED in meta.annotations(admission.obj or {}):
+            await self._judge.note_machine_ports(admission)
 
 
 class ProjectConnections(_Plugin):

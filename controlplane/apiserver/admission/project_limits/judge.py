@@ -7,6 +7,7 @@ from podling.controlplane.apiserver.admission.listers import Existing
 from podling.controlplane.apiserver.admission.project_limits import (
     hosts,
     pods,
+    reach,
     services,
     stored_data,
 )
@@ -14,9 +15,9 @@ from podling.controlplane.apiserver.admission.project_limits.breaches import Bre
 from podling.controlplane.apiserver.strategies.validation.rules import value_at
 from podling.kube import kinds
 from podling.kube.kinds import Kind
-from podling.kube.objects import errors, meta, project_users, volumes
+from podling.kube.objects import errors, limited_reach, meta, project_users, volumes
 from podling.kube.objects.meta import Object
-from podling.kube.objects.project_users import CONFINED
+from podling.kube.objects.project_users import CONFINED, LIMITED
 from podling.kube.objects.service_annotations import HOST_PORTS
 
 _TEMPLATES = {
@@ -44,14 +45,18 @@ class Judge:
             old, others = await self._old(admission), await self._of_others(admission)
             admission.warn(services.drop_unavailable_ports(obj, old, others))
         elif admission.kind in _TEMPLATES:
-            template = self._new_template(admission, await self._old(admission))
-            if template:
-                name = admission.user.name.rpartition(":")[2]
-                accounts = self._existing(kinds.SERVICE_ACCOUNT)
-                account = await accounts.find(name, project_users.NAMESPACE) or {}
-                mark = {CONFINED: meta.annotations(account).get(CONFINED, project_users.ALWAYS)}
-                notes = {**meta.annotations(template), **mark}
-                template["metadata"] = {**meta.metadata(template), "annotations": notes}
+            await self._mark_template(admission)
+        if reach.names_machine(admission.kind, obj) and not await self._machine_ports(admission):
+            admission.warn([reach.advice(admission.namespace)])
+
+    async def note_machine_ports(self, admission: Admission) -> None:
+        """Give the new pod of a project's user the ports that its Namespace allows it."""
+        pod = admission.obj or {}
+        notes = dict(meta.annotations(pod))
+        notes.pop(limited_reach.MACHINE_PORTS, None)
+        if ports := await self._machine_ports(admission):
+            notes[limited_reach.MACHINE_PORTS] = ports
+        pod["metadata"]["annotations"] = notes
 
     async def check_write(self, admission: Admission) -> None:
         """Raise errors.Invalid, which in a dry run stops a deploy before it changes anything."""
@@ -80,6 +85,25 @@ class Judge:
         elif breach := next(pods.of_access(pod), None):
             raise admission.forbidden(f"{_MAY_NOT} {breach.action}, as this pod does")
 
+    async def _mark_template(self, admission: Admission) -> None:
+        old, path = await self._old(admission), _TEMPLATES[admission.kind]
+        if not (template := value_at(admission.obj, path)):
+            return
+        marks = {}
+        if self._new_template(admission, old):
+            name = admission.user.name.rpartition(":")[2]
+            accounts = self._existing(kinds.SERVICE_ACCOUNT)
+            account = await accounts.find(name, project_users.NAMESPACE) or {}
+            marks[CONFINED] = meta.annotations(account).get(CONFINED, project_users.ALWAYS)
+        if marks or not reach.keeps_former(template, old, path, self._revisions(old)):
+            notes = {**meta.annotations(template), **marks, LIMITED: "true"}
+            template["metadata"] = {**meta.metadata(template), "annotations": notes}
+
+    async def _machine_ports(self, admission: Admission) -> str:
+        await self._catch_up()
+        namespace = await self._existing(kinds.NAMESPACE).find(admission.namespace) or {}
+        return limited_reach.machine_ports(namespace)
+
     async def _breaches(self, admission: Admission, obj: Object) -> list[Breach]:
         kind, project, old = admission.kind, admission.namespace, await self._old(admission)
         if kind == kinds.CONFIG_MAP:
@@ -95,12 +119,13 @@ class Judge:
             classes = [*self._existing(kinds.STORAGE_CLASS).all()]
             default = volumes.default_of(classes, volumes.DEFAULT_MARKS)
             return _added(lambda it: stored_data.of_claim(it, default), obj, old)
+        of_trial = [*reach.of_trial(obj, old, self._revisions(old))]
         if not (template := self._new_template(admission, old)):
-            return []
+            return of_trial
         path = _TEMPLATES[kind]
         found = _added(pods.of_metadata, template, value_at(old, path) or {})
         found += pods.of_spec(template, project)
-        return [Breach(f"{path}.{each.field}", each.action) for each in found]
+        return [*of_trial, *(Breach(f"{path}.{each.field}", each.action) for each in found)]
 
     async def _old(self, admission: Admission) -> Object:
         """A deploy tries each object out by creating it in a dry run, also if it exists."""
@@ -120,9 +145,13 @@ class Judge:
 
     def _had(self, workload: Object, path: str) -> Iterator[Object]:
         yield value_at(workload, path)
-        for each in self._existing(kinds.REPLICA_SET).all(meta.namespace(workload)):
-            if meta.is_controlled_by(each, workload):
-                yield each["spec"]["template"]
+        yield from self._revisions(workload).values()
+
+    def _revisions(self, workload: Object) -> dict[str, Object]:
+        """Return the templates of a workload's ReplicaSets, by their hashes."""
+        listed = self._existing(kinds.REPLICA_SET).all(meta.namespace(workload)) if workload else ()
+        own = (each["spec"]["template"] for each in listed if meta.is_controlled_by(each, workload))
+        return {meta.labels(each).get("pod-template-hash", ""): each for each in own}
 
     async def _of_others(self, admission: Admission) -> list[Object]:
         await self._catch_up()

@@ -32,7 +32,8 @@ _RESOURCES = frozenset({"cpu", "ephemeral-storage", "memory"})
 _KEYS = (
     *(compose.CODE_AT, compose.CODE_READ_ONLY, compose.FILL_VOLUMES, compose.MAY_COMPLETE),
     *(compose.SIGNAL_ALL, compose.OWN_NAMES, compose.USER, compose.ULIMITS),
-    *(first_request.ANNOTATION, project_users.CONFINED, "podling.io/await-attach"),
+    *(first_request.ANNOTATION, project_users.CONFINED, project_users.LIMITED),
+    "podling.io/await-attach",
     *("podling.io/one-off", "podling.io/volumes", "writes.podling.io/", "batch.kubernetes.io/"),
 )
 _IMAGE_ID = re.compile(r"(sha\d+:)?[0-9a-f]{64,}")
@@ -41,12 +42,13 @@ _OF_THE_KERNEL = re.compile(r"/+(dev(?!/shm(/|$))|proc|sys)(/.*)?")
 
 
 def are_same(one: Object, other: Object) -> bool:
-    """Whether two templates make the same pods. Either may be a ReplicaSet's."""
+    """Whether two templates make the same pods, but for LIMITED. Either may be a ReplicaSet's."""
 
     def plain(template: Object) -> Object:
         labels = dict(meta.labels(template))
         labels.pop("pod-template-hash", None)
-        metadata = {"labels": labels, "annotations": dict(meta.annotations(template))}
+        notes = {k: v for k, v in meta.annotations(template).items() if k != project_users.LIMITED}
+        metadata = {"labels": labels, "annotations": notes}
         return {"metadata": metadata, "spec": template.get("spec") or {}}
 
     return pod_templates.are_equivalent(plain(one), plain(other))

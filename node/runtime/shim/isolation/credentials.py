@@ -10,7 +10,6 @@ import os
 import zlib
 from pathlib import Path
 
-from podling.node import user_home
 from podling.node.runtime.shim.isolation import homes
 
 OF_THE_MACHINE = ("/etc/shadow", "/etc/shadow-", "/etc/ssh", "/etc/ssl/private")
@@ -57,10 +56,8 @@ def of_other_clusters(own: str) -> list[str]:
 
 def register_cluster(root: Path) -> None:
     """Let the user's other clusters find this one, and forget those that are gone."""
-    with contextlib.suppress(OSError, StopIteration):
-        user_home.place(CLUSTER_LINKS)  # This creates the substitute for a missing home.
-        # Under sudo, $HOME may be that of another user, who could not remove root's files.
-        home = next(each for each in homes.own() if each.stat().st_uid == os.geteuid())
+    with contextlib.suppress(OSError):
+        home = homes.for_state()
         if os.path.realpath(root) in map(os.path.realpath, _clusters(home)):
             return
         folder = home / CLUSTER_LINKS

@@ -31,6 +31,21 @@ def own() -> list[Path]:
     return [Path(home) for home in dict.fromkeys(homes) if os.path.isdir(home)]
 
 
+def for_state() -> Path:
+    """Return the home in which this user's state is kept. Raises OSError."""
+    user_home.place(".local/state/podling")  # This creates the substitute for a missing home.
+    # Under sudo, $HOME may be that of another user, who could not remove root's files.
+    for home in own():
+        if home.stat().st_uid == os.geteuid():
+            return home
+    raise PermissionError("no home directory belongs to this user")
+
+
+def is_for_one_purpose(directory: str) -> bool:
+    """Whether a directory is neither a home nor one that all programs share, such as /tmp."""
+    return directory not in _SYSTEM and directory not in find()
+
+
 def find() -> tuple[str, ...]:
     """Return the user's homes, and the directories that are or hold those of other accounts."""
     found = {os.path.realpath(home) for home in own()}

@@ -66,6 +66,12 @@ def confine_shim(abi: int) -> None:
         _restrict(_REFER, _SCOPE_SIGNALS | _SCOPE_ABSTRACT_SOCKETS, [("/", _REFER)])
 
 
+def close_abstract_sockets(abi: int) -> None:
+    """Let this process and its children call only the abstract Unix sockets that they create."""
+    if abi >= SIGNALS:
+        _restrict(0, _SCOPE_ABSTRACT_SOCKETS, ())
+
+
 @dataclass(frozen=True, slots=True)
 class Confinement:
     """The Landlock domain of one new process."""
@@ -110,7 +116,8 @@ def _rules(grants: Grants, node: NodeFiles) -> Iterator[tuple[str, int]]:
     secret = [*filter(None, secret)]
     closed = [*node.homes, *secret]
     yield "/", _LIST  # Otherwise `ls /` would fail, and so would programs that walk up to it.
-    yield from ((path, _READ) for path in _around("/", [*closed, *_NOT_OF_SYSTEM]))
+    for top in _always_readable() if grants.only_shown else ("/",):
+        yield from ((path, _READ) for path in _around(top, [*closed, *_NOT_OF_SYSTEM]))
     for shared in map(os.path.realpath, _SHARED):
         has_home = any(is_in(home, shared) for home in _real_homes(node))
         yield from ((path, _ALL) for path in _around(shared, closed if has_home else ()))
@@ -123,6 +130,11 @@ def _rules(grants: Grants, node: NodeFiles) -> Iterator[tuple[str, int]]:
     yield from ((path, _READ | _CONNECT) for path in grants.read_only)
     for top in grants.writable:  # A writable project keeps its secrets, but a volume is whole.
         yield from ((path, _ALL) for path in _around(top, secret if top in given else ()))
+
+
+def _always_readable() -> tuple[str, ...]:
+    """A resolver's daemon replaces its file, so the rule is for the directory of that."""
+    return "/proc", "/sys", os.path.dirname(os.path.realpath("/etc/resolv.conf"))
 
 
 def _around(top: str, closed: Sequence[str]) -> Iterator[str]:

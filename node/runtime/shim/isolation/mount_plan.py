@@ -7,8 +7,8 @@ rebuilt entry by entry. With /home on a disk of its own:
     as root               overlay /, overlay /home, empty /run, empty /tmp
     in a user namespace   empty /, link /bin, overlay /etc, overlay /home, overlay /usr, ...
 
-The homes are covered after that. What is shown in them is bound from these overlays, which costs
-much less than an overlay for each.
+The homes are covered after that, and so are the `closed` directories. What is shown in them is
+bound from these overlays, which costs much less than an overlay for each.
 """
 
 import posixpath
@@ -54,7 +54,11 @@ class NodeFiles:
     homes: tuple[str, ...] = ()
     """The directories that are empty apart from what is `shown` in them."""
     links: tuple[str, ...] = ()
-    """The symlinks in homes that are shown too."""
+    """The symlinks in homes, or in what is closed, that are shown too."""
+    closed: tuple[str, ...] = ()
+    """The entries of / that are treated like homes. If there are any, the container does not see
+    what the node adds to / later either.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,11 +81,13 @@ class NodeTree:
     in_user_namespace: bool
     needed: tuple[str, ...] = ()
     """Paths whose file systems are never taken for those of other containers."""
+    rebuilt: tuple[str, ...] = ()
+    """Directories that are rebuilt entry by entry, even if an overlay could show them."""
 
 
 def plan(tree: NodeTree, files: NodeFiles) -> list[Step]:
     """The steps that build the root, parents first."""
-    tree = replace(tree, needed=files.shown)
+    tree = replace(tree, needed=files.shown, rebuilt=("/",) if files.closed else ())
     empty = (*PRIVATE, files.hidden) if files.hidden else PRIVATE
     steps = [*_show(tree, "/", (*KERNEL, *empty)), *(Step("empty", path) for path in PRIVATE)]
     for path in sorted({*files.shown, files.hidden} - {""}):
@@ -94,9 +100,15 @@ def plan(tree: NodeTree, files: NodeFiles) -> list[Step]:
     return [step for step in steps if step.path not in files.covered and is_seen(step.path, files)]
 
 
+def to_close(entries: Iterable[str], files: NodeFiles) -> tuple[str, ...]:
+    """Return the entries of / that must be covered so that only what is shown stays in view."""
+    return tuple(sorted(set(entries) - {*KERNEL, *PRIVATE, *files.shown}))
+
+
 def is_seen(path: str, files: NodeFiles) -> bool:
     """Whether a path, or something below it, stays in view when the homes are covered."""
-    home = max((each for each in files.homes if is_in(path, each)), key=len, default="")
+    covers = (*files.homes, *files.closed)
+    home = max((each for each in covers if is_in(path, each)), key=len, default="")
     inside = (each for each in files.shown if is_in(each, home))
     return not home or any(is_in(path, each) or is_in(each, path) for each in inside)
 
@@ -188,7 +200,7 @@ def _show(tree: NodeTree, path: str, omitted: Sequence[str]) -> Iterator[Step]:
 def _show_directory(tree: NodeTree, path: str, omitted: Sequence[str]) -> Iterator[Step]:
     prefix = path.rstrip("/") + "/"
     below = sorted(f"{each}/" for each in tree.mounts if each.startswith(prefix) and each != path)
-    if below and tree.in_user_namespace:
+    if (below and tree.in_user_namespace) or path in tree.rebuilt:
         yield Step("empty", path)
         for name in sorted(tree.entries(path)):
             yield from _show(tree, prefix + name, omitted)

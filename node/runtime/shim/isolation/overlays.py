@@ -21,6 +21,8 @@ from podling.node.runtime.shim.protocol import ProcessSpec
 
 WRITABLE: Final = ("/var/cache", "/var/lib", "/var/log", "/var/tmp")
 """The directories in which programs expect to create files, even on a node without root."""
+_OUTLINED: Final = ("/var", "/var/cache", "/var/lib", "/var/log")
+"""Programs expect their own directories in these, such as /var/log/nginx."""
 NOBODY: Final = 65534
 
 
@@ -81,13 +83,17 @@ class Overlays:
         places = {path: mount_plan.nearest(steps, path) for path in needed}
         for step in steps:
             self._apply(step, [path for path in places if places[path] is step])
-        for home in mount_plan.outermost(node.homes):
-            self._cover(home, node, steps)
-        for home in node.homes:  # Some programs write to the home of their account, not to $HOME.
-            if not mount_plan.is_among(home, mount_plan.PRIVATE):
+        # The homes come last, since one may lie in what is shown of a closed directory.
+        closed = [each for each in node.closed if each not in node.homes]
+        for directory in (*closed, *mount_plan.outermost(node.homes)):
+            self._cover(directory, node, steps)
+        # Some programs write to the home of their account, not to $HOME, or expect /srv to exist.
+        for directory in (*filter(_is_directory, closed), *node.homes):
+            if not mount_plan.is_among(directory, mount_plan.PRIVATE):
                 with contextlib.suppress(OSError):
-                    os.makedirs(self.root + home, exist_ok=True)
-        _copy_run(f"{self.root}/run")
+                    os.makedirs(self.root + directory, exist_ok=True)
+        for directory in ("/run", *(_OUTLINED if "/var" in closed else ())):
+            _copy_outline(directory, self.root, mounts)
 
     def _cover(self, home: str, node: NodeFiles, steps: Sequence[Step]) -> None:
         """Put an empty directory over a home, and bring back what is shown in it."""
@@ -242,15 +248,19 @@ def _make_like(path: str, original: str) -> None:
                 os.chown(path, status.st_uid, status.st_gid)
 
 
-def _copy_run(run: str) -> None:
-    """Recreate the directories and symlinks of the node's /run, but none of its sockets."""
-    for name in _entries("/run"):
-        original = f"/run/{name}"
+def _copy_outline(directory: str, root: str, mounts: Mapping[str, str]) -> None:
+    """Recreate the subdirectories and symlinks in a directory of the node, but none of its data."""
+    if os.path.islink(root + directory):
+        return  # It would lead to the node's own files.
+    for original in (f"{directory}/{name}" for name in _entries(directory)):
+        may_hang = original in mounts and mounts[original] not in mount_plan.LOWER_LAYERS
         with contextlib.suppress(FileExistsError, FileNotFoundError):
-            if os.path.islink(original):
-                os.symlink(os.readlink(original), f"{run}/{name}")
-            elif os.path.isdir(original) and name != "secrets":
-                _make_like(f"{run}/{name}", original)
+            if may_hang and _is_directory(original):
+                os.mkdir(root + original)
+            elif os.path.islink(original):
+                os.symlink(os.readlink(original), root + original)
+            elif os.path.isdir(original) and original != "/run/secrets":
+                _make_like(root + original, original)
 
 
 def _is_directory(path: str) -> bool:

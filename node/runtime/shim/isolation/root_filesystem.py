@@ -97,8 +97,12 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles, live: LiveOverla
 def _with_grants(node: NodeFiles, grants: Grants | None) -> NodeFiles:
     if grants is None:
         return replace(node, homes=())
-    in_homes = (path for path in grants.shown if is_among(path, node.homes))
-    given = [path for path in in_homes if not is_in(path, node.hidden)]
+    if grants.only_shown:
+        entries = (each.path for each in os.scandir("/") if not each.is_symlink())
+        shown_in_full = replace(node, shown=(*node.shown, *grants.shown))
+        node = replace(node, closed=mount_plan.to_close(entries, shown_in_full))
+    covered = (path for path in grants.shown if is_among(path, (*node.homes, *node.closed)))
+    given = [path for path in covered if not is_in(path, node.hidden)]
     links = tuple(filter(os.path.islink, given))
     shown = (path for path in given if path not in links)
     return replace(node, shown=(*node.shown, *shown), links=links)

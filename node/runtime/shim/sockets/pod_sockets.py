@@ -186,6 +186,14 @@ class PodSockets:
         servers = {each[3] for each in listening_sockets.list_listeners() if each[1:3] == wanted}
         return is_complete and held.isdisjoint(servers)
 
+    def is_own_localhost(self, own: Duplicate, wanted: Address, found: Address) -> bool:
+        """Whether a call of localhost leads to a socket of this pod that is not at its address."""
+        if wanted.ip not in ITSELF or found.ipv4 == self.pod:
+            return False
+        if found.ip == LOCALHOST_IPV6 and self._ipv6.find(own.type, wanted.port):
+            return True
+        return own.is_udp and self._connected_caller(own, wanted) is not None
+
     def guess_address(self, call: str, wanted: Address) -> Address:
         """Choose the address of a call whose socket cannot be inspected.
 

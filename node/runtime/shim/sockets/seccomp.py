@@ -28,7 +28,7 @@ _RECEIVE, _SEND = 0xC0502100, 0xC0182101
 _ID_VALID, _SET_FLAGS = 0x40082102, 0x40082104
 _ADD_DESCRIPTOR = 0x40182103
 _CONTINUE = _SYNC_WAKE_UP = 1
-_UNWATCHED = 0x40000000
+UNWATCHED = 0x40000000
 """MSG_CMSG_CLOEXEC, which `sendmsg` ignores. It exempts the call in `hand_over` from the filter."""
 _NGINX = ("nginx", "nginx-debug", "openresty")
 
@@ -100,7 +100,7 @@ def hand_over(
     with contextlib.suppress(OSError):  # Since Linux 6.6, both sides can stay on one CPU.
         fcntl.ioctl(listener, _SET_FLAGS, _SYNC_WAKE_UP)
     rights = socket.SOL_SOCKET, socket.SCM_RIGHTS, struct.pack("i", listener)
-    channel.sendmsg([b"l"], [rights], _UNWATCHED)
+    channel.sendmsg([b"l"], [rights], UNWATCHED)
     os.close(listener)
 
 
@@ -190,7 +190,7 @@ def _program(numbers: Numbers, creation: bool, direct: Collection[str]) -> bytes
         numbers.socket: if_ip if creation else [allow],
         numbers.sendto: if_address,
         numbers.recvfrom: if_address,
-        numbers.sendmsg: [(load, 0, 0, 32), (equal, 0, 1, _UNWATCHED), allow],
+        numbers.sendmsg: [(load, 0, 0, 32), (equal, 0, 1, UNWATCHED), allow],
     }
     steps = [(load, 0, 0, 4), (equal, 1, 0, numbers.audit), allow, (load, 0, 0, 0)]
     for number in sorted(_NAMES.keys() - {numbers.audit, numbers.seccomp}):

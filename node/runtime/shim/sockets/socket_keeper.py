@@ -5,7 +5,7 @@ It leaves the caller's `struct sockaddr` alone, because programs reuse it. The a
 overwritten only if the socket can be neither copied nor lent.
 
 Each `listen` is recorded, so that pods on other machines can reach it. A call that NetworkPolicies
-deny fails with ECONNREFUSED.
+deny fails with ECONNREFUSED, and so does a call of a machine's server that is closed to the pod.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ from collections.abc import Sequence
 from ipaddress import IPv4Address
 from pathlib import Path
 
-from podling.aiokit.sockets.addresses import SOCKET_TYPES
+from podling.aiokit.sockets.addresses import SOCKET_TYPES, client_ports
 from podling.firewall import address_sets, packet_rules
 from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import inspection
@@ -35,6 +35,7 @@ from podling.node.runtime.shim.sockets import (
 )
 from podling.node.runtime.shim.sockets.duplicates import Duplicate
 from podling.node.runtime.shim.sockets.lent_sockets import LENT
+from podling.node.runtime.shim.sockets.machine_servers import MachineServers
 from podling.node.runtime.shim.sockets.messages import Message
 from podling.node.runtime.shim.sockets.pod_addresses import ITSELF, Address
 from podling.node.runtime.shim.sockets.pod_cuts import PodCuts
@@ -69,8 +70,13 @@ class SocketKeeper:
         dns: Sequence[IPv4Address] = (),
         *,
         guards_low_ports: bool = False,
+        machine: MachineServers | None = None,
     ) -> None:
-        """`dns` has the name servers of a pod that cannot be given its own resolv.conf."""
+        """`dns` has the name servers of a pod that cannot be given its own resolv.conf.
+
+        Only the pod of a project's user has `machine`.
+        """
+        self._machine = machine
         self._dns = dns
         self._guards_low_ports = guards_low_ports
         self._sockets = sockets
@@ -134,6 +140,8 @@ class SocketKeeper:
             else:
                 result = self._bind_or_connect(call)
         except (OSError, ValueError, struct.error) as reason:
+            if self._machine and self._machine.needs_verdict(call, reason):
+                result = -errno.EACCES
             if isinstance(reason, PermissionError) and not self._warned:
                 self._warned = True
                 text = "cannot redirect the sockets of pid %d to pod address %s: %s"
@@ -166,6 +174,8 @@ class SocketKeeper:
         _, pointer, size, *_ = call.arguments
         sockaddr = inspection.read_memory(call.pid, pointer, min(size, _SOCKADDR_MAX))
         if (wanted := pod_addresses.parse(sockaddr)) is None:
+            if self._machine and call.name == "bind" and not any(sockaddr[:2]):
+                return -errno.EAFNOSUPPORT  # The kernel would take AF_UNSPEC for 0.0.0.0.
             if self.closed and call.name == "connect" and _lies_in(call.pid, sockaddr, self.closed):
                 return -errno.EACCES
             return -errno.ECONNREFUSED if self._dns and name_servers.is_daemon(sockaddr) else None
@@ -174,6 +184,8 @@ class SocketKeeper:
         with own:
             if call.name == "connect":
                 return self._connect(call, own, wanted)
+            if self._machine and not self._machine.may_bind(wanted):
+                return -errno.EADDRNOTAVAIL
             if self._guards_low_ports and _lacks_privilege(call.pid, wanted.port):
                 return -errno.EACCES
             if wanted.port:
@@ -188,6 +200,8 @@ class SocketKeeper:
         if self._is_denied(call, own, meant):
             return -errno.ECONNREFUSED
         found = self._sockets.prepare_connection(own, meant)
+        if self._is_closed(own, meant, found):
+            return -errno.ECONNREFUSED
         if own.is_udp:
             self._replies.expect(own, wanted, found)
         elif self._sockets.reaches_machine_server(found):
@@ -200,11 +214,14 @@ class SocketKeeper:
         return None if error is None else -error
 
     def _send(self, call: Call) -> int | None:
-        batch = []
-        for message in messages.of(call):
+        batch, found = [], messages.of(call)
+        for message in found:
             if (wanted := pod_addresses.parse(message.sockaddr())) is None:
                 break
             batch.append((message, wanted))
+        if self._machine and _names_udp_peer(call, found[len(batch) :]):
+            # The kernel would send the rest unjudged, and it takes AF_UNSPEC for AF_INET there.
+            return -errno.EINVAL
         if not batch:
             return None
         first, wanted = batch[0]
@@ -251,6 +268,8 @@ class SocketKeeper:
         if self._is_denied(call, own, meant):
             return None
         route = self._sockets.prepare_datagram(own, meant)
+        if self._is_closed(own, meant, route.destination):
+            return None
         self._replies.expect(own, wanted, route.replier)
         if not self._flows:
             asyncio.get_running_loop().call_later(FLOW_SECONDS, self._flows.clear)
@@ -265,9 +284,19 @@ class SocketKeeper:
             return -errno.ECONNREFUSED
         if call.name != "bind" and self._cuts.drops(self._pod, meant):
             return -errno.EHOSTUNREACH
-        if (found := self._sockets.guess_address(call.name, meant)) != wanted:
+        found = self._sockets.guess_address(call.name, meant)
+        if self._machine and call.name == "connect" and self._machine.is_closed(found, "TCP"):
+            return -errno.ECONNREFUSED
+        if found != wanted:
             inspection.write_memory(call.pid, pointer, pod_addresses.pack(found, sockaddr))
         return None
+
+    def _is_closed(self, own: Duplicate, wanted: Address, found: Address) -> bool:
+        """Whether the real destination `found` is a server that is closed to the pod."""
+        if self._machine is None or self._sockets.is_own_localhost(own, wanted, found):
+            return False
+        is_server = own.is_udp and self._sockets.is_server(own)
+        return self._machine.is_closed(found, own.protocol, may_be_reply=is_server)
 
     def _is_denied(self, call: Call, own: Duplicate | None, wanted: Address) -> bool:
         """Apply the packet rules to a connection or datagram, and report a denial."""
@@ -286,7 +315,9 @@ class SocketKeeper:
         if refused is None:
             return False
         served = []
-        if own and is_udp and self._sockets.is_server(own):
+        # A project's user could allow all callers, and so pass any datagram off as a reply.
+        may_be_reply = self._machine is None or wanted.port in client_ports()
+        if own and is_udp and may_be_reply and self._sockets.is_server(own):
             served = port_holders.of_socket(own.local, "UDP")
         if outgoing.is_reply(rules, refused, served):
             return False
@@ -303,6 +334,13 @@ def _lies_in(thread: int, sockaddr: bytes, directories: Sequence[str]) -> bool:
     name = re.sub(r"^/(proc/(thread-)?self|dev(?=/fd/))", f"/proc/{thread}", name)
     path = Path(os.path.realpath(os.path.join(f"/proc/{thread}/cwd", name)))
     return any(map(path.is_relative_to, directories))
+
+
+def _names_udp_peer(call: Call, found: Sequence[Message]) -> bool:
+    if not any(each.name and each.name_size for each in found) or not (own := _duplicate(call)):
+        return False
+    with own:
+        return own.is_udp
 
 
 def _lacks_privilege(thread: int, port: int) -> bool:

@@ -6,7 +6,7 @@ import pytest
 from podling.kube import kinds
 from podling.kube.objects import meta, volumes
 from podling.kube.objects.errors import AlreadyExists, ApiError, Invalid
-from podling.kube.objects.project_users import CONFINED, WRITTEN_BY
+from podling.kube.objects.project_users import CONFINED, LIMITED, WRITTEN_BY
 from podling.kube.objects.service_annotations import HOST_PORTS
 from podling.node.images import packed_names
 from podling.tools.deploy import manifests, model, own_objects
@@ -211,10 +211,10 @@ async def test_a_user_s_pods_are_marked_whatever_the_user_writes(it):
     unmarked = {"metadata": {"annotations": {CONFINED: "where-possible"}}}
     for make in (deployment, made.job, made.cron_job):
         stored = await it.ci.create(kind_of(make()), make(**unmarked))
-        assert meta.annotations(template_of(stored)) == {CONFINED: "always"}
+        assert meta.annotations(template_of(stored)) == {CONFINED: "always", LIMITED: "true"}
     removal = {"spec": {"template": {"metadata": {"annotations": None}}}}
     stored = await it.ci.patch(kinds.DEPLOYMENT, "web", removal, "shop")
-    assert meta.annotations(template_of(stored)) == {CONFINED: "always"}
+    assert meta.annotations(template_of(stored)) == {CONFINED: "always", LIMITED: "true"}
     await it.ci.patch(kinds.JOB, "web", {"spec": {"activeDeadlineSeconds": 9}}, "shop")
 
 
@@ -251,6 +251,7 @@ async def test_an_administrator_s_template_can_be_kept_and_restored_but_not_chan
     owned = {"metadata": {"ownerReferences": [owner | {"uid": meta.uid(stored)}]}}
     await it.admin.patch(kinds.REPLICA_SET, "web", owned, "shop")
     await it.server.core.access.catch_up()
+    template_of(stored)["metadata"]["annotations"][LIMITED] = "true"
     assert template_of(await it.ci.update(kinds.DEPLOYMENT, own)) == template_of(stored)
 
 

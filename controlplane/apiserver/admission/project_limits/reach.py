@@ -1,0 +1,66 @@
+"""Sees to it that what a project's user writes gets the limits of `limited_reach`. Pure.
+
+A template from before those limits may stay, so that an upgrade takes no site down. For the same
+reason, a deploy that fails may go back to it. Nothing else brings such a template back.
+"""
+
+import base64
+import contextlib
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+import orjson
+
+from podling.controlplane.apiserver.admission.project_limits import pods
+from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.controlplane.apiserver.strategies.validation.rules import value_at
+from podling.kube import kinds
+from podling.kube.kinds import Kind
+from podling.kube.objects import meta
+from podling.kube.objects.limited_reach import MACHINE_PORTS
+from podling.kube.objects.meta import Object
+from podling.kube.objects.project_users import LIMITED
+
+TRIAL_REVISION: Final = "trial.podling.io/revision"
+"""The label of a Deployment with the hash of the revision to which a failed deploy goes back."""
+_MACHINE: Final = "host.podling.internal"
+
+
+def keeps_former(template: Object, old: Object, path: str, revisions: Mapping[str, Object]) -> bool:
+    """Whether a template is one without limits that the stored workload has, or is trying to
+    replace. `path` leads to a workload's template, and `revisions` has those of its ReplicaSets.
+    """
+    former = value_at(old, path), revisions.get(meta.labels(old).get(TRIAL_REVISION, "none"))
+    return any(it and not _is_limited(it) and pods.are_same(template, it) for it in former)
+
+
+def of_trial(new: Object, old: Object, revisions: Mapping[str, Object]) -> Iterator[Breach]:
+    """The controller goes back to whichever revision the label names."""
+    named = meta.labels(new).get(TRIAL_REVISION)
+    if not named or named == meta.labels(old).get(TRIAL_REVISION) or named not in revisions:
+        return
+    if not _is_limited(revisions[named]) and not keeps_former(
+        revisions[named], old, "spec.template", {}
+    ):
+        yield Breach("metadata.labels", f"go back to the revision {named}, which lacks {LIMITED}")
+
+
+def names_machine(kind: Kind, obj: Object) -> bool:
+    """Whether a workload or its variables mention the machine, which its pods probably call."""
+    if kind == kinds.SECRET:
+        with contextlib.suppress(ValueError):
+            values = map(base64.b64decode, (obj.get("data") or {}).values())
+            return any(_MACHINE.encode() in each for each in values)
+    return _MACHINE.encode() in orjson.dumps(obj.get("spec"))
+
+
+def advice(project: str) -> str:
+    return (
+        f"the pods of a project's user cannot call the machine's servers at {_MACHINE}; an "
+        f"administrator can allow that with: podling kubectl annotate namespace {project} "
+        f"{MACHINE_PORTS}=PORT,PORT"
+    )
+
+
+def _is_limited(template: Object) -> bool:
+    return LIMITED in meta.annotations(template)
