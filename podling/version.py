@@ -11,7 +11,7 @@ import subprocess
 from pathlib import Path
 
 SERIES = "0.2"
-PREVIOUS_RELEASE = "0.2.3136"
+PREVIOUS_RELEASE = "0.2.3451"
 """The oldest version whose running processes work together with those of this one."""
 BUILT = Path(__file__).with_name("VERSION")
 """The file that holds the version in an sdist or a wheel, which have no git history."""

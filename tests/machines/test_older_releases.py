@@ -12,7 +12,7 @@ from tests.machines.lan import Machine, until
 
 pytestmark = [pytest.mark.release, pytest.mark.timeout(600)]
 
-TOO_OLD = "0.2.2754"
+TOO_OLD = "0.2.3136"
 CONTAINER = "podling kubectl get pod stays -o jsonpath={..containerID}"
 CONTAINERS = "podling kubectl get pods -A -o jsonpath={..containerID}"
 LOAD = """
@@ -76,30 +76,18 @@ def test_machines_of_an_older_release_must_all_stop_first(lan):
 
 
 @pytest.mark.skipif(not HAS_PROGRAMS, reason="this needs restic and postgresql")
-def test_a_backup_names_a_machine_of_the_previous_release_and_works_with_its_shim(lan):
+def test_a_volume_is_saved_and_moves_while_a_machine_runs_the_previous_release(lan):
     first, second = cluster_of(lan, PREVIOUS_RELEASE, "node")
     until(first, "podling upgrade")
     start_database(first, first)
-    said = first.refuses("podling backup saved")
-    assert "data-db-0 was not saved: machine vm2: its release of Podling cannot" in said
-    until(second, "podling upgrade")
     assert "saved" in until(first, "podling backup saved")
-
-
-@pytest.mark.skipif(not HAS_PROGRAMS, reason="this needs restic and postgresql")
-def test_a_volume_of_the_previous_release_gets_a_copy_and_can_move(lan):
-    first, second = cluster_of(lan, PREVIOUS_RELEASE, "node")
-    first.profile = "cd; PATH=/mnt/venv/bin:$PATH"
-    start_database(first, first)
-    first.profile = "cd"
-    until(first, "podling upgrade")
-    until(first, "podling status", "cannot copy volumes, so upgrade it")
-    until(second, "podling upgrade")
     until(first, "podling status", "the data survives")
 
     first("podling kubectl uncordon node-vm1 && podling volume move default/data-db-0 vm1")
 
     until(first, f"{PSQL} 'select count(*) from orders'", "1000")
+    until(second, "podling upgrade")
+    until(first, "podling status", "the data survives")
 
 
 @pytest.mark.timeout(900)
@@ -123,7 +111,6 @@ def test_a_site_and_its_database_serve_through_the_upgrade_and_then_take_an_edit
     containers = first(CONTAINERS)
     for machine in machines:
         machine.profile = "cd"
-    assert "podling upgrade" in first.refuses("podling deploy shop")
 
     with first.started(LOAD.format(page=page, insert=insert)) as load:
         until(first, "test -s acknowledged")

@@ -150,6 +150,7 @@ def _fill(podling: Release, scratch: Path) -> None:
 
 def _run_unknown_image(podling: Release) -> None:
     """The pod is deleted, so that only the log of substitutes can know of it later."""
+    podling("up", "--substitutes=any")
     run = ("kubectl", "run", "unknown", "--image=unknown:1", "--restart=Never")
     podling(*run, "--command", "--", "true")
     podling("kubectl", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/unknown")

@@ -93,8 +93,11 @@ def test_a_moved_port_stays_moved_for_its_protocol(layout):
     assert ports.actual(f"{NETWORK}.1.2", 8080, "UDP") == 8080
 
 
-def test_the_log_of_substitutes_tells_stand_ins_from_unknown_images(layout):
-    assert SubstituteLog(layout.substitute_log).read() == {("busybox", True), ("unknown:1", False)}
+def test_the_log_of_substitutes_tells_stand_ins_from_unknown_images(release, layout):
+    # Later releases note a stand-in that fits its tag in another log.
+    has_fitting = release.name in ("b2aa0b54", "42653ee9", "fec184f9")
+    fitting = {("busybox", True)} if has_fitting else set()
+    assert SubstituteLog(layout.substitute_log).read() == {("unknown:1", False), *fitting}
 
 
 def test_a_layer_without_a_manifest_is_held_until_its_container_is_gone(store, tmp_path):
