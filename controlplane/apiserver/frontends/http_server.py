@@ -25,7 +25,7 @@ from podling.aiokit.concurrency.tasks import OnDeath, TaskSet, contain
 from podling.aiokit.tls.tls_contexts import serving_context
 from podling.aiokit.web.acceptor import Acceptor, PeerTimeouts, listen
 from podling.aiokit.web.anonymous_peers import AnonymousLimits, AnonymousPeer, AnonymousPeers
-from podling.controlplane.apiserver.authentication import web_socket_tokens
+from podling.controlplane.apiserver.authentication import revocation, web_socket_tokens
 from podling.controlplane.apiserver.authorization import impersonation
 from podling.controlplane.apiserver.frontends import http2_relay, web_socket_body
 from podling.controlplane.apiserver.frontends.http2_connections import Http2Connections
@@ -313,14 +313,34 @@ class HttpServer:
         self._anonymous.requested(request)
         protocol: StatusProtocol = request.protocol  # type: ignore[assignment]
         protocol.requested(request)
+        transport = request.transport
+        certificate = transport.get_extra_info("peercert") if transport else None
+        try:
+            authenticate = partial(self._authenticate, certificate, _authorization(request))
+            user = await authenticate()
+        except errors.ApiError as refusal:
+            return await self._respond(request, ANONYMOUS_USER, refusal)
+        if user.name != ANONYMOUS:
+            self._anonymous.authenticated(request)
+            if protocol.http2_peer:
+                protocol.http2_peer.step_aside()
+        if not revocation.applies_to(user):
+            return await self._respond(request, user)
+        try:
+            return await revocation.while_valid(self._respond(request, user), authenticate)
+        except errors.Unauthorized:
+            if transport:
+                transport.abort()  # The response may have begun, and must not look complete.
+            return http_upgrade.Finished()
+
+    async def _respond(
+        self, request: web.BaseRequest, user: User, refusal: errors.ApiError | None = None
+    ) -> web.StreamResponse:
+        """`refusal` is the error to respond with if the credentials are bad."""
+        protocol = cast(StatusProtocol, request.protocol)
         with BodyShare(self._budget) as share:
             body = RequestBody(request, share, self._unfinished, self._config.timeouts.body)
             try:
-                user, refusal = await self._identify(request)
-                if user.name != ANONYMOUS:
-                    self._anonymous.authenticated(request)
-                    if protocol.http2_peer:
-                        protocol.http2_peer.step_aside()
                 response = await self._handle(_head(request, user, refusal), body)
             except errors.ApiError as error:
                 response = error_response(error)
@@ -341,20 +361,14 @@ class HttpServer:
         protocol.is_relaying = False
         return answer
 
-    async def _identify(self, request: web.BaseRequest) -> tuple[User, errors.ApiError | None]:
-        """Return the authenticated user, and the error to respond with if the credentials are
-        bad.
-        """
-        transport = request.transport
-        certificate = transport.get_extra_info("peercert") if transport else None
-        authorization = request.headers.get("Authorization", "")
-        try:
-            if not authorization and (protocols := _protocols(request)):
-                token, _ = web_socket_tokens.split(protocols)
-                authorization = f"Bearer {token}" if token else ""
-            return await self._authenticate(certificate, authorization), None
-        except errors.ApiError as error:
-            return ANONYMOUS_USER, error
+
+def _authorization(request: web.BaseRequest) -> str:
+    """Return the `Authorization` header, or the token of a WebSocket as one. Raises ApiError."""
+    authorization = request.headers.get("Authorization", "")
+    if not authorization and (protocols := _protocols(request)):
+        token, _ = web_socket_tokens.split(protocols)
+        return f"Bearer {token}" if token else ""
+    return authorization
 
 
 def _head(request: web.BaseRequest, user: User, refusal: errors.ApiError | None) -> ApiRequest:

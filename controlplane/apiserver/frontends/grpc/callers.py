@@ -57,12 +57,16 @@ class Callers:
     async def relayed(self, context: Any, connection: RelayedConnection) -> Caller:
         """Return the caller on a connection that came to the REST port."""
         metadata = context.invocation_metadata() or ()
-        authorization = _first(metadata, "authorization")
         try:
-            user = await self._authenticators.request(connection.certificate, authorization)
+            user = await self.authenticate(context, connection)
         except ApiError as error:
             return _caller(ANONYMOUS_USER, connection.source, metadata)._replace(refusal=error)
         return _caller(user, connection.source, metadata)
+
+    async def authenticate(self, context: Any, connection: RelayedConnection) -> User:
+        """Raise ApiError unless the credentials of a call on the REST port are valid now."""
+        authorization = _first(context.invocation_metadata() or (), "authorization")
+        return await self._authenticators.request(connection.certificate, authorization)
 
     async def for_health_watch(self, refused: Caller) -> Caller:
         """Return the anonymous caller as whom a refused one watches the health. Raises ApiError.

@@ -12,6 +12,7 @@ import grpc.aio
 from google.protobuf.message import DecodeError
 
 from podling.controlplane.apiserver.api_core import ApiCore
+from podling.controlplane.apiserver.authentication import revocation
 from podling.controlplane.apiserver.frontends.grpc import rest_calls, status_codes
 from podling.controlplane.apiserver.frontends.grpc.callers import Callers, current_caller
 from podling.controlplane.apiserver.frontends.grpc.keyed_slots import KeyedSlots
@@ -91,6 +92,9 @@ class Gate(grpc.aio.ServerInterceptor):
                 current_caller.set(await self._callers.for_health_watch(caller))
             if caller.user.name != ANONYMOUS:
                 connection.authenticated()
+            if revocation.applies_to(caller.user):
+                authenticate = partial(self._callers.authenticate, context, connection)
+                return await revocation.while_valid(serve(), authenticate)
             return await serve()
 
     async def _call(self, handler: Any, messages: Any, context: Any) -> Any:
