@@ -8,12 +8,12 @@ import orjson
 
 from podling.kube import kinds
 from podling.kube.kinds import Kind
-from podling.kube.objects import meta
+from podling.kube.objects import meta, project_labels
 from podling.kube.objects.meta import Object
 
-MANAGER = "podling-deploy"
-MANAGED_BY = "app.kubernetes.io/managed-by"
-INSTANCE = "app.kubernetes.io/instance"
+MANAGER = project_labels.MANAGER
+MANAGED_BY = project_labels.MANAGED_BY
+INSTANCE = project_labels.INSTANCE
 NAME = "app.kubernetes.io/name"
 WRITES = "writes.podling.io/"
 """With a claim's name, the label of a pod that writes to it. It is `true` if no other may."""
@@ -58,9 +58,7 @@ def kind_of(obj: Object) -> Kind:
 
 
 def is_own(obj: Object, project: str) -> bool:
-    labels = meta.labels(obj)
-    is_labelled = (labels.get(MANAGED_BY), labels.get(INSTANCE)) == (MANAGER, project)
-    return is_labelled and not meta.owner_references(obj)
+    return project_labels.is_own(obj, project)
 
 
 def container(workload: Object) -> Object:
@@ -74,9 +72,17 @@ def written(workload: Object) -> set[str]:
     return {each.removeprefix(WRITES) for each in labels if each.startswith(WRITES)}
 
 
+def claim_paths(workload: Object) -> dict[str, str]:
+    """Return where a workload's container mounts each of its claims."""
+    volumes = workload["spec"]["template"]["spec"].get("volumes", ())
+    claims = {it["name"]: it.get("persistentVolumeClaim", {}).get("claimName") for it in volumes}
+    mounts = container(workload).get("volumeMounts", ())
+    return {claim: each["mountPath"] for each in mounts if (claim := claims[each["name"]])}
+
+
 def own(kind: Kind, project: str, name: str, **fields: object) -> Object:
     """Return an object with the labels that mark it as the project's."""
-    metadata: Object = {"name": name, "labels": {MANAGED_BY: MANAGER, INSTANCE: project}}
+    metadata: Object = {"name": name, "labels": project_labels.of(project)}
     if kind.namespaced:
         metadata["namespace"] = project
     return {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": metadata, **fields}

@@ -18,6 +18,7 @@ from podling.tools.deploy import manifests, model, own_objects
 from podling.tools.deploy.live import Live
 from podling.tools.deploy.model import Project, ProjectError
 from podling.tools.deploy.own_objects import Secrets
+from podling.tools.deploy.releases import kept_domains, kept_volumes
 from podling.tools.deploy.releases.history import History, open_trial
 from podling.tools.deploy.releases.release import SUCCEEDED, Release, Summary
 from podling.tools.deploy.settings import Settings
@@ -71,7 +72,8 @@ class Drafts:
         goal = self._goal(number)
         if unknown := sorted(set(downgraded) - goal.workloads.keys()):
             raise ProjectError(f"release {goal.number} has no service {unknown[0]}")
-        objects, recipes, notes = list(goal.objects), dict(goal.settings.recipes), []
+        goal, notes = self._with_what_stays(goal)
+        objects, recipes = list(goal.objects), dict(goal.settings.recipes)
         writer = goal.writer
         for name, workload in goal.workloads.items():
             later = (
@@ -97,8 +99,15 @@ class Drafts:
                 f"{name} stays as it is, because {image} has written to its volume; "
                 f"--downgrade {name} would take it back too"
             )
-        builds = self.history.need_current().settings.builds  # That is about the next deploy.
-        settings = msgspec.structs.replace(goal.settings, recipes=recipes, builds=builds)
+        current = self.history.need_current().settings
+        settings = msgspec.structs.replace(
+            goal.settings,
+            recipes=recipes,
+            # The next deploy reads these three.
+            builds=current.builds,
+            domains=current.domains,
+            is_behind_proxy=current.is_behind_proxy,
+        )
         draft = self._draft(
             f"rollback to {goal.number}", goal.summary, objects, settings, writer=writer
         )
@@ -106,6 +115,17 @@ class Drafts:
             "a rollback restores code and variables; it leaves data alone, and migrates none"
         )
         return dataclasses.replace(draft, runs_jobs=False, notes=notes)
+
+    def _with_what_stays(self, goal: Release) -> tuple[Release, list[str]]:
+        """Return the release with today's domains and data volumes, and notes that say so."""
+        today = next(each for each in self.history.succeeded if each.objects)
+        # A database's variables say where in a volume its data is, so `_keeper` keeps all of it.
+        others = {name: it for name, it in today.workloads.items() if not _is_database(it)}
+        objects, notes = kept_volumes.applied(goal, today, others)
+        objects = kept_domains.applied(objects, today.objects)
+        if all(each in goal.objects for each in objects):
+            return dataclasses.replace(goal, objects=objects), notes
+        return dataclasses.replace(goal, objects=objects, writer=goal.writer or today.writer), notes
 
     def _goal(self, number: int | None) -> Release:
         current, project = self.history.need_current(), self.live.project
@@ -186,6 +206,13 @@ def _is_own_code(workload: Object) -> bool:
     if packed_names.is_built(container["image"]):
         return not any(map(model.is_database_path, paths))
     return packed_names.is_packed(container["image"])
+
+
+def _is_database(workload: Object) -> bool:
+    paths = own_objects.claim_paths(workload).values()
+    image = own_objects.container(workload)["image"]
+    is_like_one = model.is_database_image(image) or any(map(model.is_database_path, paths))
+    return is_like_one and not _is_own_code(workload)
 
 
 def _belongs(obj: Object, service: str) -> bool:

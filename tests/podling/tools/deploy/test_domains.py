@@ -124,7 +124,7 @@ def public(name):
 @pytest.mark.ci
 @pytest.mark.parametrize("is_limited", [False, True])
 @simulated()
-async def test_domains_follow_the_releases_and_are_never_taken_from_others(user, is_limited):
+async def test_domains_follow_the_deploys_and_are_never_taken_from_others(user, is_limited):
     async def hosts():
         return [
             it["spec"]["rules"][0]["host"] for it in (await shop.listed(kinds.INGRESS)).values()
@@ -145,10 +145,9 @@ async def test_domains_follow_the_releases_and_are_never_taken_from_others(user,
     with pytest.raises(
         ProjectError, match=r"a\.example belongs to default|another namespace has it"
     ):
-        await shop.rollback()
-    await user.client.delete(kinds.INGRESS, "other", "default")
+        await shop.deploy(service("web"), domains=public("a.example"))
     await shop.rollback()
-    assert await hosts() == ["a.example"]
+    assert await hosts() == ["b.example"]
 
 
 @pytest.mark.parametrize(("servers", "expected"), [(["api"], "api"), (["api", "web"], "web")])
