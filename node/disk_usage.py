@@ -56,10 +56,16 @@ def walk(directory: Path) -> DiskUsage:
     """Return the usage below `directory` on its own file system, without following links.
     Blocks.
     """
-    sizes: dict[int, int] = {}  # By inode: hard links count once.
+    sizes = sizes_by_inode(directory)
+    return DiskUsage(sum(sizes.values()), len(sizes))
+
+
+def sizes_by_inode(directory: Path) -> dict[int, int]:
+    """Return the bytes of each file that `walk` counts, so that hard links count once. Blocks."""
+    sizes: dict[int, int] = {}
     with contextlib.suppress(OSError):  # Containers change what is there meanwhile.
         for entry in file_trees.walk(directory):
             with contextlib.suppress(OSError):
                 found = os.lstat(entry.name, dir_fd=entry.parent)
                 sizes[found.st_ino] = found.st_blocks * 512
-    return DiskUsage(sum(sizes.values()), len(sizes))
+    return sizes

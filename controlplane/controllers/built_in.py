@@ -60,11 +60,9 @@ from podling.controlplane.controllers.storage.in_use_protection import (
     InUseProtectionController,
 )
 from podling.controlplane.controllers.storage.volume_binding import ClaimBindingController
+from podling.controlplane.controllers.storage.volume_deleter import VolumeDeleter
 from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
-from podling.controlplane.controllers.storage.volume_provisioner import (
-    VolumeDeleter,
-    VolumeProvisioner,
-)
+from podling.controlplane.controllers.storage.volume_provisioner import VolumeProvisioner
 from podling.controlplane.controllers.storage.volume_reclaim import VolumeReclaimController
 from podling.controlplane.controllers.storage.volume_resizer import VolumeResizer
 from podling.kube import kinds

@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 import msgspec
 
 from podling.aiokit.timing import durations
-from podling.kube.objects import meta, own_volumes
+from podling.kube.objects import meta, own_volumes, volume_retention
 from podling.kube.objects.meta import Object
 
 ANNOTATION: Final = "podling.io/placement"
@@ -187,8 +187,7 @@ def is_managed(volume: Object) -> bool:
         f"/{meta.name(volume)}"
     ):
         return False
-    is_released = (volume.get("status") or {}).get("phase") in ("Released", "Failed")
-    return not (is_released and volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete")
+    return not volume_retention.is_due(volume)
 
 
 def is_ephemeral(claim: Object) -> bool:

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Self
 
-from podling.kube.objects import meta, own_volumes, volume_placement, volumes
+from podling.kube.objects import meta, own_volumes, volume_placement, volume_retention, volumes
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_placement import Placement, Request, State
 
@@ -19,22 +19,29 @@ class Volume:
     owner: str
     """Its node, or "" for a shared volume."""
     record: Placement | None
+    deleted_claim: str = ""
+    """The claim that it had, as NAMESPACE/NAME, if that was deleted."""
+    set_aside_until: float | None = None
+    """When a project's deleted volume is erased, in Unix time."""
 
     @classmethod
     def of(cls, volume: Object) -> Self | None:
         """Return None for another driver's volume, and for one that is about to be deleted."""
         spec = volume["spec"]
-        is_released = (volume.get("status") or {}).get("phase") in ("Released", "Failed")
-        if is_released and spec.get("persistentVolumeReclaimPolicy") == "Delete":
+        if volume_retention.is_due(volume):
             return None
         try:
             folder = own_volumes.folder(spec["csi"])
         except KeyError, ValueError:
             return None
-        reference = None if is_released else spec.get("claimRef")
+        reference = spec.get("claimRef")
         claim = volumes.claim_key(reference) if reference else ""
         owner, record = volume_placement.owner(volume), volume_placement.of(volume)
-        return cls(meta.name(volume), claim, folder, owner, record)
+        if not volume_retention.is_released(volume):
+            return cls(meta.name(volume), claim, folder, owner, record)
+        retention = volume_retention.of(volume) if volume_retention.is_retained(volume) else None
+        until = retention.until if retention else None
+        return cls(meta.name(volume), "", folder, owner, record, claim, until)
 
     def __str__(self) -> str:
         """Return the name that commands take."""

@@ -1,8 +1,7 @@
-"""Provisions and deletes the volumes of Podling's own drivers.
+"""Provisions the volumes of Podling's own drivers.
 
 It works like the external provisioner of any CSI driver, using the same annotations, so another
-driver with its own provisioner can run beside it. Deletion takes steps that survive a crash: the
-PersistentVolume is marked for deletion, its directory is removed, and then its finalizer.
+driver with its own provisioner can run beside it.
 
 These drivers are no CSI programs, so they need no root and no pod. Their volumes name a driver and
 a handle, and not a `hostPath`: a PersistentVolume's source is immutable, so a cluster whose
@@ -176,49 +175,3 @@ class VolumeProvisioner(Controller):
         name = volumes.class_of(claim)
         text = f'failed to provision volume with StorageClass "{name}": {why}'
         self.context.recorder.event(claim, WARNING, "ProvisioningFailed", text)
-
-
-class VolumeDeleter(Controller):
-    """Deletes the released volumes of the built-in drivers, with their directories."""
-
-    def __init__(self, context: ControllerContext, workers: int, folders: VolumeFolders) -> None:
-        volume = kinds.PERSISTENT_VOLUME
-        super().__init__(context, volume, workers=workers, name="volume-deleter")
-        self._folders = folders
-
-    async def reconcile(self, key: str) -> Result:
-        volume = self.owners.get(key)
-        if volume is None:
-            return DONE
-        csi = volume["spec"].get("csi") or {}
-        if csi.get("driver") not in own_volumes.DRIVERS:
-            return DONE
-        deletes = volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete"
-        if FINALIZER not in meta.finalizers(volume):
-            provisioned = volumes.PROVISIONED_BY in meta.annotations(volume)
-            if deletes and provisioned and not meta.is_deleting(volume):  # its policy was changed
-                await self._set_finalizers(volume, [*meta.finalizers(volume), FINALIZER])
-        elif not deletes:
-            await self._let_go(volume)  # an administrator wants to keep what is in it
-        elif (volume.get("status") or {}).get("phase") != "Released":
-            return DONE
-        elif not meta.is_deleting(volume):
-            await self.context.client.delete(
-                self.kind, key, uid=meta.uid(volume), resource_version=meta.resource_version(volume)
-            )
-        else:
-            try:
-                await self._folders.remove(csi)
-            except (OSError, ValueError) as error:
-                self.context.recorder.event(volume, WARNING, "VolumeFailedDelete", str(error))
-                return RequeueAfter(RETRY, repeats=True)
-            await self._let_go(volume)
-        return DONE
-
-    async def _let_go(self, volume: Object) -> None:
-        rest = [each for each in meta.finalizers(volume) if each != FINALIZER]
-        await self._set_finalizers(volume, rest)
-
-    async def _set_finalizers(self, volume: Object, finalizers: list[str]) -> None:
-        metadata = {**meta.metadata(volume), "finalizers": finalizers}
-        await self.context.client.update(self.kind, {**volume, "metadata": metadata})

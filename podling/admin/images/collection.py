@@ -50,13 +50,7 @@ async def collect(client: Client, clock: WallClock, *, may_remove: bool) -> None
     before = await stored_catalogue.read(client)
     if not any(map(packed_names.is_reserved, before.images)):
         return
-    named = set[str]()
-    for kind, selector in SOURCES:
-        pages = client.pages(kind, label_selector=selector, limit=PAGE_SIZE)
-        async with contextlib.aclosing(pages):
-            async for page in pages:
-                named.update(name.rpartition("@")[2] for name in names_in(page.items))
-    started = await _started(client)
+    named, started = await _named(client), await _started(client)
 
     def change(current: Catalogue) -> Catalogue:
         # An image that was published during the listing must keep its new grace.
@@ -65,6 +59,40 @@ async def collect(client: Client, clock: WallClock, *, may_remove: bool) -> None
         return current.collected(named, started, clock(), may_remove=may_remove)
 
     await stored_catalogue.edit(client, change)
+
+
+async def remove_unused(client: Client, project: str) -> None:
+    """Remove at once what deploys of a project have uploaded, unless something names it.
+
+    Raises `stored_catalogue.ERRORS`.
+    """
+    before, named = await stored_catalogue.read(client), await _named(client)
+    unused = {
+        name: entry
+        for name, entry in before.images.items()
+        if packed_names.belongs_to(name, project)
+        and entry.manifest.digest not in named
+        and not entry.awaited  # A user has packed it under the same name.
+    }
+
+    def change(current: Catalogue) -> Catalogue:
+        # An image that was published again during the listing has another entry.
+        return current.without(
+            [name for name in unused if current.images.get(name) == unused[name]]
+        )
+
+    await stored_catalogue.edit(client, change)
+
+
+async def _named(client: Client) -> set[str]:
+    """Return the digests of the packed images that any object keeps."""
+    named = set[str]()
+    for kind, selector in SOURCES:
+        pages = client.pages(kind, label_selector=selector, limit=PAGE_SIZE)
+        async with contextlib.aclosing(pages):
+            async for page in pages:
+                named.update(name.rpartition("@")[2] for name in names_in(page.items))
+    return named
 
 
 async def _started(client: Client) -> dict[str, float]:

@@ -34,6 +34,10 @@ class Row:
     problem: str
     last_backup: str | None
     """The time of the last backup that this machine made with the volume."""
+    deleted_claim: str
+    """The claim that it had, if that was deleted. `claim` is then empty."""
+    set_aside_until: str | None
+    """The time at which a project's deleted volume is erased."""
 
 
 def rows(records: Records, now: float) -> list[Row]:
@@ -47,6 +51,7 @@ def rows(records: Records, now: float) -> list[Row]:
     def row(volume: Volume) -> Row:
         record, saved = volume.record, backups.get(last_backups.key(volume.folder))
         has_copy = volume.holder in members  # The record learns of a removal a little later.
+        until = volume.set_aside_until
         return Row(
             claim=volume.claim,
             volume=volume.name,
@@ -61,6 +66,8 @@ def rows(records: Records, now: float) -> list[Row]:
             is_copy_complete=has_copy and volume.state is State.COMPLETE,
             problem=record.problem if record else "",
             last_backup=None if saved is None else timestamps.format_time(saved),
+            deleted_claim=volume.deleted_claim,
+            set_aside_until=None if until is None else timestamps.format_time(until),
         )
 
     return list(map(row, volumes))

@@ -7,15 +7,14 @@ from typing import Final, NamedTuple, Self
 from podling.cluster.errors import LauncherError
 from podling.kube import kinds
 from podling.kube.kinds import Kind
-from podling.kube.objects import meta, project_code, project_users
+from podling.kube.objects import meta, project_code, project_labels, project_users
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import MANAGED_BY, MANAGER
 from podling.node.isolation_levels import PROCESS
 
 EXPIRES: Final = "podling.io/expires"
 """The annotation of a user's ServiceAccount with the end of its last token."""
 ISOLATION: Final = "podling.io/isolation"
-_MANAGED_BY, _MANAGER = "app.kubernetes.io/managed-by", "podling-deploy"
-_INSTANCE: Final = "app.kubernetes.io/instance"
 _NAME: Final = re.compile(r"[a-z]([-a-z0-9]{0,48}[a-z0-9])?")
 _READ: Final = "get", "list", "watch"
 _WRITE: Final = *_READ, "create", "update", "patch", "delete"
@@ -73,7 +72,7 @@ class ProjectUser(NamedTuple):
 
 def namespace(project: str) -> Object:
     """Return the project's Namespace as `podling deploy` makes it."""
-    return _object(kinds.NAMESPACE, project, labels={_MANAGED_BY: _MANAGER, _INSTANCE: project})
+    return _object(kinds.NAMESPACE, project, labels=project_labels.of(project))
 
 
 def check_namespace(stored: Object) -> None:
@@ -81,11 +80,11 @@ def check_namespace(stored: Object) -> None:
     name = meta.name(stored)
     if meta.is_deleting(stored):
         raise LauncherError(f"the namespace {name} is being deleted; try again when it is gone")
-    if meta.labels(stored).get(_MANAGED_BY) != _MANAGER:
+    if meta.labels(stored).get(MANAGED_BY) != MANAGER:
         raise LauncherError(
             f"the namespace {name} was not made by `podling deploy`, and its user could read and "
             "change all that is in it; choose another --project, or make it a project's with: "
-            f"podling kubectl label namespace {name} {_MANAGED_BY}={_MANAGER} --overwrite"
+            f"podling kubectl label namespace {name} {MANAGED_BY}={MANAGER} --overwrite"
         )
 
 

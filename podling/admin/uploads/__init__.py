@@ -3,5 +3,6 @@
 routes    decodes the requests, and keeps their work off the API server's event loop
 depot     answers them from this machine's files
 staging   the blobs that a project is uploading
+quota     limits the room that a project takes
 naming    the process that checks those, and unpacks the image
 """

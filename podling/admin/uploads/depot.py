@@ -4,11 +4,12 @@ import contextlib
 import hmac
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from typing import Final
 
 from podling.admin.images import sharing
-from podling.admin.uploads import naming
+from podling.admin.uploads import naming, quota
+from podling.admin.uploads.quota import Quota
 from podling.admin.uploads.staging import Staging
 from podling.aiokit.system import os_errors
 from podling.aiokit.timing.clock import WallClock, system_wall_clock
@@ -67,22 +68,32 @@ class Depot:
 
     def write(self, blob: Descriptor, offset: int, part: bytes) -> None:
         """Raises NotWanted, InvalidImage and OSError."""
-        self._staging.write(blob, offset, part)
+        try:
+            self._staging.write(blob, offset, part)
+        except OSError:
+            self.drop_unfinished()
+            raise
 
-    def offer(self, offer: Offer) -> Receipt:
+    def drop_unfinished(self) -> None:
+        """Free the room of the project's uploads that have not become an image."""
+        with contextlib.suppress(OSError):
+            self._staging.clear()
+            self._store.sweep(system_wall_clock())
+
+    def offer(self, offer: Offer, limit: str = quota.DEFAULT) -> Receipt:
+        """`limit` is the project's quota."""
         try:
             with self._store.fetching():
-                missing = self._complete(offer)
+                missing = self._complete(offer, Quota(self._store, self._project, limit))
             return Receipt(missing) if missing else Receipt(warnings=self._share(offer))
         except (OSError, ValueError, LauncherError) as error:
-            with contextlib.suppress(OSError):  # The disk may be full of what has failed.
-                self._store.sweep(system_wall_clock())
+            self.drop_unfinished()
             return Receipt(problem=os_errors.describe(error))
 
-    def _complete(self, offer: Offer) -> list[Wanted]:
+    def _complete(self, offer: Offer, room: Quota) -> list[Wanted]:
         """Name the image, or return what it lacks."""
         manifest = self._manifest(offer)
-        own = self._own_blobs()
+        own = room.stored_blobs()
         while True:  # A second round finds the blobs missing whose digests were wrong.
             lacking = [] if self._has(manifest, own) else [manifest]
             if lacking and not self._has_arrived(manifest):
@@ -90,6 +101,8 @@ class Depot:
             source = self._staging.file(manifest) if lacking else self._store.blob(manifest.digest)
             content = source.read_bytes()
             lacking += (it for it in _blobs(manifest, content) if not self._has(it, own))
+            if lacking:
+                room.check(own, lacking)
             if lacking and (missing := self._staging.expect(manifest, lacking)):
                 return missing
             if not lacking and self._is_intact(offer.name):
@@ -121,23 +134,12 @@ class Depot:
             file.unlink()
         return is_right
 
-    def _has(self, blob: Descriptor, own: set[str]) -> bool:
+    def _has(self, blob: Descriptor, own: Container[str]) -> bool:
         path = self._store.blob(blob.digest)
         is_visible = self._sees_all or blob.digest in own
         return is_visible and path.exists() and path.stat().st_size == blob.size
 
-    def _own_blobs(self) -> set[str]:
-        found = set[str]()
-        for name, held in {} if self._sees_all else self._store.held().items():
-            if packed_names.belongs_to(name, self._project):
-                with contextlib.suppress(OSError, InvalidImage):  # What is damaged is sent again.
-                    blobs = (held.manifest, *self._store.blobs_of(held.manifest))
-                    found.update(each.digest for each in blobs)
-        return found
-
     def _share(self, offer: Offer) -> list[str]:
-        if offer.is_for_later:
-            self._store.await_use([offer.name], system_wall_clock())
         if (cluster := self._cluster()) is None:
             return []
         seconds = min(offer.seconds, SHARE_SECONDS_MAX)

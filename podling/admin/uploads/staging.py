@@ -64,6 +64,11 @@ class Staging:
         for path in (self._note(manifest), *map(self.file, blobs)):
             path.unlink(missing_ok=True)
 
+    def clear(self) -> None:
+        """Give up all of the project's uploads. A client that is still sending begins again."""
+        for path in self._folder.glob(f"{self._prefix}*"):
+            path.unlink(missing_ok=True)
+
     def _note(self, manifest: Descriptor) -> Path:
         return self.file(Descriptor("", manifest.digest, 0)).with_suffix(".blobs")
 

@@ -12,6 +12,7 @@ from podling.admin.backups import replacement
 from podling.admin.placements import listing, moves, recoveries
 from podling.admin.placements.records import Records, VolumeError
 from podling.aiokit.timing.clock import system_wall_clock
+from podling.cli.operating import deleted_volumes
 from podling.cli.operating.backup import passphrase_to_restore
 from podling.cli.shared.options import directory, output_format
 from podling.cli.shared.progress import progress, say
@@ -36,6 +37,10 @@ def volume() -> None:
     """Manage the data of Podling's own volumes."""
 
 
+volume.add_command(deleted_volumes.undelete)
+volume.add_command(deleted_volumes.discard)
+
+
 @volume.command("list")
 @directory
 @output_format
@@ -43,7 +48,8 @@ def volume() -> None:
 def list_volumes(layout: Layout, output: str) -> None:
     """List the volumes, with their machines, copies and last backups.
 
-    Only the backups that this machine has made are known.
+    Only the backups that this machine has made are known. The deleted volumes of projects that are
+    still set aside follow in a second table.
     """
     records = Records(layout, say)
     rows = listing.rows(records, system_wall_clock())
@@ -52,7 +58,12 @@ def list_volumes(layout: Layout, output: str) -> None:
         return
     is_several = records.cluster.machine is not None
     titles = "CLAIM", "MACHINE" if is_several else "NODE", "SIZE", "COPY", "COPY AGE", "LAST BACKUP"
-    click.echo("\n".join(aligned([titles, *map(_cells, rows)])))
+    in_use = (each for each in rows if not each.set_aside_until)
+    click.echo("\n".join(aligned([titles, *map(_cells, in_use)])))
+    if deleted := [each for each in rows if each.set_aside_until]:
+        heading = "DELETED CLAIM", titles[1], "SIZE", "VOLUME", "SET ASIDE UNTIL"
+        click.echo("\n".join(["", *aligned([heading, *map(_cells_of_deleted, deleted)])]))
+        say("`podling volume undelete` brings one back, and `podling volume discard` erases it")
     if rows and (why := records.why_none()) and not any(each.copy_machine for each in rows):
         say(f"there are no copies: {why}")
     if any(each.problem for each in rows):
@@ -74,6 +85,11 @@ def _cells(row: listing.Row) -> tuple[str, ...]:
         "complete" if row.is_copy_complete else age,
         row.last_backup or "-",
     )
+
+
+def _cells_of_deleted(row: listing.Row) -> tuple[str, ...]:
+    _, place, room, *_ = _cells(row)
+    return row.deleted_claim, place, room, row.volume, row.set_aside_until or ""
 
 
 @volume.command()

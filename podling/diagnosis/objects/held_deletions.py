@@ -9,7 +9,7 @@ from podling.diagnosis.network import remedies
 from podling.diagnosis.wording import kubectl
 from podling.diagnosis.workloads import Workload
 from podling.kube import kinds
-from podling.kube.objects import meta, pod_state, volume_placement, volumes
+from podling.kube.objects import meta, pod_state, project_labels, volume_placement, volumes
 from podling.kube.objects.meta import Object
 
 PATIENCE: Final = 45.0
@@ -34,6 +34,11 @@ def find(facts: Facts, workloads: Sequence[Workload]) -> Iterator[Finding]:
             summary = f"The claim {subject} is being deleted, but the pod {users[0]} still uses it."
             command = kubectl(subject.namespace, "delete", "pod", *users)
             remedy = f"Save the data that you need. To let the claim and its data go: {command}"
+            if project_labels.is_own(claim, subject.namespace):
+                remedy = (
+                    f"To keep the claim and its data: podling volume undelete {meta.key(claim)}. "
+                    f"To let them go: {command}"
+                )
             yield Finding("claim-in-use", subject, summary, remedy)
 
 

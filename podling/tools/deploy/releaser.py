@@ -5,11 +5,13 @@ import getpass
 import socket
 from collections.abc import AsyncIterator, Callable
 
+from podling.cluster import project_api
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import project_users, timestamps
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
 from podling.tools.deploy import domains, own_objects, settings
+from podling.tools.deploy.deleted_volumes import DeletedVolumes
 from podling.tools.deploy.live import CLAIM, Live
 from podling.tools.deploy.model import ProjectError
 from podling.tools.deploy.releases.drafts import Draft, Drafts
@@ -35,6 +37,7 @@ class Releaser:
         self._name = name
         self._timeout = timeout
         self._say = say
+        self._deleted = DeletedVolumes(client, name, say)
         self._turn = Turn(client, name, target.now)
         objects = ProjectObjects(client, name, self._turn, target.username)
         watch = Watch(objects, Examination(client, name, target), target.now, say)
@@ -52,8 +55,10 @@ class Releaser:
             raise ProjectError(f"nothing is deployed as {self._name}; see: podling project list")
         async with self._drafts() as (drafts, live):
             draft, current = choose(drafts), drafts.history.current
+            if problems := [*refusals.deleted_claims(live, draft.release)]:
+                raise ProjectError(*problems)
             await self._check_domains(draft.release, live)
-            for note in draft.notes:
+            for note in (*draft.notes, *await self._deleted.notes(live, draft.release)):
                 self._say(f"note: {note}")
             for line in (
                 settings.differences(current.settings, draft.release.settings) if current else ()
@@ -74,11 +79,14 @@ class Releaser:
             is_up = any(map(live.own, made)) or drafts.history.previous is not None
             if is_up:
                 draft = drafts.down()
-                if not with_volumes and (lost := [*refusals.lost_databases(live, draft.release)]):
+                lost = [*refusals.lost_databases(live, draft.release)]
+                lost += refusals.deleted_claims(live, draft.release)
+                if lost and not with_volumes:
                     raise ProjectError(*lost)
                 await self._rollout.run(drafts.history, live, draft)
             if with_volumes:
                 await self._rollout.delete_volumes()
+                await self._free_room(live)
             else:
                 for name in live.own(CLAIM):
                     self._say(f"the volume {name} is kept; --volumes would delete it")
@@ -104,6 +112,12 @@ class Releaser:
                     raise ProjectError(*problems)
         if removed := [each for each in had if each not in wanted]:
             self._say(f"domains removed: {', '.join(removed)}")
+
+    async def _free_room(self, live: Live) -> None:
+        """Without the right, or on a server that is not upgraded yet, the cluster does it later."""
+        with contextlib.suppress(Forbidden, NotFound):
+            await self._deleted.discard_those_of(live)
+            await self._client.raw("DELETE", project_api.path(self._name, "images"))
 
     async def _exists(self) -> bool:
         try:

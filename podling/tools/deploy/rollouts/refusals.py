@@ -11,6 +11,7 @@ from podling.kube.objects.volumes import SELECTED_NODE
 from podling.tools.deploy import checks, model, own_objects
 from podling.tools.deploy.live import CLAIM, Live, key
 from podling.tools.deploy.model import is_within
+from podling.tools.deploy.own_objects import claim_paths
 from podling.tools.deploy.releases.release import Release
 from podling.tools.deploy.rollouts import init_scripts
 from podling.tools.deploy.templates import TOGETHER
@@ -45,11 +46,42 @@ def lost_databases(live: Live, release: Release) -> Iterator[str]:
     """Refuse to take an adopted database down before a deploy has given it a volume."""
     for name, old in live.own(kinds.DEPLOYMENT).items() if release.settings.is_inferred else ():
         is_database = model.is_database_image(own_objects.container(old)["image"])
-        if is_database and not _claim_paths(old) and _has_data(live, old):
+        if is_database and not claim_paths(old) and _has_data(live, old):
             yield (
                 f"{name} has no volume, so taking it down would empty it; deploy its folder first, "
                 f"or give up its data: {kubectl(live.project, 'delete', 'deployment', name)}"
             )
+
+
+def deleted_claims(live: Live, release: Release) -> Iterator[str]:
+    """Refuse to stop the pods of a claim that is being deleted, or to start new ones.
+
+    Such a claim lasts only as long as its present pods, and no other pod can get it.
+    """
+    running = live.own(kinds.DEPLOYMENT)
+    affected = [
+        old
+        for name, old in running.items()
+        if name not in release.workloads or not _stays(old, release.workloads[name])
+    ]
+    affected += [
+        new for name, new in release.workloads.items() if not _stays(running.get(name), new)
+    ]
+    for name, claim in live.own(CLAIM).items():
+        users = sorted({meta.name(each) for each in affected if name in claim_paths(each)})
+        if users and meta.is_deleting(claim):
+            yield (
+                f"somebody has deleted the claim of the volume {name}, so {' and '.join(users)} "
+                f"would lose its data. Keep the data with `podling volume undelete "
+                f"{live.project}/{name}`, and then try again"
+            )
+
+
+def _stays(old: Object | None, new: Object) -> bool:
+    """Return whether a release leaves a Deployment's pods as they are."""
+    if old is None or new["kind"] != "Deployment":
+        return False
+    return checks.have_same_pods(old, new) and old["spec"]["replicas"] == new["spec"]["replicas"]
 
 
 def _unsaved_data(live: Live, workload: Object, claim: str) -> Iterator[str]:
@@ -59,10 +91,10 @@ def _unsaved_data(live: Live, workload: Object, claim: str) -> Iterator[str]:
         return
     if not _has_data(live, old):
         return
-    path = _claim_paths(workload)[claim]
+    path = claim_paths(workload)[claim]
     mounted = [each["mountPath"] for each in own_objects.container(old).get("volumeMounts", ())]
     is_covered = any(is_within(path, each) for each in mounted)
-    if is_covered or any(is_within(it, path) for it in _claim_paths(old).values()):
+    if is_covered or any(is_within(it, path) for it in claim_paths(old).values()):
         return
     user = '-U "${POSTGRES_USER:-postgres}"'
     save, restore = ["tar", "-c", "-C", path, "."], ["tar", "-x", "-C", path]
@@ -86,7 +118,7 @@ def _scattered(live: Live, release: Release) -> Iterator[str]:
     groups: dict[str, dict[str, str]] = {}
     for workload in release.workloads.values():
         group = meta.labels(workload["spec"]["template"]).get(TOGETHER)
-        for claim in _claim_paths(workload) if group else ():
+        for claim in claim_paths(workload) if group else ():
             notes = meta.annotations(live.own(CLAIM).get(claim, {}))
             if own_volumes.LOCAL in notes.values() and SELECTED_NODE in notes:
                 groups.setdefault(str(group), {})[claim] = notes[SELECTED_NODE]
@@ -110,7 +142,7 @@ def _has_data(live: Live, deployment: Object) -> bool:
 def _emptied(live: Live, name: str, workload: Object) -> Iterator[str]:
     """Refuse to replace an adopted database before a deploy has given it a volume."""
     old, image = live.own(kinds.DEPLOYMENT).get(name), own_objects.container(workload)["image"]
-    if not (old and model.is_database_image(image)) or _claim_paths(old):
+    if not (old and model.is_database_image(image)) or claim_paths(old):
         return
     if _has_data(live, old) and not checks.have_same_pods(old, workload):
         yield f"{name} has no volume, so a new pod would empty it; deploy its folder first"
@@ -119,10 +151,3 @@ def _emptied(live: Live, name: str, workload: Object) -> Iterator[str]:
 def _repository(workload: Object) -> str:
     image: str = own_objects.container(workload)["image"]
     return image.partition("@")[0].rpartition("/")[2].partition(":")[0]
-
-
-def _claim_paths(workload: Object) -> dict[str, str]:
-    volumes = workload["spec"]["template"]["spec"].get("volumes", ())
-    claims = {it["name"]: it.get("persistentVolumeClaim", {}).get("claimName") for it in volumes}
-    mounts = own_objects.container(workload).get("volumeMounts", ())
-    return {claim: each["mountPath"] for each in mounts if (claim := claims[each["name"]])}

@@ -192,3 +192,15 @@ async def test_a_machine_keeps_what_it_has_loaded_or_has_yet_to_enter(store, cli
     store.offer(names[:1])
     await settle(may_write=False)
     assert sorted(store.held()) == sorted(names)
+
+
+async def test_a_project_s_unused_code_can_be_removed_at_once(store, client, kept_at):
+    unused, named, packed = (put(store, "", each) for each in (b"unused", b"named", b"packed"))
+    project = unused.partition("@")[0].rpartition("/")[2]
+    store.await_use([packed], 1)
+    await client.create(kinds.CONTROLLER_REVISION, revision(named))
+    await kept_at(0)
+    await collection.remove_unused(client, "other")
+    assert await kept_at(0) == [unused, named, packed]
+    await collection.remove_unused(client, project)
+    assert await kept_at(0) == [named, packed]

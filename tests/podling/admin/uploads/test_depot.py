@@ -168,8 +168,9 @@ def test_the_reserve_of_the_disk_is_kept(layout, laptop, monkeypatch):
     monkeypatch.setattr(layers, "FREE_BYTES", 1 << 60)
     with pytest.raises(OSError, match="no space left"):
         depot(layout).write(wanted.blob, 0, b"a")
-    assert depot(layout).offer(offer) != Receipt([wanted])
+    assert not staged(layout)
     assert "are kept free" in depot(layout).offer(offer).problem
+    assert not staged(layout)
 
 
 def test_each_project_has_a_salt_of_its_own(layout):
@@ -188,12 +189,18 @@ def test_a_part_is_written_where_the_one_before_it_has_ended(layout, laptop):
 
 
 @pytest.mark.ci
-def test_an_upload_is_pinned_and_one_for_later_waits_for_its_first_use(layout, laptop):
+def test_an_upload_is_pinned_and_does_not_wait_a_week_for_its_first_use(layout, laptop):
     offer, store = laptop.offer(), SharedStore(layout.image_store)
     upload(depot(layout), laptop, offer)
     assert store.held()[offer.name].is_pinned and not store.held()[offer.name].awaited
-    assert depot(layout).offer(dataclasses.replace(offer, is_for_later=True)) == Receipt()
-    assert store.held()[offer.name].awaited
+    assert depot(layout).offer(offer, "0") == Receipt(), "what is stored needs no more room"
+
+
+def test_an_upload_beyond_the_quota_is_refused_before_its_blobs_are_sent(layout, laptop):
+    offer = laptop.offer()
+    send(depot(layout), laptop, offer)
+    assert "would exceed the 4Ki" in depot(layout).offer(offer, "4Ki").problem
+    assert not staged(layout)
 
 
 @pytest.mark.ci

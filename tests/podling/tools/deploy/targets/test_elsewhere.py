@@ -87,11 +87,14 @@ def test_a_project_is_deployed_and_managed_without_a_cluster_here(run, cluster, 
     assert sorted(found, key=len) == [{"Procfile"}, {"Procfile", "edit"}]
     held = SharedStore(Layout(cluster.root).image_store).held()
     waiting = [bool(it.awaited) for name, it in held.items() if "/shop@" in name]
-    assert waiting == [False, True], "only the code of a dry run waits for its first use"
+    assert waiting == [False, False], "the code of a dry run does not stay for a week"
     assert not all(each.exists() for each in blobs), "the cache keeps only the last deploy"
 
     assert "1 of 1 services ready" in run("project list --kubeconfig prod.yaml")
     assert "shop is down" in run("deploy --down --kubeconfig prod.yaml")
+    assert len(stored(cluster, "shop")) == 2
+    run("deploy --down --volumes --kubeconfig prod.yaml")
+    assert not stored(cluster, "shop")
     assert not (tmp_path / "none").exists()
 
 

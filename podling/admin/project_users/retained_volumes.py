@@ -1,0 +1,132 @@
+"""Lists, undeletes and discards the volumes of one project, through an administrator's client.
+
+These are the requests below `/podling/v1/projects/NAMESPACE/volumes`:
+
+    GET  (that path)      a list of RetainedVolume
+    POST NAME/undelete    binds a new claim of the former name to the volume
+    POST NAME/discard     erases the volume as soon as its claim is gone
+"""
+
+import contextlib
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+
+import msgspec
+
+from podling.admin.project_users import rights
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.kinds import Kind
+from podling.kube.objects import meta, project_labels, volume_retention, volumes
+from podling.kube.objects.errors import AlreadyExists, BadRequest, Conflict, NotFound
+from podling.kube.objects.meta import Object
+from podling.kube.objects.volume_retention import Retention
+
+CLAIM, VOLUME = kinds.PERSISTENT_VOLUME_CLAIM, kinds.PERSISTENT_VOLUME
+
+
+@dataclass(frozen=True, slots=True)
+class RetainedVolume:
+    """A volume that outlasts its claim for a week."""
+
+    name: str
+    claim: str
+    is_deleted: bool
+    """Whether its claim is gone, or is being deleted."""
+    until: float | None
+    """When it is erased, in Unix time, if its claim is gone."""
+
+
+class RetainedVolumes:
+    """Methods raise ApiError and TransportError."""
+
+    def __init__(self, client: Client, project: str, *, sees_all: bool) -> None:
+        """With `sees_all`, the volumes of earlier namespaces of this name count too."""
+        self._client = client
+        self._project = project
+        self._sees_all = sees_all
+
+    async def listed(self) -> list[RetainedVolume]:
+        claims = (await self._client.list(CLAIM, self._project)).items
+        in_use = {meta.uid(each) for each in claims if not meta.is_deleting(each)}
+        found = []
+        for volume, retention in await self._own():
+            reference = volume["spec"]["claimRef"]
+            is_deleted = reference.get("uid") not in in_use
+            found.append(
+                RetainedVolume(meta.name(volume), reference["name"], is_deleted, retention.until)
+            )
+        return found
+
+    async def undelete(self, name: str) -> None:
+        """If this is interrupted, the claim waits for its volume until it is repeated."""
+
+        async def bound(volume: Object, retention: Retention) -> Object:
+            claim = await self._claim_for(volume, retention)
+            in_use = msgspec.structs.replace(retention, until=None)
+            return volume_retention.recorded(volumes.bound_to(volume, claim), in_use)
+
+        await self._update(name, bound)
+
+    async def discard(self, name: str) -> None:
+        async def discarded(volume: Object, retention: Retention) -> Object:
+            reference = volume["spec"]["claimRef"]
+            claim = await self._find(CLAIM, reference["name"], self._project)
+            if claim and claim["spec"].get("volumeName") == name and not meta.is_deleting(claim):
+                raise BadRequest(f"the claim {meta.key(claim)} still has the volume {name}")
+            ended = msgspec.structs.replace(retention, is_discarded=True)
+            return volume_retention.recorded(volume, ended)
+
+        await self._update(name, discarded)
+
+    async def _own(self) -> list[tuple[Object, Retention]]:
+        namespace = await self._find(kinds.NAMESPACE, self._project)
+        return [
+            (volume, retention)
+            for volume in (await self._client.list(VOLUME)).items
+            if (volume["spec"].get("claimRef") or {}).get("namespace") == self._project
+            and volume_retention.is_retained(volume)
+            and (retention := volume_retention.of(volume))
+            and (self._sees_all or (namespace and meta.uid(namespace) == retention.namespace_uid))
+        ]
+
+    async def _update(
+        self, name: str, change: Callable[[Object, Retention], Awaitable[Object]]
+    ) -> None:
+        while True:
+            found = next((each for each in await self._own() if meta.name(each[0]) == name), None)
+            if found is None:
+                raise NotFound(kind=VOLUME, name=name)
+            changed = await change(*found)
+            with contextlib.suppress(Conflict):  # The controller of copies writes to it too.
+                await self._client.update(VOLUME, changed)
+                return
+
+    async def _claim_for(self, volume: Object, retention: Retention) -> Object:
+        """Return the claim that asks for this volume, and create it if there is none."""
+        spec, name = volume["spec"], volume["spec"]["claimRef"]["name"]
+        if claim := await self._find(CLAIM, name, self._project):
+            if claim["spec"].get("volumeName") != meta.name(volume) or meta.is_deleting(claim):
+                raise BadRequest(f"another claim has the name {meta.key(claim)}; try again")
+            return claim
+        with contextlib.suppress(AlreadyExists):
+            await self._client.create(kinds.NAMESPACE, rights.namespace(self._project))
+        metadata = {
+            "name": name,
+            "namespace": self._project,
+            "labels": project_labels.of(self._project),
+            "annotations": retention.claim_annotations,
+        }
+        wanted = {
+            "accessModes": spec["accessModes"],
+            "resources": {"requests": spec["capacity"]},
+            "storageClassName": volumes.class_of(volume),
+            "volumeName": meta.name(volume),
+        }
+        return await self._client.create(CLAIM, {"metadata": metadata, "spec": wanted})
+
+    async def _find(self, kind: Kind, name: str, namespace: str = "") -> Object | None:
+        try:
+            return await self._client.get(kind, name, namespace)
+        except NotFound:
+            return None
