@@ -1,19 +1,19 @@
 """Which packed projects a node accepts, and what it says about the others."""
 
 import asyncio
-import json
 import os
 import sys
 from pathlib import Path
 
 import pytest
 
-from podling.node.images import descriptors, packed_names, references
+from podling.node.images import packed_names, references
 from podling.node.images.image_policy import OPEN, ImagePolicy, Rule
 from podling.node.images.image_store import ImageStore
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.packed_images import PackedImages
-from podling.node.runtime.packed_label import NAME, Label, Python
+from podling.node.runtime.packed_label import Label, Python
+from tests.node.runtime.cri.foreign_packs import python, relabeled
 from tests.podling.admin.projects.made_projects import SITE, pack, shop, write
 
 FORMAT_1 = Path(__file__).parents[3] / "releases/formats/packed-label-1.json"
@@ -28,24 +28,6 @@ def store(tmp_path):
 @pytest.fixture
 def name(tmp_path):
     return pack(tmp_path, shop(tmp_path.with_name(f"{tmp_path.name}-shop"))).name
-
-
-def relabeled(store, name, *, pinned=True, **changes):
-    """Store a packed project again, as another machine or release might have made it."""
-    image = store.find(name)
-    config = json.loads(store.blob(image.id).read_bytes())
-    labels = config["config"]["Labels"]
-    labels[NAME] = json.dumps(json.loads(labels[NAME]) | changes)
-    manifest = json.loads(store.blob(image.manifest.digest).read_bytes())
-    manifest["config"]["digest"] = store.add_blob(json.dumps(config).encode())
-    content = json.dumps(manifest).encode()
-    other = packed_names.name("other", store.add_blob(content))
-    store.name(references.parse(other), descriptors.describe(content), pinned=pinned)
-    return other
-
-
-def python(name):
-    return {"venv": ".venv", "name": name, "path": f"/gone/{name}", "system_packages": False}
 
 
 def test_the_first_format_of_the_label_is_read():

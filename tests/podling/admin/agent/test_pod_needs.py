@@ -8,7 +8,7 @@ from podling.controlplane.controllers.storage.copies.needs import NeededImage, N
 from podling.node.images.image_store import ImageStore
 from podling.node.runtime.cri.substitutes import StandInRules
 from tests.node.runtime.conftest import folder, shim
-from tests.node.runtime.cri.test_packed_images import python, relabeled
+from tests.node.runtime.cri.foreign_packs import python, relabeled
 from tests.node.runtime.served import Node
 from tests.podling.admin.projects.made_projects import pack, shop
 
