@@ -21,6 +21,13 @@ from podling.cluster.private_files import write_private
 FILE: Final = "podling.tar"
 INCOMPLETE_FILE: Final = "podling-incomplete.tar"
 """`restic forget` groups snapshots by their paths, so these never displace a whole backup."""
+_SECRET_FILES: Final = (
+    "RESTIC_PASSWORD_FILE",
+    "RESTIC_TLS_CLIENT_CERT",
+    "AWS_SHARED_CREDENTIALS_FILE",
+    "GOOGLE_APPLICATION_CREDENTIALS",
+    "RCLONE_CONFIG",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +46,11 @@ class Repository:
         """Its directory, if it is on this machine."""
         is_remote = ":" in self.location.removeprefix("local:").partition("/")[0]
         return None if is_remote else Path(self.location.removeprefix("local:"))
+
+    def secret_places(self) -> list[str]:
+        """Return the paths of the repository and its credentials. Some may be empty."""
+        named = (self._environment().get(name, "") for name in _SECRET_FILES)
+        return [str(self.folder or ""), *named]
 
     def check_room(self, size: int) -> None:
         """Raise OSError if the repository is a directory whose disk lacks the room."""

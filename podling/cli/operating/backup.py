@@ -3,7 +3,7 @@
 import contextlib
 import os
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -48,6 +48,7 @@ from podling.kube.objects.errors import ApiError
 from podling.launcher.checks import missing_volumes
 from podling.node.images import packed_names
 from podling.node.images.image_store import ImageStore
+from podling.node.runtime.shim.isolation import backup_places
 
 
 @click.command()
@@ -202,8 +203,12 @@ def _follow(layout: Layout, planned: Schedule, variables: Mapping[str, str]) -> 
     """Make a scheduled backup, and delete old ones only after the new one is on disk."""
     now = system_wall_clock()
     options = archive.Options(_passphrase(planned.passphrase_file), bool(planned.volumes), planned)
-    repository = Repository(layout, planned.restic, planned.passphrase_file, variables)
-    held = _save(layout, repository if planned.restic else planned.next_file(now), options)
+    if planned.restic:
+        repository = Repository(layout, planned.restic, planned.passphrase_file, variables)
+        held = _save(layout, repository, options)
+    else:
+        with _hidden_from_pods(Path(planned.folder)):
+            held = _save(layout, planned.next_file(now), options)
     planned = planned.after(now, held.volumes.values(), held.failed_volumes)
     planned.prune()
     schedule.save(layout, replace(planned, failures=held.failures()))
@@ -215,7 +220,8 @@ def _save_once(layout: Layout, path: Path | Repository, options: archive.Options
     if path == layout.backups:
         durable_files.make_folder(layout.backups, 0o700)
     if isinstance(path, Path) and path.is_dir():
-        return _save_under_new_name(layout, path, options)
+        with _hidden_from_pods(path):
+            return _save_under_new_name(layout, path, options)
     return _save(layout, path, options)
 
 
@@ -235,7 +241,15 @@ def _save_under_new_name(layout: Layout, folder: Path, options: archive.Options)
         time += 1
 
 
+@contextlib.contextmanager
+def _hidden_from_pods(folder: Path) -> Iterator[None]:
+    backup_places.remember_folder(folder)
+    yield
+    backup_places.remember_folder(folder)
+
+
 def _passphrase(file: str) -> bytes:
+    backup_places.remember(file)
     return passphrases.read_file(Path(file)) if file else b""
 
 
@@ -246,11 +260,14 @@ def _save(layout: Layout, path: Path | Repository, options: archive.Options) -> 
         mounts.note(layout, place)
     write = partial(archive.save, layout, say=say, options=options, progress=progress)
     if isinstance(path, Repository):
+        backup_places.remember(*path.secret_places())
         file, held = _save_with_restic(path, write)
         name, is_data = f"{file} with restic", False
     else:
         written, held = destinations.save(path, write)
         name, is_data = str(written), output_files.is_standard_output(path)
+        if not is_data:
+            backup_places.remember(written)
     last_backups.note(layout, held.volumes, began)
     click.echo(f"saved {name}{', but not everything' * bool(held.failures())}", err=is_data)
     return held
@@ -298,6 +315,7 @@ def restore(
     relocate: bool = False,
 ) -> None:
     """Restore a backup. This is a separate command so that `up` imports the store only for it."""
+    backup_places.remember(path, passphrase_file or "")
     passphrase = passphrase_to_restore(path, passphrase_file)
     say(f"restoring {path}")
     deadline = Deadline(archive.SNAPSHOT_SECONDS, say)

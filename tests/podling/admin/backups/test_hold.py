@@ -9,6 +9,7 @@ from podling.admin.backups.hold import Hold
 from podling.admin.backups.schedule import Schedule
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
+from podling.node.runtime.shim.isolation import backup_places
 from tests.podling.admin.backups.commands import FORMATS, podling
 
 
@@ -25,6 +26,7 @@ def test_a_resumed_schedule_makes_a_backup_under_the_new_cluster_s_name(held):
     planned = schedule.load(held)
     assert (planned.every, planned.keep, len(planned.made())) == (3600, 3, 1)
     assert planned.prefix != "former" and not hold.problem(held)
+    assert str(planned.made()[0]) in backup_places.known()
     assert "nothing is on hold" in podling(held, "after-restore", "resume")
 
 

@@ -15,6 +15,7 @@ from podling.admin.backups.restic import Repository
 from podling.cluster.layout import Layout
 from podling.kube.objects import own_volumes
 from podling.node.runtime.shim import process_table
+from podling.node.runtime.shim.isolation import backup_places
 from tests.podling.admin.backups import stores
 from tests.podling.admin.backups.commands import FORMATS, podling
 from tests.podling.admin.volumes.families import running
@@ -146,6 +147,7 @@ def test_a_schedule_keeps_its_credentials_privately(stopped, fake_restic, tmp_pa
     assert seen.read_text() == f"made-up {home} {layout.root}/run/restic-cache\n"
     assert b"made-up" not in (tmp_path / "saved").read_bytes()
     assert layout.restic_variables.stat().st_mode & 0o777 == 0o600
+    assert str(tmp_path / "secret") in backup_places.known()
     podling(layout, "backup", "--every=0")
     assert not layout.restic_variables.exists()
 
