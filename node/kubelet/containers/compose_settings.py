@@ -53,6 +53,11 @@ def notes(pod: Object) -> dict[str, str]:
     return found
 
 
+def keeps_files(pod: Object) -> bool:
+    """Whether a container's next start finds what it wrote. Each compose service has own names."""
+    return names.OWN_NAMES in meta.annotations(pod) and pod["spec"].get("restartPolicy") != "Never"
+
+
 def needing_own_runtime(pod: Object) -> list[str]:
     """Return the pod's annotations that another runtime would ignore."""
     wanted = (

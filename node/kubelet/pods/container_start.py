@@ -6,9 +6,10 @@ from functools import partial
 
 from podling.aiokit.system import os_errors
 from podling.kube.client.transport import TransportError
+from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
-from podling.node import lasting_volumes, real_images
+from podling.node import container_notes, lasting_volumes, real_images
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.logins import Credentials
 from podling.node.kubelet.containers import (
@@ -178,6 +179,9 @@ class ContainerStart:
         config = container_config.container(pod, spec, attempt, variables, mounts)
         config.image.MergeFrom(self._image_spec(spec))
         config.image.image_ref = image.id
+        if compose_settings.keeps_files(pod):
+            kept = tools.volumes.kept_files(meta.uid(pod)) / spec["name"]
+            config.annotations[container_notes.KEPT_FILES] = str(kept)
         linux_resources.add_to(config, pod, spec, tools.facts)
         if tools.facts.mounts_files_at(self._sandbox.handler):
             hosts = pod_dns.hosts_file(pod, self._addresses, tools.facts.dns)

@@ -251,6 +251,7 @@ class Volumes:
             if only_volumes:
                 remove_tree(directory / "volume-subpaths")
                 remove_tree(directory / "claim-mounts")
+                remove_tree(self.kept_files(uid))
                 with contextlib.suppress(OSError):
                     (directory / "etc-hosts").unlink()
 
@@ -263,6 +264,10 @@ class Volumes:
 
     def directory(self, uid: str, name: str) -> Path:
         return self._root / uid / "volumes" / name
+
+    def kept_files(self, uid: str) -> Path:
+        """Return where a pod's containers may keep what they write. The number is its format."""
+        return self._root / uid / "kept-files.1"
 
     def _shows_all_pods(self, mount: cri.Mount, sub_path: str) -> bool:
         """Whether a backup agent may have this mount. A bidirectional one is a CSI driver's."""

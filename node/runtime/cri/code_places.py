@@ -59,7 +59,7 @@ def mount_points(
 
 
 def make_mount_points(copy: Path, points: Mapping[Path, bool]) -> None:
-    """Create what is missing in a copy that no container has seen yet. Raises OSError."""
+    """Create what is missing in a copy that no container is using. Raises OSError."""
     for name, is_folder in points.items():
         path = Path(os.path.realpath(copy / name))
         if path.is_relative_to(copy.resolve()) and not os.path.lexists(path):

@@ -24,6 +24,7 @@ from podling.node.runtime.cri import (
     given_paths,
     images,
     isolation,
+    kept_files,
     known_accounts,
     packed_volumes,
     port_owners,
@@ -47,6 +48,7 @@ from podling.node.runtime.nripb import nri_pb2 as nri
 from podling.node.runtime.shim.protocol import (
     AWAITS_CLIENT,
     GRANTS,
+    KEPT,
     MACHINE_ACCESS,
     ONLY_SHOWN,
     SIGNALS_ALL,
@@ -190,7 +192,7 @@ class ContainerCalls:
         if container_process.other_user(record) and not sandbox.isolated:
             open_folders.provide(files.folder(sandbox.id), files.changes(record).name)
         changes = files.changes(record)
-        own = changes / "image"
+        own, kept = changes / "image", kept_files.provide(record, sandbox)
         self._images.apply_volumes(record, sandbox)
         mounts = [copy.copy(each) for each in config.mounts]
         fills = container_notes.FILL_VOLUMES in config.annotations
@@ -198,7 +200,7 @@ class ContainerCalls:
         if record.image_volumes:
             await loop.run_in_executor(None, packed_volumes.provide, record, sandbox, changes)
         if packed:
-            await loop.run_in_executor(None, packed.prepare, own)
+            await loop.run_in_executor(None, packed.prepare, own, kept)
         else:
             self._images.apply(record, sandbox, own)
         if record.image is None and not security.privileged:
@@ -239,8 +241,11 @@ class ContainerCalls:
             raise CriError("unavailable", self._shim.trouble)
         if spec.signals_all and SIGNALS_ALL not in self._shim.capabilities:
             spec = replace(spec, signals_all=False)
+        kept = kept_files.find(record, sandbox)
+        if kept and sandbox.isolated and KEPT in self._shim.capabilities:
+            spec = replace(spec, root=replace(spec.root, kept=str(kept)))
         if record.grants and GRANTS in self._shim.capabilities:
-            own = files.changes(record)
+            own = [*filter(None, (files.changes(record), kept))]
             grants = given_paths.with_own_directories(record.grants, sandbox, folder, own)
             spec = replace(spec, grants=grants)
         if MACHINE_ACCESS in self._shim.capabilities:

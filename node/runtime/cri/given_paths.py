@@ -192,13 +192,13 @@ def of_container(
 
 
 def with_own_directories(
-    grants: Grants, sandbox: SandboxRecord, folder: Path, changes: Path
+    grants: Grants, sandbox: SandboxRecord, folder: Path, changes: Sequence[Path]
 ) -> Grants:
-    """Return what the shim gets. `folder` is the sandbox's, and `changes` the container's."""
+    """Return what the shim gets. `folder` is the sandbox's, and `changes` are the container's."""
     if sandbox.isolated:
         return grants
     pids = sandbox.config.linux.security_context.namespace_options.pid
-    own = (folder / "work", folder / "tmp", folder / open_folders.LINK, changes)
+    own = (folder / "work", folder / "tmp", folder / open_folders.LINK, *changes)
     writable = (*grants.writable, *map(realpath, own))
     return replace(grants, writable=writable, signals_others=pids != cri.CONTAINER)
 

@@ -14,6 +14,7 @@ import shutil
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from podling.aiokit.files import durable_files
 from podling.aiokit.files.file_trees import remove_tree
 from podling.node import container_notes, os_text, rootless
 from podling.node.cripb import api_pb2 as cri
@@ -21,6 +22,7 @@ from podling.node.images.mapped_images import MappedImage, substitute
 from podling.node.runtime.cri import (
     code_places,
     container_process,
+    kept_files,
     mapped_containers,
     mapped_projects,
     packed_volumes,
@@ -45,13 +47,14 @@ class PackedContainer:
         self._sandbox = sandbox
         self._places = code_places.of(record.config)
         self._is_read_only = container_notes.CODE_READ_ONLY in record.config.annotations
+        self._kept: Path | None = None
         if rootless.is_real_root() or sandbox.isolated:
             mapped_containers.set_user(image.settings, record.config)
 
-    def prepare(self, folder: Path) -> None:
+    def prepare(self, folder: Path, kept: Path | None = None) -> None:
         """Complete the record, and fill the new directory `folder`, which may take seconds.
 
-        Raises CriError and OSError.
+        A writable copy of the code lies in `kept`, if that is given. Raises CriError and OSError.
         """
         config, python = self._config, self._image.python
         if user := config.linux.security_context.run_as_username:
@@ -67,6 +70,8 @@ class PackedContainer:
             config.envs.add(key="PATH", value=os.fsencode(f"{code}/node_modules/.bin:{own}"))
         folder.mkdir(parents=True)
         folder.chmod(0o755)
+        if kept and not self._is_read_only:
+            self._kept = kept / kept_files.CODE
         if self._sandbox.isolated:
             code_places.mirror_mounts(self._record)
             self._set_command(
@@ -75,7 +80,7 @@ class PackedContainer:
             self._mount(folder)
         else:
             self._set_command(dict)
-            self._relocate(folder)
+            self._relocate(self._kept or folder)
 
     def _check_place(self, code: Path) -> None:
         above = [
@@ -172,9 +177,12 @@ class PackedContainer:
             raise CriError("invalid_argument", text)
         if len(self._places) > 1:
             link = folder / code.relative_to("/")
+            _check_way(folder, link.parent)
             link.parent.mkdir(parents=True, exist_ok=True)
+            _clear(link)
             link.symlink_to(app)
         if self._image.python:
+            _check_way(folder, app / self._image.python.venv)
             self._link_python(app / self._image.python.venv / OF_MACHINE)
         self._link_volumes(folder)
         relocation = Relocation(str(folder), tuple(self._places))
@@ -217,6 +225,22 @@ class PackedContainer:
         self, folder: Path, shares: bool, copy_of_environment: Callable[[str, str], object] | None
     ) -> Path:
         """Copy the project, with `shares` as hard links, and its environments if told how."""
+        if self._kept is None or shares:
+            return self._new_copy(folder, shares, copy_of_environment)
+        if not self._kept.exists():
+            # Later starts trust it, so it gets its name only when all of it is on disk.
+            unfinished = self._kept.with_suffix(".new")
+            remove_tree(unfinished)
+            self._new_copy(unfinished, shares, copy_of_environment)
+            durable_files.sync_file_system(unfinished)
+            unfinished.rename(self._kept)
+            durable_files.sync_folder(self._kept.parent)
+        _check_way(self._kept, app := self._kept / APP.lstrip("/"))
+        return app
+
+    def _new_copy(
+        self, folder: Path, shares: bool, copy_of_environment: Callable[[str, str], object] | None
+    ) -> Path:
         app = folder / APP.lstrip("/")
         copy = _link_or_copy if shares else shutil.copy2
         shutil.copytree(self._image.project, app, symlinks=True, copy_function=copy)
@@ -247,6 +271,15 @@ class PackedContainer:
         for name, mode in (("", 0o755), ("bin", 0o755), ("pyvenv.cfg", 0o644)):
             (folder / name).chmod(mode)
         return folder
+
+
+def _check_way(top: Path, path: Path) -> None:
+    """Raise CriError if an earlier container has put a link on the way from `top` to `path`."""
+    if path.resolve() != top.resolve() / path.relative_to(top):
+        text = (
+            f"the container has put a link on the way to /{path.relative_to(top)}; delete its pod"
+        )
+        raise CriError("invalid_argument", text)
 
 
 def _clear(path: Path) -> None:

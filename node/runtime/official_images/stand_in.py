@@ -93,13 +93,18 @@ class StandIn:
         """Prepare a container that has a mount namespace. Raises OSError."""
         self._write_files(Relocation())
         sources = {path: path for path in (*self._own, *self._write_accounts())}
+        # These directories are written anew for each start, so only a layer over them can be kept.
+        is_kept = container_notes.KEPT_FILES in self._config.annotations
+        layered = [*self._image.directories] if is_kept and self._image.configuration else []
         if self._at("/bin").exists():
             sources[BIN] = "/bin"
             if _forbids_programs(self._root):  # An overlay's files can run, as an image's do.
-                self._config.annotations[container_notes.COPY_ON_WRITE] = json.dumps([BIN])
+                layered.append(BIN)
         self._finish(BIN)
         taken = [os.path.realpath(mount.container_path) for mount in self._config.mounts]
         read_only = self._config.linux.security_context.readonly_rootfs
+        if layered := [it for it in layered if not _is_below(os.path.realpath(it), taken)]:
+            self._config.annotations[container_notes.COPY_ON_WRITE] = json.dumps(layered)
         for target, source in sources.items():
             if target == BIN or not _is_below(os.path.realpath(target), taken):
                 self._config.mounts.add(

@@ -42,7 +42,8 @@ ULIMITS = "ulimits"
 GRANTS = "grants"
 ONLY_SHOWN = "only_shown"
 MACHINE_ACCESS = "machine_access"
-LATER_FEATURES = (AWAITS_CLIENT, GRANTS, MACHINE_ACCESS, ONLY_SHOWN, SIGNALS_ALL, ULIMITS)
+KEPT = "kept"
+LATER_FEATURES = (AWAITS_CLIENT, GRANTS, KEPT, MACHINE_ACCESS, ONLY_SHOWN, SIGNALS_ALL, ULIMITS)
 """The capabilities that a shim of an earlier release lacks. Only what needs one is refused.
 
 Each is named after the field that such a shim would not accept.
@@ -143,6 +144,8 @@ class Root:
     read_only_paths: tuple[str, ...] = ()
     writable_paths: tuple[str, ...] = ()
     """The image's VOLUME directories, to which `read_only` does not apply."""
+    kept: str = ""
+    """An existing directory for the writable layers, if they are to outlast the process."""
 
 
 @dataclass(frozen=True, slots=True)

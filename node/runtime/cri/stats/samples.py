@@ -13,6 +13,7 @@ from pathlib import Path
 from podling.node.disk_usage import DiskMeter, DiskUsage
 from podling.node.runtime.cgroups.cgroup import CONTROLLERS, Cgroup
 from podling.node.runtime.cgroups.values import Usage
+from podling.node.runtime.cri import kept_files
 from podling.node.runtime.cri.pod_cgroups import PodCgroups
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
@@ -137,7 +138,8 @@ class Sampler:
         folder = self._table.files.folder(record.sandbox_id)
         first = self.running(record.sandbox_id)[:1] == [record]
         shared = [folder / "tmp", folder / "work"] if first else []
-        return [self._table.files.changes(record), *shared]
+        kept = kept_files.find(record, self._table.sandbox(record.sandbox_id))
+        return [self._table.files.changes(record), *shared, *filter(None, [kept])]
 
 
 def _usage(cgroup: Cgroup, pids: list[int], sizes: Iterable[int], counted: Counter[str]) -> Usage:

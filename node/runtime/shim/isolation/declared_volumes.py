@@ -8,17 +8,19 @@ import shutil
 import stat
 
 from podling.node.runtime.shim import linux
-from podling.node.runtime.shim.isolation import mount_plan
+from podling.node.runtime.shim.isolation import kept_layers, mount_plan
 from podling.node.runtime.shim.isolation.overlays import make_mount_point
 from podling.node.runtime.shim.protocol import ProcessSpec
 
 
 def create(spec: ProcessSpec) -> dict[str, int]:
-    """Return a detached mount of an empty directory for each path, before the root changes."""
+    """Return a detached mount of a directory for each path, before the root changes."""
     trees = {}
     for number, path in enumerate(spec.root.writable_paths):
         directory = f"{spec.root.changes}/volume-{number}"
-        os.mkdir(directory)
+        if spec.root.kept:
+            directory = kept_layers.place(spec.root.kept, "declared", path)
+        os.makedirs(directory, exist_ok=True)
         # Like the overlay, it must not let a container use a device file that it creates.
         trees[path] = linux.clone_tree(directory)
         linux.forbid_devices(trees[path])
@@ -34,8 +36,9 @@ def attach(trees: dict[str, int], spec: ProcessSpec) -> None:
         make_mount_point(path, is_file=False)
         if os.path.isdir(path):
             os.fchdir(tree)
-            _copy_contents(path, ".", {})
-            _copy_attributes(path, ".")
+            if not os.listdir("."):  # Otherwise it is kept from the container's last run.
+                _copy_contents(path, ".", {})
+                _copy_attributes(path, ".")
             os.chdir("/")
             linux.attach_tree(tree, path)
         elif spec.root.read_only:

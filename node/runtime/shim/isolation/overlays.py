@@ -14,7 +14,7 @@ from typing import Final
 
 from podling.node import layer_deletions, rootless
 from podling.node.runtime.shim import linux, process_table
-from podling.node.runtime.shim.isolation import mount_plan
+from podling.node.runtime.shim.isolation import kept_layers, mount_plan
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles, NodeTree, Step
 from podling.node.runtime.shim.isolation.sandboxes import Sandbox
 from podling.node.runtime.shim.protocol import ProcessSpec
@@ -27,11 +27,14 @@ NOBODY: Final = 65534
 
 
 class Overlays:
-    """The overlay mounts of one container, with their upper layers in `spec.root.changes`."""
+    """The overlay mounts of one container, with their upper layers in `changes` or `kept`."""
 
     def __init__(self, spec: ProcessSpec, sandbox: Sandbox) -> None:
         self._spec = spec
         self._changes = spec.root.changes
+        self._kept = spec.root.kept
+        self._ways: Sequence[str] = mount_plan.KERNEL
+        """The paths at which something is made or mounted while the node's files are in reach."""
         self._sandbox = sandbox
         self.root = f"{self._changes}/root"
         self.writable: list[int] = []
@@ -54,14 +57,19 @@ class Overlays:
             # The node's disk cannot hold an upper layer: it is an overlay itself, or NFS.
             linux.mount("tmpfs", self._changes, "tmpfs", data="mode=700")
             self.writable.clear()
+            self._kept = ""
             self._mount(node, image)
 
-    def mount_over(self, directory: str, name: str) -> str:
-        """After `mount`, put a writable layer over a directory, and return where that is."""
+    def mount_over(self, directory: str, name: str, path: str) -> str:
+        """After `mount`, put a writable layer over a directory, and return where that is.
+
+        `path` is where the container gets it.
+        """
         target = f"{self._changes}/{name}"
-        layer = f"{target}.layer"
+        layer = kept_layers.place(self._kept, "volume", path) if self._kept else f"{target}.layer"
         os.mkdir(target)
-        _make_like(layer, directory)
+        if not os.path.exists(layer):
+            _make_like(layer, directory)
         if rootless.is_real_root() and self._spec.user:
             os.chown(layer, self._spec.user, -1)
         self._overlay(_escaped(directory), layer, target)
@@ -70,7 +78,7 @@ class Overlays:
     def _mount(self, node: NodeFiles, image: str) -> None:
         os.mkdir(self.root)
         if layers := self._spec.root.layers:
-            self._overlay(image, self._new_layer(layers[0]), self.root)
+            self._overlay(image, self._layer("image", "/", layers[0]), self.root)
             return
         programs = mount_plan.programs_in_tmp(self._spec, os.path.exists)
         programs -= set(node.homes)
@@ -81,19 +89,27 @@ class Overlays:
         needed = () if rootless.is_real_root() else self._needed_directories()
         needed = [path for path in needed if mount_plan.is_seen(path, node)]
         places = {path: mount_plan.nearest(steps, path) for path in needed}
+        made = (*(step.path for step in steps), *needed, *node.shown, *node.links, *_OUTLINED)
+        self._ways = (*self._ways, *made, *node.closed, *node.homes)
         for step in steps:
             self._apply(step, [path for path in places if places[path] is step])
         # The homes come last, since one may lie in what is shown of a closed directory.
         closed = [each for each in node.closed if each not in node.homes]
-        for directory in (*closed, *mount_plan.outermost(node.homes)):
-            self._cover(directory, node, steps)
         # Some programs write to the home of their account, not to $HOME, or expect /srv to exist.
-        for directory in (*filter(_is_directory, closed), *node.homes):
-            if not mount_plan.is_among(directory, mount_plan.PRIVATE):
-                with contextlib.suppress(OSError):
-                    os.makedirs(self.root + directory, exist_ok=True)
+        expected = (*filter(_is_directory, closed), *node.homes)
+        for directory in (*closed, *mount_plan.outermost(node.homes)):
+            if self._kept and directory in expected:
+                self._provide(directory)  # The next start would cover it, and so hide its files.
+            self._cover(directory, node, steps)
+        for directory in expected:
+            self._provide(directory)
         for directory in ("/run", *(_OUTLINED if "/var" in closed else ())):
             _copy_outline(directory, self.root, mounts)
+
+    def _provide(self, directory: str) -> None:
+        if not mount_plan.is_among(directory, mount_plan.PRIVATE):
+            with contextlib.suppress(OSError):
+                os.makedirs(self.root + directory, exist_ok=True)
 
     def _cover(self, home: str, node: NodeFiles, steps: Sequence[Step]) -> None:
         """Put an empty directory over a home, and bring back what is shown in it."""
@@ -105,7 +121,7 @@ class Overlays:
         for path in inside:
             with contextlib.suppress(FileNotFoundError, PermissionError):
                 trees[path] = linux.clone_tree(self.root + path)
-        layer = self._new_layer(home)
+        layer = self._layer("cover", home, home)
         os.chmod(layer, 0o755)  # Any user may need to reach what is shown.
         linux.bind(layer, top)
         self.writable.append(os.open(top, os.O_PATH))
@@ -131,13 +147,14 @@ class Overlays:
     def _apply(self, step: Step, directories: list[str]) -> None:
         target = self.root + step.path
         if step.action == "link":
-            os.symlink(os.readlink(step.path), target)
+            with contextlib.suppress(FileExistsError):  # The last container has put files there.
+                os.symlink(os.readlink(step.path), target)
             return
         make_mount_point(target, is_file=not _is_directory(step.path) and os.path.isfile(step.path))
         if step.action == "read_only":
             linux.bind(step.path, target, read_only=True)
             return
-        layer = self._new_layer(step.path)
+        layer = self._layer("node", step.path, step.path)
         if step.action == "empty":
             linux.bind(layer, target)
             self.writable.append(os.open(target, os.O_PATH))
@@ -150,25 +167,36 @@ class Overlays:
                     os.setxattr(layer + closed.removeprefix(step.path), "user.overlay.opaque", b"y")
         self._overlay(_escaped(step.path), layer, target)
 
-    def _new_layer(self, lower: str) -> str:
-        """Create an upper layer with the mode and owner of `lower`, which the overlay's top then
-        has.
+    def _layer(self, use: str, path: str, lower: str) -> str:
+        """Return the upper layer for a path. A new one has the mode and owner of `lower`, which the
+        overlay's top then has.
         """
         layer = f"{self._changes}/{len(self.writable)}"
-        _make_like(layer, lower)
+        if self._kept and not mount_plan.is_in(path, "/run"):  # That is empty after a boot too.
+            layer = kept_layers.place(self._kept, use, path)
+        if os.path.exists(layer):
+            kept_layers.clear_ways(layer, path, self._ways)
+        else:
+            _make_like(layer, lower)
         return layer
 
     def _overlay(self, lower: str, upper: str, target: str) -> None:
         work = f"{upper}.work"
-        os.mkdir(work)
-        # Without `volatile` the end of each container would sync the node's whole disk.
-        options = f"lowerdir={lower},upperdir={_escaped(upper)},workdir={_escaped(work)},volatile"
+        os.makedirs(work, exist_ok=True)
+        options = f"lowerdir={lower},upperdir={_escaped(upper)},workdir={_escaped(work)}"
         options += ",userxattr" if self._sandbox.rootless else ",index=off"
+        if is_kept := mount_plan.is_in(upper, self._kept):
+            # A directory that was renamed in one run would escape its masks in the next.
+            options += "" if self._sandbox.rootless else ",redirect_dir=nofollow,metacopy=off"
+        else:
+            # Without this, the end of each container would sync the node's whole disk.
+            options += ",volatile"
         linux.mount("overlay", target, "overlay", linux.MS_NODEV, options)
         self.writable.append(os.open(target, os.O_PATH))
         if not rootless.is_real_root():
             # The kernel leaves them with mode 0, and `rm -r` would fail.
-            for name in ("work", "work/incompat", "work/incompat/volatile"):
+            of_volatile = () if is_kept else ("work/incompat", "work/incompat/volatile")
+            for name in ("work", *of_volatile):
                 os.chmod(f"{work}/{name}", 0o700)
 
 

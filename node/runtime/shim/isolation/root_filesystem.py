@@ -167,7 +167,8 @@ def _copy_on_write(
     if not all(is_in(each, node.hidden) for each in inner):
         return volume  # An overlay would hide the files of those mounts.
     try:
-        tree = linux.clone_tree(layers.mount_over(source, f"volume-{volume.tree}"))
+        layered = layers.mount_over(source, f"volume-{volume.tree}", volume.bind.target)
+        tree = linux.clone_tree(layered)
         if not is_in(source, node.hidden):  # The cluster's own files do not change.
             live.add(tree)
     except OSError:

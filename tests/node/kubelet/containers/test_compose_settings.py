@@ -67,3 +67,10 @@ def test_ulimits_above_the_node_s_are_named():
     assert config(made).annotations[container_notes.ULIMITS] == "[[7, 10, 20], [8, -1, -1]]"
     assert compose_settings.capped(made, {"nofile": 20, "memlock": 64}).endswith(": memlock=64")
     assert not compose_settings.capped(made, {"nofile": -1, "memlock": -1})
+
+
+def test_only_a_compose_service_that_restarts_keeps_its_files():
+    service = annotated(names.OWN_NAMES, "web")
+    job = service | {"spec": service["spec"] | {"restartPolicy": "Never"}}
+    pods = service, job, annotated(names.SIGNAL_ALL, "true")
+    assert [*map(compose_settings.keeps_files, pods)] == [True, False, False]
