@@ -44,6 +44,7 @@ def test_the_rows_come_back_on_an_empty_machine(lan: Lan, advertises: bool) -> N
     follow(old, SAVING)
     old.power_off()
     (old.home / "repository").rename(new.home / "repository")
+    (old.home / "secret").rename(new.home / "secret")  # The schedule names this path.
     follow(new, RESTORING if advertises else re.sub(r" --advertise \S+", "", RESTORING))
 
     assert new(OWNERS) == owners != ""
