@@ -166,20 +166,36 @@ def _load_layout(store: ImageStore, folder: Path, given: str, repository: str) -
             found = descriptors.descriptor(entries[0])
         else:
             found = _choose(folder, entries[::-1])
-        content = _read_manifest(folder, found)
+        way = _read_manifests(folder, found)
+        _check_given_name(given, way)
+        content = way[-1]
         manifest = descriptors.manifest(content)
         for blob in (manifest.config, *manifest.layers):
             _copy_blob(store, folder / _path(blob.digest), blob.digest)
         yield _name(name), _add_manifest(store, content)
 
 
-def _read_manifest(folder: Path, found: Descriptor) -> bytes:
-    """Follow nested indexes to the manifest for this machine's platform, and return its content."""
+def _read_manifests(folder: Path, found: Descriptor) -> list[bytes]:
+    """Return the nested indexes that lead to this machine's manifest, and then that manifest."""
+    way = [_checked(folder, found)]
     for _ in range(descriptors.NESTING_LIMIT):
         if found.media_type in descriptors.INDEXES:
-            index = descriptors.read_json(input_files.read(folder / _path(found.digest)))
-            found = _choose(folder, descriptors.entries(index))
-    return input_files.read(folder / _path(found.digest))
+            found = _choose(folder, descriptors.entries(descriptors.read_json(way[-1])))
+            way.append(_checked(folder, found))
+    return way
+
+
+def _check_given_name(name: str, manifests: Sequence[bytes]) -> None:
+    """A pod that is pinned to a digest must not get other content under that name."""
+    digest = references.parse(name).digest if name else ""
+    if digest and not any(descriptors.has_digest(each, digest) for each in manifests):
+        raise InvalidImage(f"the image does not have the digest {digest}; name it with a tag")
+
+
+def _checked(folder: Path, manifest: Descriptor) -> bytes:
+    content = input_files.read(folder / _path(manifest.digest))
+    descriptors.check_digest(content, manifest.digest, "a manifest of the archive")
+    return content
 
 
 def _choose(folder: Path, entries: list[dict[str, Any]]) -> Descriptor:
@@ -216,7 +232,9 @@ def _load_docker(store: ImageStore, folder: Path, given: str) -> Iterator[_Named
             "config": _fields(descriptors.CONFIG, store.add_blob(config), len(config)),
             "layers": copied,
         }
-        added = _add_manifest(store, json.dumps(manifest).encode())
+        content = json.dumps(manifest).encode()
+        _check_given_name(given, [content])
+        added = _add_manifest(store, content)
         for name in [given] if given else entry.get("RepoTags") or [""]:
             yield _name(name), added
 

@@ -96,6 +96,19 @@ def digest_of(content: bytes) -> str:
     return "sha256:" + hashlib.sha256(content).hexdigest()
 
 
+def has_digest(content: bytes, digest: str) -> bool:
+    """The digest may also be one of SHA-512. One of any other algorithm matches nothing."""
+    algorithm, _, value = digest.partition(":")
+    is_known = algorithm in ("sha256", "sha512")
+    return is_known and hashlib.new(algorithm, content).hexdigest() == value
+
+
+def check_digest(content: bytes, digest: str, what: str) -> None:
+    """Raise InvalidImage unless `content` has this digest."""
+    if not has_digest(content, digest):
+        raise InvalidImage(f"{what} does not have the digest {digest}")
+
+
 def chain_ids(diff_ids: Sequence[str]) -> list[str]:
     """Return the OCI chain ID of each layer, which identifies it together with all below it."""
     chain: list[str] = []

@@ -93,10 +93,9 @@ class Registry:
                 content = await read_limited(response, MANIFEST_LIMIT)
         if len(content) > MANIFEST_LIMIT:
             raise RegistryError(f"the manifest of {self._reference} is over {MANIFEST_LIMIT} bytes")
-        digest = descriptors.digest_of(content)
-        if wanted.startswith("sha256:") and wanted != digest:
-            raise RegistryError(f"{self._reference} has the digest {digest}, not {wanted}")
         try:
+            if wanted != self._reference.tag:
+                descriptors.check_digest(content, wanted, "the manifest")
             return descriptors.describe(content), content
         except InvalidImage as error:
             raise RegistryError(f"{self._reference}: {error}") from None

@@ -64,8 +64,10 @@ def _may_be_signature(entry: dict[str, Any]) -> bool:
 
 async def _content(registry: Registry, folder: str, descriptor: dict[str, Any]) -> bytes:
     digest = str(descriptor.get("digest"))
-    is_valid = re.fullmatch("sha256:[0-9a-f]{64}", digest)
-    return await registry.attachment(f"{folder}/{digest}") if is_valid else b""
+    if not re.fullmatch("sha256:[0-9a-f]{64}", digest):
+        return b""
+    content = await registry.attachment(f"{folder}/{digest}")
+    return content if descriptors.digest_of(content) == digest else b""
 
 
 def _listed(content: bytes, key: str) -> list[dict[str, Any]]:

@@ -16,6 +16,7 @@ from podling.cluster.identity import docker_logins
 from podling.cluster.layout import Layout
 from podling.cluster.project_api import KnownImage
 from podling.cluster.state import cluster_file
+from podling.node import user_home
 from podling.node.images import descriptors, packed_names, references
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.image_policy import ImageRefused
@@ -130,17 +131,40 @@ async def _volumes(endpoint: Endpoint, reference: Reference, login: Credentials)
         ) as session,
     ):
         registry = Registry(session, endpoint, reference, login)
-        found, content = await registry.manifest(reference.wanted)
+        digest = await registry.resolve(reference.wanted)
+        content = _cached(digest) or _kept((await registry.manifest(reference.wanted))[1])
         for _ in range(descriptors.NESTING_LIMIT):
-            if found.media_type in descriptors.INDEXES:
-                own = descriptors.for_this_machine(descriptors.read_json(content))
-                found, content = await registry.manifest(own.digest)
+            if descriptors.describe(content).media_type in descriptors.INDEXES:
+                digest = descriptors.for_this_machine(descriptors.read_json(content)).digest
+                content = _cached(digest) or _kept((await registry.manifest(digest))[1])
         config, file = descriptors.manifest(content).config, io.BytesIO()
         if config.size <= MANIFEST_LIMIT:
             await registry.download(config, file)
-    if descriptors.digest_of(file.getvalue()) != config.digest:
-        raise InvalidImage(f"the configuration of {reference} is damaged or too large")
+    descriptors.check_digest(file.getvalue(), config.digest, f"the configuration of {reference}")
     return descriptors.image_config(file.getvalue()).volumes
+
+
+def _cached(digest: str) -> bytes:
+    """Return a manifest that an earlier deploy has downloaded, or b"".
+
+    Docker Hub counts each download of a manifest as a pull, but not the HEAD for its digest.
+    """
+    with contextlib.suppress(OSError, InvalidImage):
+        content = _cache().blob(digest).read_bytes()
+        descriptors.check_digest(content, digest, "a cached manifest")
+        return content
+    return b""
+
+
+def _kept(manifest: bytes) -> bytes:
+    with contextlib.suppress(OSError):  # A CI job may have no cache that it can write.
+        _cache().folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        _cache().add_blob(manifest)
+    return manifest
+
+
+def _cache() -> ImageStore:
+    return ImageStore(user_home.cache() / "manifests")
 
 
 def _host(endpoint: Endpoint) -> str:

@@ -143,3 +143,25 @@ def test_only_the_platforms_that_were_saved_count(store: ImageStore, tmp_path: P
     variant = f'"{own}", "variant": "{"v2" if own == "amd64" else "v8"}"'
     (tmp_path / "saved/index.json").write_bytes(listed.replace(b'"s390x"', variant.encode()))
     assert archives.load(store, tmp_path / "saved", "shop:1")[0].manifest.digest == SHOP.digest
+
+
+def test_a_manifest_that_was_changed_in_the_archive_is_refused(
+    store: ImageStore, tmp_path: Path
+) -> None:
+    write_layout(tmp_path / "oci", {"shop:1": SHOP})
+    (tmp_path / "oci/blobs" / SHOP.digest.replace(":", "/")).write_bytes(SHOP.manifest + b" ")
+    with pytest.raises(InvalidImage, match=f"does not have the digest {SHOP.digest}"):
+        archives.load(store, tmp_path / "oci")
+    assert store.images() == []
+
+
+def test_a_name_with_a_digest_is_given_only_to_the_image_that_has_it(
+    store: ImageStore, tmp_path: Path
+) -> None:
+    write_layout(tmp_path / "oci", {"shop:1": SHOP})
+    docker_archive(tmp_path / "shop.tgz", None)
+    for source in ("oci", "shop.tgz"):
+        with pytest.raises(InvalidImage, match="does not have the digest sha512:"):
+            archives.load(store, tmp_path / source, f"shop@sha512:{'0' * 128}")
+    (loaded,) = archives.load(store, tmp_path / "oci", f"shop@{SHOP.digest}")
+    assert loaded.names == (f"docker.io/library/shop@{SHOP.digest}",)

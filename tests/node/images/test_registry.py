@@ -1,6 +1,7 @@
 """Pulls from registries that meter, redirect, throttle and break off, as real ones do."""
 
 import asyncio
+import hashlib
 import itertools
 import json
 import random
@@ -348,3 +349,19 @@ def test_the_platform_that_fits_best_is_taken(machine, offered, best) -> None:
         platform = {"os": "linux", "architecture": architecture, "variant": variant} if text else {}
         entries.append({"mediaType": "", "digest": "", "size": number, "platform": platform})
     assert descriptors.for_this_machine({"manifests": entries}, machine).size == best
+
+
+@pytest.mark.parametrize("algorithm", ["sha256", "sha512"])
+async def test_a_pinned_image_is_pulled_only_if_it_has_its_digest(
+    registry, store, puller, algorithm
+) -> None:
+    name = push(registry)
+    right, wrong = (
+        f"{algorithm}:{hashlib.new(algorithm, each).hexdigest()}" for each in (SHOP.manifest, b"")
+    )
+    registry.manifests |= dict.fromkeys((f"shop@{right}", f"shop@{wrong}"), SHOP.manifest)
+    with pytest.raises(RegistryError, match=f"does not have the digest {wrong}"):
+        await puller.pull(name.at(wrong))
+    assert store.images() == []
+    await puller.pull(name.at(right))
+    assert store.find(str(name.at(right))).manifest.digest == SHOP.digest

@@ -45,6 +45,19 @@ async def test_a_registry_is_asked_with_the_login_and_for_no_layer(
     assert registry.count("GET", "/blobs/") == 1
 
 
+async def test_an_unchanged_image_costs_no_further_pull(registry, tmp_path, monkeypatch):  # noqa: F811
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    image = made("/a")
+    name = registry.push("shop:1", image)
+    registry.manifests["shop:1"] = made_images.index({descriptors.own_platform()[6:]: image})
+    layout = Layout(tmp_path / "cluster")
+    ask = partial(asyncio.get_running_loop().run_in_executor, None, declared, layout, name)
+    assert await ask() == await ask() == ["/a"]
+    assert registry.count("GET", "/manifests/") == 2  # They are the index and its manifest.
+    registry.push("shop:1", made("/b"))
+    assert await ask() == ["/b"]
+
+
 def test_a_stored_image_goes_before_a_mapping_and_is_united_with_its_stand_in(tmp_path):
     layout = Layout(tmp_path / "cluster")
     layout.image_store.mkdir(parents=True)
