@@ -201,7 +201,7 @@ class Call:
     def endpoint_half_closed(self) -> bool:
         return self._caller.endpoint_half_closed()
 
-    def endpoint_failed(self, reason: str, *, processed: bool = True) -> None:
+    def endpoint_failed(self, reason: str, *, processed: bool = True, cause: str = "") -> None:
         self._detach()
         # Many servers take a half-close for the client leaving, and close. That is not a failure of
         # the endpoint, and no reason to retry.
@@ -211,7 +211,7 @@ class Call:
         self._record(failed=processed)
         if processed and (witness := self._forwarding.failover.witness) and self.endpoint:
             witness.broken(self._target.service, self.endpoint[0])
-        reply = Reply(502, reason)
+        reply = Reply(502, reason, cause=cause)
         most = BROKEN_ATTEMPTS if processed else UNSENT_ATTEMPTS
         if (
             self._repeatable
@@ -308,7 +308,7 @@ class Call:
             if self._fails_over:
                 self._balancer.unreachable(destination.address, now)
             self._record(failed=True)
-            reply = Reply(502, f"cannot connect to the endpoint: {error.strerror or error}")
+            reply = Reply(502, "cannot connect to the endpoint", cause=str(error.strerror or error))
             if isinstance(error, TimeoutError):
                 reply = Reply(504, "the endpoint did not accept a connection in time")
             if self.attempts < UNSENT_ATTEMPTS:

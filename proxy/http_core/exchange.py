@@ -193,7 +193,7 @@ class Exchange:
         if self._over:
             return
         if self._status:
-            self._finish(reply.reason)
+            self._finish(reply.problem)
             self._downstream.abort()
             return
         status, headers, body = reply.message(grpc=self._request.grpc)
@@ -201,7 +201,7 @@ class Exchange:
         # A gRPC error goes out with status 200, but is reported with the status it stands for.
         self._status = reply.status
         self._sent = len(body)
-        self._finish(reply.reason)
+        self._finish(reply.problem)
         self._downstream.write(body)
         self._downstream.end()
 

@@ -140,7 +140,7 @@ class Http1Client(asyncio.Protocol):
                 raise
             self._fail(str(error.__context__))
         except httptools.HttpParserError as error:
-            self._fail(f"the response is malformed: {error}")
+            self._fail("the response is malformed", str(error))
         else:
             if self._undelivered > limits.HEAD_BYTES:
                 self._fail("the headers are too large")
@@ -264,9 +264,9 @@ class Http1Client(asyncio.Protocol):
         else:
             self.break_off()
 
-    def _fail(self, reason: str) -> None:
+    def _fail(self, reason: str, cause: str = "") -> None:
         receiver, self._receiver = self._receiver, None
         self.available = self._reusable = False
         self.break_off()
         if receiver is not None:
-            receiver.endpoint_failed(reason)
+            receiver.endpoint_failed(reason, cause=cause)

@@ -60,6 +60,8 @@ class Peer:
     outer_host: bytes = b""
     outer_port: int = 0
     """The host and port that the client has called, if a trusted proxy has told them."""
+    is_outsider: bool = False
+    """Whether the client calls a name below `localhost` from outside the cluster."""
 
 
 class Stream(Protocol):
@@ -135,7 +137,7 @@ class ResponseReceiver(Protocol):
     def endpoint_half_closed(self) -> bool:
         """Report that an upgraded endpoint sends no more, and return whether the client may."""
 
-    def endpoint_failed(self, reason: str, *, processed: bool = True) -> None:
+    def endpoint_failed(self, reason: str, *, processed: bool = True, cause: str = "") -> None:
         """Report that no complete response comes, and whether the request may have had effect."""
 
 

@@ -24,6 +24,12 @@ class Reply(NamedTuple):
     status: int
     reason: str = ""
     headers: tuple[Header, ...] = ()
+    cause: str = ""
+    """What only the access log and Events tell, because it may have addresses or raw errors."""
+
+    @property
+    def problem(self) -> str:
+        return f"{self.reason}: {self.cause}" if self.cause else self.reason
 
     def message(self, *, grpc: bool) -> tuple[int, Headers, bytes]:
         """Return the status, the headers and the body, in the form that the client understands."""

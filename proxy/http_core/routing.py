@@ -21,6 +21,10 @@ splitting a query takes for one byte.
 """
 _AUTHORITY = re.compile(rb"([A-Za-z0-9._~-]{0,255}|\[[0-9A-Fa-f:.]{2,45}\])(?::([0-9]{0,5}))?")
 _QUERY = re.compile(rb"[\x00-\x20\x7f#]")
+_ONLY_FOR_INSIDERS = (
+    "names below localhost answer only the cluster's own machines and pods; "
+    "give the service a public name, as with `podling deploy --domain`"
+)
 
 
 class Refused(Exception):
@@ -89,9 +93,11 @@ class Router:
 
     def route(self, request: Request, peer: Peer) -> Rule:
         """Return the request's rule, and normalize its target in place. Raises Refused."""
-        indexes = self._hosts.get((request.authority, peer.server_name))
+        # An outsider gets only the rules for all hosts, and so cannot tell which names exist.
+        authority = b"" if peer.is_outsider else request.authority
+        indexes = self._hosts.get((authority, peer.server_name))
         if indexes is None:
-            indexes = self._look_up(request.authority, peer.server_name)
+            indexes = self._look_up(authority, peer.server_name)
         self._budget.estimate = 0.0
         path, mark, query = request.target.partition(b"?")
         if self.site.transparent:
@@ -112,6 +118,8 @@ class Router:
             # Otherwise /admin%2Fusers would reach an endpoint without the checks of /admin.
             if _find(indexes, other_reading, request) not in (rule, None):
                 raise Refused(400, "the path can be read in two ways, which have different routes")
+        if rule is None and peer.is_outsider:
+            raise Refused(403, _ONLY_FOR_INSIDERS)
         if rule is None:
             raise Refused(404, "no route matches this host and path")
         return rule

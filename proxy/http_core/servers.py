@@ -8,9 +8,10 @@ import ssl
 import time
 import weakref
 from collections.abc import Callable
+from dataclasses import replace
 
 from podling.aiokit.concurrency.tasks import TaskSet, contain
-from podling.proxy.http_core import certificates, tls_contexts, trusted_proxies
+from podling.proxy.http_core import certificates, local_names, tls_contexts, trusted_proxies
 from podling.proxy.http_core.client_connection import ClientConnection, Codec, Service
 from podling.proxy.http_core.exchange import Exchange
 from podling.proxy.http_core.forwarding import Forwarding
@@ -45,9 +46,14 @@ class Servers:
         forwarding: Forwarding,
         trusted: trusted_proxies.Networks = (),
         *,
+        insiders: local_names.Insiders | None = None,
         on_full: Callable[[int], None] = lambda _: None,
     ) -> None:
-        """`on_full` is given the limit of connections whenever a new one is reset for it."""
+        """If `insiders` are given, names below `localhost` answer only them.
+
+        `on_full` is given the limit of connections whenever a new one is reset for it.
+        """
+        self.insiders = insiders
         self._on_full = on_full
         self.trusted = trusted
         self.forwarding = forwarding
@@ -171,6 +177,9 @@ class Port:
         self._drain()
 
     def handle(self, request: Request, peer: Peer, downstream: Downstream) -> Handler:
+        insiders = self._servers.insiders
+        if insiders is not None and local_names.is_local(request.authority):
+            peer = replace(peer, is_outsider=not insiders.have_sent(request, peer.address))
         if self._servers.trusted:
             peer = trusted_proxies.client(request, peer, self._servers.trusted)
         return Exchange(self._servers.forwarding, self._router, request, peer, downstream)

@@ -1,7 +1,7 @@
 """Finds the client behind the proxies whose `X-Forwarded-` headers are trusted. Pure."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Network, IPv6Network, ip_address
 
@@ -12,6 +12,7 @@ HOPS_MAX = 16
 _DEFAULT_PORTS = {b"http": 80, b"ws": 80, b"https": 443, b"wss": 443}
 _ADDRESS = re.compile(rb"([\d.]+)(?::\d+)?|\[([\da-f:.]+)\](?::\d+)?|([\da-f:.]+)", re.IGNORECASE)
 """An address, to which some proxies add the client's port."""
+_FORWARDED_FOR = re.compile(rb'\bfor="?([^";,\s]*)', re.IGNORECASE)
 
 
 def client(request: Request, peer: Peer, trusted: Networks) -> Peer:
@@ -33,6 +34,12 @@ def client(request: Request, peer: Peer, trusted: Networks) -> Peer:
         port = _port((host or request.authority).rpartition(b":")[2]) or default
     tls = default == _DEFAULT_PORTS[b"https"] if default else peer.tls
     return replace(peer, address=address, tls=tls, outer_host=host, outer_port=port)
+
+
+def claimed(request: Request) -> Iterator[str]:
+    """Yield every address that a request's headers name as its client, whoever has written them."""
+    listed = *_entries(request, b"x-forwarded-for"), *_entries(request, b"x-real-ip")
+    return map(_address, {*listed, *_FORWARDED_FOR.findall(request.header(b"forwarded") or b"")})
 
 
 def _is_in(address: str, networks: Networks) -> bool:

@@ -1,6 +1,6 @@
 """The informers, clients and Event recorder that the parts of a node's HTTP proxy work with."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from dataclasses import dataclass, field
 from ipaddress import IPv4Network, IPv6Network
 from random import Random
@@ -37,6 +37,9 @@ class NodeContext:
     relayed: Links = field(default=INTACT, kw_only=True)
     """The injected faults that a proxy applies between a client and an endpoint."""
     trusted_proxies: Sequence[IPv4Network | IPv6Network] = field(default=(), kw_only=True)
+    own_networks: Sequence[IPv4Network] = field(default=(), kw_only=True)
+    machines: Container[str] = field(default=(), kw_only=True)
+    """With `own_networks`, the addresses from which the cluster's machines and pods call."""
     on_full: Callable[[str], Callable[[int], None]] = field(
         default=lambda _proxy: lambda _limit: None, kw_only=True
     )

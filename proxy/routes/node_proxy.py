@@ -18,6 +18,7 @@ from podling.proxy.guard import INGRESS_PROXY, Guard
 from podling.proxy.http_core import counting
 from podling.proxy.http_core.balancing import Address, Balancers
 from podling.proxy.http_core.forwarding import Forwarding
+from podling.proxy.http_core.local_names import Insiders
 from podling.proxy.http_core.metrics import RequestMetrics
 from podling.proxy.http_core.pools import Pools
 from podling.proxy.http_core.servers import Port, Servers
@@ -83,7 +84,13 @@ class NodeProxy:
         self.forwarding.observers.append(failing.observe)
         counting.count(self.forwarding, context.traffic)
         on_full = context.on_full("the proxy of Ingresses and Gateways")
-        self._servers = Servers(self.forwarding, context.trusted_proxies, on_full=on_full)
+        networks = *context.node.reserved_networks, *context.own_networks
+        self._servers = Servers(
+            self.forwarding,
+            context.trusted_proxies,
+            insiders=Insiders(networks, context.machines),
+            on_full=on_full,
+        )
         context.on_lost_contact.append(self._servers.drain)
         self._published: dict[str, Mapping[Frontend, Published]] = {}
         self._ports: dict[Frontend, tuple[Port, Frontend]] = {}

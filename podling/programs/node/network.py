@@ -92,6 +92,12 @@ def machine_address(cluster: Cluster) -> str:
     return str(pod_addresses.machine_address(IPv4Network(cluster.network)[0]))
 
 
+def _own_networks(cluster: Cluster) -> list[IPv4Network]:
+    """A machine that has an address of the load balancer pool calls it from that address."""
+    ranges = cluster.network, cluster.pod_network, cluster.load_balancer_pool
+    return [IPv4Network(each) for each in ranges if each]
+
+
 def _more_connections() -> str:
     """Return the remedy. With enough open files, every proxy has its highest limit."""
     if resource.getrlimit(resource.RLIMIT_NOFILE)[0] >= 5 * CONNECTIONS_MAX:
@@ -239,6 +245,8 @@ class NodeNetwork:
             origin=faults.origin(cluster, node.address),
             relayed=faults.relayed,
             trusted_proxies=allowed_clients.parse(cluster.trusted_proxy),
+            own_networks=_own_networks(cluster),
+            machines=self._machines.addresses,
             failover=self.failover,
             on_full=partial(
                 self.pods.host_ports.full.proxy_reporter, warn=self.pods.host_ports.warn_full

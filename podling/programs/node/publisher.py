@@ -1,7 +1,9 @@
 """Relays the ports of `podling up --publish` that lead to a node. The first also has the API."""
 
+import socket
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 from ipaddress import ip_network
 
 from podling.aiokit.sockets import addresses
@@ -22,6 +24,13 @@ class _WithFallback(OneDestination):
 
     def order(self, client: str, now: float) -> Sequence[Address]:
         return self.endpoint, self.fallback
+
+
+def _source(entry: Published, kind: int, client: str, endpoint: str) -> socket.socket | None:
+    """Keep the Ingress on localhost from taking another host's call for one of this machine."""
+    if endpoint != LOCALHOST or client == entry.address or client.startswith("127."):
+        return None
+    return addresses.bind_source(socket.socket(type=kind), entry.address)
 
 
 class Publisher:
@@ -61,7 +70,7 @@ class Publisher:
         else:  # The previous process may have had other settings.
             addresses.accept_only(listener, ())
         await self._keeper.keep(listener)
-        outbound = Outbound(lambda *_: None, keeps_localhost=True)
+        outbound = Outbound(partial(_source, entry), keeps_localhost=True)
         self._open.append(await self._relays.serve(listener, self._destinations(entry), outbound))
 
     def _destinations(self, entry: Published) -> OneDestination:

@@ -16,6 +16,10 @@ UNUSED_PORT = 9
 DEBUGGERS = frozenset({2345, 5005, 5678, 9003, 9229, 35729})
 """The ports of debuggers and of live reloading, which are rarely what a service is for."""
 POSTGRES_PORT = 5432
+_OWN_INGRESS = {
+    "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}},
+    "podSelector": {"matchLabels": {NAME: "podling-ingress"}},
+}
 _POSTGRES_IMAGE = re.compile(r"(.*/)?postgres([:@][^/]*)?")
 _MAY_MOVE_PORT = re.compile(r"-[pDh]|(-c|--)?(port|config.file|listen.addresses)=")
 
@@ -126,14 +130,13 @@ def _rule(host: str, service: Service) -> Object:
 
 
 def _policy(project: Project, service: Service, selector: Object) -> Object:
-    """Admit the namespace, except services of other networks, and all at published ports."""
+    """Admit the namespace, except services of other networks, and others at published ports."""
     apart = [it.name for it in project.services if not {*it.networks} & {*service.networks}]
     excluded = [
         {"key": it, "operator": "NotIn", "values": apart} for it in (NAME, ONE_OFF) if apart
     ]
     rules: list[Object] = [{"from": [{"podSelector": present(matchExpressions=excluded)}]}]
-    if published := [each for each in service.ports if each.is_published]:
-        rules.append({"ports": [{"port": it.number, "protocol": it.protocol} for it in published]})
+    rules += _published_rules(project, service)
     spec: Object = {
         "podSelector": {"matchLabels": selector},
         "policyTypes": ["Ingress"],
@@ -146,3 +149,21 @@ def _policy(project: Project, service: Service, selector: Object) -> Object:
     made = own(kinds.NETWORK_POLICY, project.name, f"{service.name}-default", spec=spec)
     made["metadata"]["annotations"] = {notes.FALLBACK: "true"}
     return made
+
+
+def _published_rules(project: Project, service: Service) -> Iterator[Object]:
+    """A port at 127.0.0.1 is closed to other projects, but an Ingress of its own may lead there."""
+    public = {it[2:] for it in service.host_ports if not it.address.startswith("127.")}
+    has_domain = any(each.service == service.name for each in project.domains)
+    if has_domain and (port := http_port(service)):
+        public.add(port[:2])
+    published = [each for each in service.ports if each.is_published]
+    closed = [each for each in published if each.is_local and each[:2] not in public]
+    if open_ports := [each for each in published if each not in closed]:
+        yield {"ports": _policy_ports(open_ports)}
+    if closed:
+        yield {"from": [_OWN_INGRESS], "ports": _policy_ports(closed)}
+
+
+def _policy_ports(ports: Sequence[Port]) -> list[Object]:
+    return [{"port": each.number, "protocol": each.protocol} for each in ports]

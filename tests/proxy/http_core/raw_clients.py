@@ -26,9 +26,9 @@ class Client:
         self.h2.initiate_connection()
         self.h2.increment_flow_control_window(1 << 30)
 
-    def begin(self, path="/", *headers, method="GET", end=True):
+    def begin(self, path="/", *headers, method="GET", end=True, host="a"):
         number = self.h2.get_next_available_stream_id()
-        fields = [(":method", method), (":scheme", "http"), (":authority", "a"), (":path", path)]
+        fields = [(":method", method), (":scheme", "http"), (":authority", host), (":path", path)]
         self.h2.send_headers(number, [*fields, *headers], end_stream=end)
         return number
 

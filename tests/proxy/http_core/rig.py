@@ -63,7 +63,7 @@ class Rig(contextlib.AsyncExitStack):
         balancers = Balancers(lambda target: Endpoints(self.services.get(target.service, ())))
         self.forwarding = Forwarding(balancers, Pools(_dial), lambda: 0.0, Random(0))
         self.forwarding.observers.append(self.finished.append)
-        self.trusted = ()
+        self.trusted, self.insiders = (), None
         self.servers = self.port = None
         self.client = aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar())
 
@@ -82,7 +82,7 @@ class Rig(contextlib.AsyncExitStack):
         if self.port is None:
             listener = addresses.listen(HOST, 0, "TCP")
             self.number = listener.getsockname()[1]
-            self.servers = Servers(self.forwarding, self.trusted)
+            self.servers = Servers(self.forwarding, self.trusted, insiders=self.insiders)
             self.port = self.servers.serve(listener, served)
         self.port.replace(served)
 

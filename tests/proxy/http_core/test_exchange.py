@@ -398,3 +398,14 @@ async def test_a_refusal_is_not_reported_as_hidden_if_the_rule_asks_for_retries(
     rig.serve(rule(retry=Retry(1)))
     assert await statuses(rig, 2) == {200: 2}
     assert not rig.forwarding.failover._failures
+
+
+@pytest.mark.parametrize(
+    ("answer", "shown"),
+    [(None, "cannot connect to the endpoint"), (b"nonsense", "the response is malformed")],
+)
+async def test_a_visitor_sees_no_address_or_raw_error_but_the_log_has_it(rig, answer, shown):
+    await rig.saying(answer) if answer else rig.refusing()
+    rig.serve()
+    assert (await rig.fetch()).body.decode() == f"{shown}\n"
+    assert rig.finished[-1].problem.startswith(f"{shown}: ")

@@ -103,3 +103,10 @@ async def test_a_hundred_requests_reach_every_pod(world):
     assert {
         (await (await world.fetch("web/")).json())["port"] for _ in range(100)
     } == world.ports.keys()
+
+
+async def test_a_name_below_localhost_is_not_served_to_a_client_outside_the_cluster(world):
+    await world.backends("mail")
+    await world.create(ingress("mail", "mail.localhost/ mail"))
+    await world.expect("mail.localhost/", "mail")
+    await world.expect("mail.localhost/", 403, headers={"X-Forwarded-For": "192.0.2.9"})

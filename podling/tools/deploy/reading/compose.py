@@ -257,6 +257,9 @@ class _ServiceReader:
         ports = self.service.ports
         for each in values.items(value):
             own, on_host = values.ports(each, is_published=is_published)
+            # A port that is published twice is local only if both entries say so.
+            wider = {port[:2]: port for port in own if port.is_published and not port.is_local}
+            ports[:] = [wider.get(port[:2], port) for port in ports]
             ports += [port for port in own if all(port[:2] != other[:2] for other in ports)]
             self.service.host_ports += on_host
             if len(ports) > values.PORTS_MAX:

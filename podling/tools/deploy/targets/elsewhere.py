@@ -9,7 +9,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
-from urllib.parse import urlsplit
 
 import orjson
 
@@ -24,6 +23,7 @@ from podling.kube.objects.errors import ApiError, Forbidden, NotFound, Unauthori
 from podling.node import user_home
 from podling.node.images import descriptors
 from podling.node.images.shared_store import SharedStore
+from podling.tools.deploy.targets.way_in import LocalSite
 
 _KUBECTL: Final = re.compile(r"(?<=[:&|] )podling kubectl\b")
 
@@ -97,9 +97,12 @@ class Elsewhere:
     def from_shell(self, address: str, port: int, protocol: str) -> None:
         """Only the cluster's machines reach the address of a Service."""
 
-    def site(self, host: str, address: str, port: int) -> str:
-        server = address or urlsplit(self.config.server).hostname
-        return f"http://{server}:{port} with the header Host: {host}"
+    def site(self, site: LocalSite) -> str:
+        """The Ingress serves such a name only within the cluster, so the way is through the API."""
+        own = site.port if site.port >= 1024 else site.port + 10000
+        forward = "-n", site.project, "port-forward", f"service/{site.service}"
+        command = shlex.join([*self._kubectl, *forward, f"{own}:{site.port}"])
+        return f"http://{site.host}:{own}, while you run: {command}"
 
 
 def _first(paths: Sequence[Path], context: str) -> tuple[Path, kubeconfig.Kubeconfig]:

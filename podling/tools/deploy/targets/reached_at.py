@@ -12,7 +12,7 @@ from podling.kube.objects.meta import Object
 from podling.launcher import host_ports
 from podling.tools.deploy import addresses
 from podling.tools.deploy.model import Project, Service
-from podling.tools.deploy.targets.way_in import WayIn
+from podling.tools.deploy.targets.way_in import LocalSite, WayIn
 
 HOST_PORT_SECONDS: Final = 3.0
 
@@ -33,7 +33,7 @@ class ReachedAt:
         for service in (each for each in project.services if each.name not in public):
             if any(it.is_published for it in service.ports) and (live := stored.get(service.name)):
                 lines += [*self._direct(service, live), *await self._on_host(service, live)]
-        return lines + (await self._named(project, entrance.http) if entrance.http else [])
+        return lines + (await self._named(project) if entrance.http else [])
 
     def _direct(self, service: Service, stored: Object) -> list[str]:
         lines = []
@@ -68,25 +68,32 @@ class ReachedAt:
     def _warn(self, service: Service, number: int, problem: str) -> None:
         self._say(f"warning: {service.name} does not answer at localhost:{number}: {problem}")
 
-    async def _named(self, project: Project, port: int) -> list[str]:
+    async def _named(self, project: Project) -> list[str]:
         try:
             ingresses = (await self._client.list(kinds.INGRESS)).items
         except Forbidden:  # Admission refuses such a user the hosts of others.
             ingresses = (await self._client.list(kinds.INGRESS, project.name)).items
-        own = {meta.name(it): it for it in ingresses if meta.namespace(it) == project.name}
         taken = {
             rule.get("host")
             for each in ingresses
             if meta.namespace(each) != project.name
             for rule in each["spec"].get("rules") or ()
         }
-        return [
-            f"{name}: {self._way.site(host, _address(own.get(name, {})), port)}"
-            for name, host in addresses.hosts(project).items()
-            if host not in taken
-        ]
+        hosts = {name: host for name, host in addresses.hosts(project).items() if host not in taken}
+        if hosts and self._way.where and not await self._may_forward(project.name):
+            self._say(
+                "note: this kubeconfig may not forward ports. An administrator allows that by "
+                f"making it again, with: podling kubeconfig --project {project.name} --user NAME"
+            )
+        sites = (
+            LocalSite(hosts[each.name], project.name, each.name, port.number)
+            for each in project.services
+            if each.name in hosts and (port := addresses.http_port(each))
+        )
+        return [f"{each.service}: {self._way.site(each)}" for each in sites]
 
-
-def _address(ingress: Object) -> str:
-    points = ingress.get("status", {}).get("loadBalancer", {}).get("ingress") or [{}]
-    return str(points[0].get("ip", ""))
+    async def _may_forward(self, project: str) -> bool:
+        wanted = {"verb": "create", "resource": "pods", "subresource": "portforward"}
+        review = {"spec": {"resourceAttributes": wanted | {"namespace": project}}}
+        answer = await self._client.create(kinds.SELF_SUBJECT_ACCESS_REVIEW, review)
+        return bool(answer["status"]["allowed"])

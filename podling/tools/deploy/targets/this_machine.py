@@ -19,6 +19,7 @@ from podling.launcher import image_loading
 from podling.launcher.checks import applications
 from podling.launcher.machine_ports import MachinePorts
 from podling.node.images.image_store import ImageStore
+from podling.tools.deploy.targets.way_in import LocalSite
 
 
 class ThisMachine:
@@ -70,5 +71,5 @@ class ThisMachine:
     def from_shell(self, address: str, port: int, protocol: str) -> tuple[str, int]:
         return MachinePorts(self._layout, self._cluster).from_shell(address, port, protocol)
 
-    def site(self, host: str, address: str, port: int) -> str:
-        return f"http://{host}:{self._cluster.local_ingress_ports[0]}"
+    def site(self, site: LocalSite) -> str:
+        return f"http://{site.host}:{self._cluster.local_ingress_ports[0]}"

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from podling.admin.projects.packing import Destination
 from podling.cluster.platforms import Platform
@@ -11,6 +11,15 @@ from podling.kube.client.client import Client
 from podling.kube.client.kubeconfig import Kubeconfig
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
+
+
+class LocalSite(NamedTuple):
+    """A service that has a name below `localhost`, and its port for HTTP."""
+
+    host: str
+    project: str
+    service: str
+    port: int
 
 
 class WayIn(Protocol):
@@ -43,8 +52,8 @@ class WayIn(Protocol):
     def from_shell(self, address: str, port: int, protocol: str) -> tuple[str, int] | None:
         """Return where this process reaches a port of a Service, or None from another machine."""
 
-    def site(self, host: str, address: str, port: int) -> str:
-        """Say how to reach a host of an Ingress that is served at this address and port."""
+    def site(self, site: LocalSite) -> str:
+        """Say how the user of this machine reaches a service at its name below `localhost`."""
 
     @property
     def where(self) -> str:

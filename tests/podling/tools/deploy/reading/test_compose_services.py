@@ -35,6 +35,26 @@ def test_only_published_ports_are_open_beyond_a_service_s_networks(tmp_path):
 
 
 @pytest.mark.parametrize(
+    ("keys", "is_open"),
+    [
+        ("ports: ['127.0.0.1:81:80']", False),
+        ("ports: ['[::1]:81:80'], expose: [80]", False),
+        ("ports: ['127.0.0.1::80']", False),
+        ("ports: ['127.0.0.1:81:80', '82:80']", True),
+        ("ports: ['192.0.2.1:81:80']", True),
+        ("ports: ['127.0.0.1:81:80'], x-podling: {domains: [a.example]}", True),
+    ],
+)
+def test_a_port_that_is_published_only_at_localhost_is_closed_to_other_projects(
+    tmp_path, keys, is_open
+):
+    _, rule = read(tmp_path, keys).objects["NetworkPolicy/web-default"]["spec"]["ingress"]
+    assert rule["ports"] == [{"port": 80, "protocol": "TCP"}]
+    admitted = [[*each["podSelector"]["matchLabels"].values()] for each in rule.get("from", ())]
+    assert admitted == ([] if is_open else [["podling-ingress"]])
+
+
+@pytest.mark.parametrize(
     ("keys", "may_complete"),
     [("", True), ("restart: on-failure", True), ("restart: always", False), ("expose: [1]", False)],
 )
