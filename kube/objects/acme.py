@@ -1,5 +1,6 @@
 """How an Ingress asks for certificates by ACME, and how it is told about them. Pure."""
 
+import hashlib
 from typing import Final, NamedTuple, Self
 
 from podling.kube.objects.meta import Object
@@ -28,6 +29,12 @@ class Settings(NamedTuple):
     server: str = LETS_ENCRYPT
     authorities: str = ""
     """Further certificates, in PEM, by which the server's own is verified."""
+    given_at: str = ""
+    """When `podling up` last stored them. Giving the same settings again ends a pause too."""
+
+    @property
+    def digest(self) -> str:
+        return hashlib.sha256("\n".join(self).encode()).hexdigest()[:32]
 
     @classmethod
     def of(cls, config_map: Object) -> Self:

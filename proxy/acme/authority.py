@@ -3,24 +3,39 @@
 import contextlib
 import email.utils
 import ssl
-from collections.abc import Iterator
+import threading
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import requests
 from acme import challenges, client, crypto_util, errors, messages
 from cryptography import x509
 from josepy import errors as jose_errors
-from josepy import jwa, jwk
+from josepy import json_util, jwa, jwk
 from requests.adapters import HTTPAdapter
 
+from podling.aiokit.timing import backoff
 from podling.aiokit.timing.clock import WallClock
 from podling.kube.objects.acme import Settings
 from podling.proxy.acme.refusals import Refusal
+from podling.proxy.acme.renewals import Advice
 
 SECONDS = 15
-NONCE_ATTEMPTS = 5
+ATTEMPTS = 16
+"""For one request, while the authority refuses its nonce or responds with a server error."""
+UNANSWERED_ATTEMPTS = 3
+PAUSE_SECONDS = 0.05, 2.0
+"""The first and the longest pause before a request is repeated."""
+RETRY_AFTER_MAX = 10.0
+"""A longer `Retry-After` ends the session, and is left to the record of the order."""
 _MALFORMED = ValueError, LookupError, TypeError, AttributeError
 """What the library raises for a response that is not the expected JSON."""
+
+
+class _NewOrder(messages.NewOrder):
+    """The library lacks this field of RFC 9773."""
+
+    replaces: str | None = json_util.field("replaces", omitempty=True)
 
 
 class _Trusting(HTTPAdapter):
@@ -51,17 +66,30 @@ class Authority:
         self._network.session.hooks["response"].append(self._note)
         self._status = 0
         self._triggered: set[str] = set()
+        self._closed = threading.Event()
         self.pause = 0.0
         """The seconds of `Retry-After` in the last response."""
 
     def close(self) -> None:
+        self._closed.set()
         self._network.session.close()
+
+    def advice(self, identifier: str) -> Advice:
+        """Ask when a certificate is to be renewed, which needs no account."""
+        with self._refusing():
+            self._read_directory()
+            if not (base := self._renewal_url()):
+                return Advice()
+            response = self._repeating(lambda: self._network.get(f"{base}/{identifier}"))
+            window = messages.RenewalInfo.from_json(response.json()).suggested_window
+            if window.end <= window.start:
+                raise Refusal("its window for the renewal ends before it begins")
+            return Advice((window.start.timestamp(), window.end.timestamp()), self.pause)
 
     def log_in(self) -> None:
         """Create the account, or find it by its key."""
         with self._refusing():
-            self._network.session.mount("https://", _Trusting(self._settings.authorities))
-            self._directory = client.ClientV2.get_directory(self._settings.server, self._network)
+            self._read_directory()
             new = messages.NewRegistration.from_data(
                 email=self._settings.email, terms_of_service_agreed=True
             )
@@ -74,12 +102,20 @@ class Authority:
             if body.contact and body.contact != new.contact:
                 self._post(url, messages.UpdateRegistration(contact=new.contact))
 
-    def order(self, hosts: tuple[str, ...]) -> str:
-        """Place an order, and return its URL."""
+    def order(self, hosts: tuple[str, ...], replaced: str) -> str:
+        """Place an order, and return its URL. `replaced` identifies the certificate it renews."""
         with self._refusing():
             names = [messages.Identifier(typ=messages.IDENTIFIER_FQDN, value=one) for one in hosts]
-            response = self._post(self._directory["newOrder"], messages.NewOrder(identifiers=names))
-            return response.headers["Location"]
+            url = self._directory["newOrder"]
+            if replaced and self._renewal_url():
+                try:
+                    renewal = _NewOrder(identifiers=names, replaces=replaced)
+                    return self._post(url, renewal).headers["Location"]
+                except errors.Error:
+                    # An earlier order may have replaced it, or another account may have got it.
+                    if not self._is_final():
+                        raise
+            return self._post(url, _NewOrder(identifiers=names)).headers["Location"]
 
     def advance(self, url: str, hosts: tuple[str, ...], key: str) -> str:
         """Take the next step of an order, whoever took the last. Return the chain at its end."""
@@ -89,10 +125,12 @@ class Authority:
                 for each in order.authorizations or ():
                     self._authorize(each, trigger=order.status == messages.STATUS_PENDING)
             if order.status == messages.STATUS_INVALID:
-                raise Refusal(str(order.error or "the order has become invalid"), is_final=True)
+                text = str(order.error or "the order has become invalid")
+                raise Refusal(text, is_final=True, code=_code(order.error))
             if order.status == messages.STATUS_READY:
                 request = x509.load_pem_x509_csr(crypto_util.make_csr(key.encode(), list(hosts)))
-                self._post(order.finalize, messages.CertificateRequest(csr=request))
+                finalization = messages.CertificateRequest(csr=request)
+                self._post_step(order.finalize, finalization, "orderNotReady")
             is_done = order.status == messages.STATUS_VALID
             return self._post(order.certificate).text if is_done else ""
 
@@ -104,26 +142,58 @@ class Authority:
         if not offered:
             raise Refusal("it offers no challenge by HTTP", is_final=True)
         if error := offered[0].error:
-            raise Refusal(error.detail or str(error), is_final=True)
+            raise Refusal(error.detail or str(error), is_final=True, code=_code(error))
         if trigger and offered[0].status == messages.STATUS_PENDING and url not in self._triggered:
             self._triggered.add(url)
-            try:
-                self._post(offered[0].uri, offered[0].chall.response(self._key))
-            except messages.Error as refusal:
-                # The validation that a former leader began may just have ended.
-                if refusal.code != "malformed":
-                    raise
+            self._post_step(offered[0].uri, offered[0].chall.response(self._key), "malformed")
+
+    def _read_directory(self) -> None:
+        self._network.session.mount("https://", _Trusting(self._settings.authorities))
+        self._directory = self._repeating(
+            lambda: client.ClientV2.get_directory(self._settings.server, self._network)
+        )
+
+    def _renewal_url(self) -> str:
+        return str(self._directory.to_partial_json().get("renewalInfo", "")).rstrip("/")
+
+    def _post_step(self, url: str, body: Any, when_taken: str) -> None:
+        """Take a step that a former leader, or a request that seemed to fail, may have taken.
+
+        The authority then responds with a conflict, or with the error `when_taken`.
+        """
+        try:
+            self._post(url, body)
+        except errors.Error as error:
+            if not isinstance(error, errors.ConflictError) and _code(error) != when_taken:
+                raise
 
     def _post(self, url: str, body: Any = None) -> requests.Response:
-        """The library repeats a request with a bad nonce only once."""
         nonces = self._directory["newNonce"]
-        for _ in range(NONCE_ATTEMPTS - 1):
+        return self._repeating(lambda: self._network.post(url, body, new_nonce_url=nonces))
+
+    def _repeating[T](self, request: Callable[[], T]) -> T:
+        """Repeat a request after an error that may pass. Each attempt gets a new nonce."""
+        attempt = unanswered = 0
+        while True:
+            attempt += 1
             try:
-                return self._network.post(url, body, new_nonce_url=nonces)
-            except messages.Error as error:
-                if error.code != "badNonce":
+                return request()
+            except requests.exceptions.SSLError:
+                raise
+            except OSError:
+                unanswered += 1
+                if unanswered == UNANSWERED_ATTEMPTS or not self._wait(attempt, 0.0):
                     raise
-        return self._network.post(url, body, new_nonce_url=nonces)
+            except errors.Error as error:
+                may_pass = self._status >= 500 or _code(error) == "badNonce"
+                if not (may_pass and self._wait(attempt, self.pause)):
+                    raise
+
+    def _wait(self, attempt: int, asked: float) -> bool:
+        """Wait for the next attempt, and return whether there is to be one."""
+        if attempt >= ATTEMPTS or asked > RETRY_AFTER_MAX:
+            return False
+        return not self._closed.wait(max(asked, backoff.delay(*PAUSE_SECONDS, attempt)))
 
     def _note(self, response: requests.Response, **_: Any) -> None:
         text = response.headers.get("Retry-After", "").strip()
@@ -144,8 +214,16 @@ class Authority:
         except (errors.Error, jose_errors.Error, *_MALFORMED) as error:
             detail = error.detail if isinstance(error, messages.Error) else ""
             text = detail or f"its response with the status {self._status} makes no sense"
-            is_final = 400 <= self._status < 500 and self._status != 429
-            raise Refusal(text, self.pause, is_final=is_final) from None
+            if self._status >= 500 and not detail:
+                text = f"it responds with the status {self._status}"
+            raise Refusal(text, self.pause, is_final=self._is_final(), code=_code(error)) from None
+
+    def _is_final(self) -> bool:
+        return 400 <= self._status < 500 and self._status != 429
+
+
+def _code(error: BaseException | None) -> str:
+    return (error.code or "") if isinstance(error, messages.Error) else ""
 
 
 def _root(error: BaseException) -> BaseException:

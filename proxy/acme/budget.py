@@ -5,10 +5,14 @@ a domain in a week, and 300 orders in three hours. Only failures hold a renewal 
 can use up the budget and let another's certificate expire.
 """
 
+import functools
 from collections.abc import Iterable, Sequence
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from podling.proxy.acme.records import WEEK, Order, Record
+
+if TYPE_CHECKING:
+    from publicsuffixlist import PublicSuffixList
 
 HOUR = 3600.0
 
@@ -51,5 +55,13 @@ def wait(order: Order, wanted: Record, records: Iterable[Record]) -> Wait | None
 
 
 def _domains(hosts: Sequence[str]) -> set[str]:
-    """Without the list of public suffixes, all of co.uk is one domain. That is the safe side."""
-    return {".".join(host.split(".")[-2:]) for host in hosts}
+    """Return the registered domains, which is what Let's Encrypt counts by."""
+    return {_public_suffixes().privatesuffix(host) or host for host in hosts}
+
+
+@functools.cache
+def _public_suffixes() -> PublicSuffixList:
+    """The list comes with the library, and only a cluster that orders certificates needs it."""
+    from publicsuffixlist import PublicSuffixList
+
+    return PublicSuffixList()

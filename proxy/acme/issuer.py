@@ -14,6 +14,7 @@ from podling.proxy.acme.ledger import Ledger
 from podling.proxy.acme.obstacles import Obstacle, View
 from podling.proxy.acme.ordering import Ordering
 from podling.proxy.acme.records import Order, Record
+from podling.proxy.acme.renewals import Renewals
 from podling.proxy.acme.wishes import Problem, Wish
 from podling.proxy.routes.context import RoutesContext
 from podling.traffic.ports.low_ports import ALLOW_WEB_PORTS
@@ -61,6 +62,7 @@ class Issuer:
         self._ledger = ledger
         self._look = look
         self._ordering = Ordering(ledger, context.clock)
+        self._renewals = Renewals(self._ordering.advice, context.clock)
         self._busy: set[tuple[str, ...]] = set()
         self._needed_since: dict[Wish, float] = {}
 
@@ -75,10 +77,11 @@ class Issuer:
             return Outcome(1.0, is_known=False)
         self._busy.add(wish.hosts)
         try:
-            record = self._ledger.get(settings.server, wish.hosts)
-            left = await self._fill(wish, secret, record) - self._clock()
+            record = self._ledger.get(settings.server, wish.hosts).under(settings)
+            chain, valid = await self._fill(wish, secret, record)
+            left = await self._renewals.due(settings, chain, valid) - self._clock()
             if left <= 0:
-                return await self._obtain(wish, settings, record)
+                return await self._obtain(wish, settings, record, chain)
         finally:
             self._busy.remove(wish.hosts)
         self.forget(wish)
@@ -90,22 +93,27 @@ class Issuer:
         cause = f"The Secret {wish.secret} has no valid certificate, but is not Podling's to renew."
         return Problem(cause, f"Replace it, or delete it to get one for {wish.hosts[0]} by ACME.")
 
-    async def _fill(self, wish: Wish, secret: Object | None, record: Record) -> float:
-        """Store the record's certificate if it is the better one. Return when a new one is due."""
-        held = tls_files.Validity()
+    async def _fill(
+        self, wish: Wish, secret: Object | None, record: Record
+    ) -> tuple[str, tls_files.Validity]:
+        """Store the record's certificate if it is the newer one. Return what the Secret has now."""
+        chain, held = "", tls_files.Validity()
         if secret and meta.annotations(secret).get(tls_files.SERVER) == record.server:
-            held = tls_files.validity(*tls_files.content(secret), wish.hosts)
+            chain, key = tls_files.content(secret)
+            held = tls_files.validity(chain, key, wish.hosts)
         copy = tls_files.validity(record.chain, record.key, wish.hosts)
         is_usable = record.namespace == wish.namespace and copy.end > self._clock()
-        if not is_usable or copy.due <= held.due:
-            return held.due
+        # The successor of a revoked certificate may be the one that expires first.
+        if not is_usable or copy.start < held.start or (held.end and chain == record.chain):
+            return chain, held
         namespace, name = meta.split_key(wish.secret)
         base = secret or {"metadata": {"namespace": namespace, "name": name}}
         new = tls_files.filled(base, record.chain, record.key, record.server)
         await (self._client.update if secret else self._client.create)(kinds.SECRET, new)
-        return copy.due
+        return record.chain, copy
 
-    async def _obtain(self, wish: Wish, settings: Settings, record: Record) -> Outcome:
+    async def _obtain(self, wish: Wish, settings: Settings, record: Record, held: str) -> Outcome:
+        """`held` is the chain in the Secret, which is due."""
         running = asyncio.get_running_loop().time()
         waited = running - self._needed_since.setdefault(wish, running)
         again = min(max(2.0, waited / 10), 60.0)
@@ -117,8 +125,9 @@ class Issuer:
         if obstacle and obstacle.is_plain and waited < DOUBT_SECONDS:
             return Outcome(again, obstacle.problem)
         now, copy = self._clock(), tls_files.validity(record.chain, record.key, wish.hosts)
-        order = Order(now, wish.namespace, is_renewal=0 < copy.due <= now)
-        if problem := self._hindrance(order, record, obstacle):
+        is_renewal = copy.due > 0 and (copy.due <= now or held == record.chain)
+        order = Order(now, wish.namespace, is_renewal)
+        if problem := self._hindrance(order, settings, record, obstacle):
             return Outcome(again, problem)
         seen = obstacle.problem.cause if obstacle else ""
         await self._ordering.attempt(settings, record, order, seen)
@@ -129,13 +138,16 @@ class Issuer:
         found = (obstacles.find(one, ALLOW_WEB_PORTS, is_reachable=is_reachable) for one in views)
         return max(filter(None, found), key=lambda one: one.is_plain, default=None)
 
-    def _hindrance(self, order: Order, record: Record, obstacle: Obstacle | None) -> Problem | None:
+    def _hindrance(
+        self, order: Order, settings: Settings, record: Record, obstacle: Obstacle | None
+    ) -> Problem | None:
         """Return why the authority must not be asked now."""
         key = meta.join_key(acme.NAMESPACE, record.name)
         if record.name not in self._ledger.records and self._secrets.resource_version(key):
             cause = f"The record of the orders for {record.hosts[0]} is damaged or too new."
             return Problem(cause, f"Upgrade every machine, or delete the Secret {key}.")
-        if (shared := self._ledger.get(record.server)).next_attempt() > order.time:
+        shared = self._ledger.get(record.server).under(settings)
+        if shared.next_attempt() > order.time:
             return _of_login(record, shared)
         seen = obstacle.problem.cause if obstacle else ""
         if record.next_attempt(None if obstacle and obstacle.is_plain else seen) > order.time:
@@ -150,6 +162,7 @@ class Issuer:
 
 def _of_login(record: Record, shared: Record) -> Problem:
     cause = f"Nothing can be ordered for {record.hosts[0]} from {shared.server}: {shared.failure}."
+    cause += f" It will be asked again by {timestamps.format_time(shared.next_attempt())}."
     remedy = "Check that the machines can call it, and the --acme-server and --acme-email of "
     return Problem(cause, f"{remedy}`podling up`. A private authority also needs $SSL_CERT_FILE.")
 
@@ -160,8 +173,15 @@ def _of_order(record: Record, obstacle: Obstacle | None, earliest: float = 0.0) 
     cause += f" It will be asked again by {time}."
     if obstacle and record.obstacle:
         return Problem(f"{obstacle.problem.cause} {cause}", obstacle.problem.remedy)
-    remedy = "Check that every A and AAAA record leads from the internet to port 80 of the cluster."
-    return Problem(cause, remedy)
+    if record.code == "rateLimited":
+        return Problem(cause, "Wait for its limit to pass, or bring your own certificate.")
+    remedy = (
+        "Check that every A record leads from the internet to port 80 of the cluster. The cluster "
+        "has no IPv6, so remove any AAAA record."
+    )
+    if record.code == "caa":
+        remedy = "Allow this authority in the CAA records of the name and of its parent domains."
+    return Problem(cause, f"{remedy} To ask sooner, repeat: podling up --acme-email ADDRESS")
 
 
 def _of_budget(record: Record, wait: budget.Wait) -> Problem:

@@ -13,6 +13,7 @@ from podling.proxy.acme import budget, tls_files
 from podling.proxy.acme.ledger import Ledger
 from podling.proxy.acme.records import Order, Record
 from podling.proxy.acme.refusals import Refusal
+from podling.proxy.acme.renewals import Advice
 
 if TYPE_CHECKING:
     from podling.proxy.acme.authority import Authority
@@ -36,8 +37,16 @@ class Ordering:
         """Go on with the record's order, or else place `order`."""
         authority = await _in_thread(self._authority, settings)
         try:
-            if await self._log_in(authority, settings.server):
+            if await self._log_in(authority, settings):
                 await self._order(authority, record, order, obstacle)
+        finally:
+            authority.close()
+
+    async def advice(self, settings: Settings, identifier: str) -> Advice:
+        """Ask when a certificate is to be renewed. Raises Refusal."""
+        authority = await _in_thread(self._authority, settings)
+        try:
+            return await _in_thread(authority.advice, identifier)
         finally:
             authority.close()
 
@@ -46,20 +55,18 @@ class Ordering:
 
         return Authority(settings, self._ledger.account_key, self._clock)
 
-    async def _log_in(self, authority: Authority, server: str) -> bool:
+    async def _log_in(self, authority: Authority, settings: Settings) -> bool:
         # One at a time, so that the account is created once, and a refusal holds for all.
         async with self._logging_in:
-            shared = self._ledger.get(server)
+            shared = self._ledger.get(settings.server).under(settings)
             if shared.next_attempt() > self._clock():
                 return False
             try:
                 await _in_thread(authority.log_in)
             except Refusal as error:
-                await self._ledger.save(
-                    shared.interrupted(self._clock(), str(error), error.seconds)
-                )
+                await self._ledger.save(shared.interrupted(self._clock(), error))
                 return False
-            if shared.failures:
+            if shared.failure:
                 await self._ledger.save(shared.succeeded())
             return True
 
@@ -70,21 +77,22 @@ class Ordering:
                 if budget.wait(order, record, self._ledger.records.values()):
                     return  # Others have used it up during the login.
                 record = await save(record.ordering(order, tls_files.new_key()))
-                url = await _in_thread(authority.order, record.hosts)
+                replaced = tls_files.identifier(record.chain) if order.is_renewal else ""
+                url = await _in_thread(authority.order, record.hosts, replaced)
                 record = await save(replace(record, order_url=url))
             chain = await self._finish(authority, record)
         except Refusal as error:
             if error.is_final or not record.order_url:
-                await save(record.lost(self._clock(), str(error), error.seconds, seen))
+                await save(record.lost(self._clock(), error, seen))
             else:
-                await save(record.interrupted(self._clock(), str(error), error.seconds))
+                await save(record.interrupted(self._clock(), error))
             return
         now, valid = self._clock(), tls_files.validity(chain, record.next_key, record.hosts)
         if valid.due > now:
             await save(record.issued(chain).succeeded())
         else:  # Without a pause, a wrong clock would order one certificate after another.
-            text = "its certificate is unusable, or already old by the cluster's clock"
-            await save((record.issued(chain) if valid.end > now else record).lost(now, text, 0.0))
+            old = Refusal("its certificate is unusable, or already old by the cluster's clock")
+            await save((record.issued(chain) if valid.end > now else record).lost(now, old))
 
     async def _finish(self, authority: Authority, record: Record) -> str:
         order = record.order_url, record.hosts, record.next_key

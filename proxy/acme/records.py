@@ -14,8 +14,10 @@ import orjson
 from podling.aiokit.timing import backoff
 from podling.kube.objects import acme
 from podling.kube.objects.meta import Object
+from podling.proxy.acme.refusals import Refusal
 
-FORMAT: Final = 1
+FORMAT: Final = 2
+"""The first format lacks `code` and `settings`."""
 TYPE: Final = "podling.io/acme-record"
 WEEK: Final = 7 * 86400.0
 AFTER_LOST_ORDER: Final = 120.0, 6 * 3600.0
@@ -54,6 +56,10 @@ class Record:
     paused_until: float = 0.0
     retry_after: float = 0.0
     """The time that the authority has named. Nothing ends this pause early."""
+    code: str = ""
+    """The authority's name for the last failure, such as `caa`."""
+    settings: str = ""
+    """The digest of the settings with which the failures have happened."""
 
     @property
     def name(self) -> str:
@@ -64,6 +70,12 @@ class Record:
         """Return when the authority may be asked. `obstacle` is what the cluster sees now."""
         is_mended = bool(self.obstacle) and obstacle not in (None, self.obstacle)
         return self.retry_after if is_mended else max(self.retry_after, self.paused_until)
+
+    def under(self, settings: acme.Settings) -> Self:
+        """Return the record without Podling's own pause, if the settings were given anew."""
+        if self.settings == settings.digest:
+            return self
+        return replace(self, settings=settings.digest, failures=0, paused_until=0.0)
 
     def ordering(self, order: Order, key: str) -> Self:
         """Note a new order. One whose URL was never stored cannot have given a certificate."""
@@ -76,15 +88,15 @@ class Record:
         return replace(self._closed(), namespace=owner, chain=chain, key=self.next_key)
 
     def succeeded(self) -> Self:
-        return replace(self, failures=0, failure="", obstacle="", paused_until=0.0)
+        return replace(self, failures=0, failure="", code="", obstacle="", paused_until=0.0)
 
-    def interrupted(self, now: float, failure: str, seconds: float) -> Self:
-        """Note a failure that costs no order. `seconds` is the authority's `Retry-After`."""
-        return self._paused(now, failure, seconds, AFTER_INTERRUPTION)
+    def interrupted(self, now: float, refusal: Refusal) -> Self:
+        """Note a failure that costs no order."""
+        return self._paused(now, refusal, AFTER_INTERRUPTION)
 
-    def lost(self, now: float, failure: str, seconds: float, obstacle: str = "") -> Self:
+    def lost(self, now: float, refusal: Refusal, obstacle: str = "") -> Self:
         """Note that the last order has come to nothing."""
-        paused = self._closed()._paused(now, failure, seconds, AFTER_LOST_ORDER)
+        paused = self._closed()._paused(now, refusal, AFTER_LOST_ORDER)
         return replace(paused, orders=self._last_failed(), obstacle=obstacle)
 
     def _last_failed(self) -> tuple[Order, ...]:
@@ -93,14 +105,15 @@ class Record:
     def _closed(self) -> Self:
         return replace(self, next_key="", order_url="")
 
-    def _paused(self, now: float, text: str, seconds: float, limits: tuple[float, float]) -> Self:
+    def _paused(self, now: float, refusal: Refusal, limits: tuple[float, float]) -> Self:
         return replace(
             self,
             failures=self.failures + 1,
-            failure=text,
+            failure=str(refusal),
+            code=refusal.code,
             obstacle="",
             paused_until=now + backoff.delay(*limits, self.failures + 1),
-            retry_after=now + seconds if seconds else 0.0,
+            retry_after=now + refusal.seconds if refusal.seconds else 0.0,
         )
 
 
@@ -117,8 +130,8 @@ def from_secret(secret: Object) -> Record:
     """Raises ValueError for a record that is damaged, or of a later format."""
     try:
         fields = orjson.loads(base64.b64decode(secret["data"]["record"]))
-        if (number := fields.pop("format")) != FORMAT:
-            raise ValueError(f"it has the format {number}, and this version reads {FORMAT}")
+        if (number := fields.pop("format")) not in (1, FORMAT):
+            raise ValueError(f"it has the format {number}, and this version reads up to {FORMAT}")
         orders = tuple(Order(**each) for each in fields["orders"])
         return Record(**fields | {"hosts": tuple(fields["hosts"]), "orders": orders})
     except (KeyError, TypeError, AttributeError) as error:

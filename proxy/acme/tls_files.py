@@ -19,10 +19,11 @@ DIGEST = "podling.io/acme-digest"
 
 
 class Validity(NamedTuple):
-    """The wall times at which a certificate is to be renewed, and at which it expires."""
+    """The wall times at which a certificate is due by its dates, expires, and begins."""
 
     due: float = 0.0
     end: float = 0.0
+    start: float = 0.0
 
 
 def validity(chain: str, key: str, hosts: tuple[str, ...]) -> Validity:
@@ -35,7 +36,19 @@ def validity(chain: str, key: str, hosts: tuple[str, ...]) -> Validity:
     if not set(hosts) <= set(names.get_values_for_type(x509.DNSName)):
         return Validity()
     start, end = leaf.not_valid_before_utc.timestamp(), leaf.not_valid_after_utc.timestamp()
-    return Validity(end - (end - start) / 3, end)
+    return Validity(end - (end - start) / 3, end, start)
+
+
+def identifier(chain: str) -> str:
+    """Return the name of a certificate in RFC 9773, or "" if it cannot have one."""
+    try:
+        leaf = x509.load_pem_x509_certificate(chain.encode())
+        issuer = leaf.extensions.get_extension_for_class(x509.AuthorityKeyIdentifier).value
+    except ValueError, x509.ExtensionNotFound, x509.DuplicateExtension:
+        return ""
+    # As in DER, the number has room for its sign.
+    serial = leaf.serial_number.to_bytes(leaf.serial_number.bit_length() // 8 + 1, signed=True)
+    return f"{_url_safe(key)}.{_url_safe(serial)}" if (key := issuer.key_identifier) else ""
 
 
 def content(secret: Object) -> tuple[str, str]:

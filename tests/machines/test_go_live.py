@@ -50,7 +50,7 @@ def follow(machines, authority):
         if line.startswith("podling deploy"):
             shutil.copy(machines["vm1"].home / "shop.kubeconfig", machine.home)
         command = line.replace("TOKEN", token)
-        command = command.replace("--acme-email admin@example.com", authority.options)
+        command = command.replace("--acme-email $EMAIL", authority.options)
         # The copy of the volume takes a moment, and the reader takes longer.
         printed[line] = until(machine, command) if "--check" in line else machine(command)
         assert not missing_lines(shown, printed[line]), printed[line]

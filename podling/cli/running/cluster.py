@@ -63,8 +63,9 @@ STAND_IN_DATA = (
     cls=SectionOption,
     section=Section.NETWORK.value,
     metavar="ADDRESS",
-    help="Let the whole cluster get certificates by ACME, with this contact. This accepts the "
-    "authority's terms of service. '' turns it off (default: unchanged, and off at first).",
+    help="Let the whole cluster get certificates by ACME, with your own address as the "
+    "contact. This accepts the authority's terms of service, and retries failed orders. '' turns "
+    "it off (default: unchanged, and off at first).",
 )
 @click.option(
     "--acme-server",
@@ -144,7 +145,8 @@ def up(
     all of them again. Other settings are fixed at creation, unless their help says otherwise.
     """
     layout: Layout = context.obj
-    store_acme = _acme_change(options.pop("acme_email", None), options.pop("acme_server", None))
+    email, server = options.pop("acme_email", None), options.pop("acme_server", None)
+    store_acme = _acme_change(email, server, is_first=not (restore or layout.cluster_file.exists()))
     given = given_settings(context, options)
     defaults = settings.DEFAULTS_WITH_ADVERTISE if options["advertise"] else {}
     if not (real_nodes.are_possible() or options["in_memory"] or layout.cluster_file.exists()):
@@ -199,16 +201,21 @@ def _invite_machines(layout: Layout, cluster: Cluster) -> None:
         say(UNENCRYPTED)
 
 
-def _acme_change(email: str | None, server: str | None) -> Callable[[Layout, Cluster], None]:
+def _acme_change(
+    email: str | None, server: str | None, *, is_first: bool
+) -> Callable[[Layout, Cluster], None]:
     """Check the options before anything starts, and return what stores them in the cluster."""
     if email is None and server is None:
         return lambda _layout, _cluster: None
     if email and not re.fullmatch(r"[^\s@,]+@[^\s@,]+\.[^\s@,]+", email):
-        raise click.UsageError("--acme-email must be one address, such as admin@example.com")
+        raise click.UsageError("--acme-email must be one address, of the form NAME@DOMAIN")
     if server and not re.fullmatch(r"https://[^\s/]+\S*", server):
         raise click.UsageError("--acme-server must be a URL that begins with https://")
+    from podling.kube.objects import acme
     from podling.launcher import acme_settings
 
+    if email and is_first:  # Otherwise only the cluster knows its authority and its address.
+        acme_settings.check_contact(email, server or acme.LETS_ENCRYPT)
     file = os.environ.get("SSL_CERT_FILE")
     trusted = acme_settings.read_authorities(file) if server and file else ""
     return lambda layout, cluster: say(acme_settings.store(layout, cluster, email, server, trusted))

@@ -23,6 +23,16 @@ def test_a_wrong_value_is_refused_before_anything_is_created(option, tmp_path):
     assert not (tmp_path / "c").exists()
 
 
+@pytest.mark.parametrize(
+    "address", ["admin@Example.com", "a@shop.test", "a@home.lan", "a@co.uk", "ä@podling.io"]
+)
+def test_an_address_that_lets_encrypt_refuses_is_refused_only_for_it(address, tmp_path):
+    result = CliRunner().invoke(main, ["up", "--dir", str(tmp_path / "c"), "--acme-email", address])
+    assert f"Let's Encrypt refuses the address {address}" in result.output
+    assert not (tmp_path / "c").exists()
+    acme_settings.check_contact(address, PRIVATE)
+
+
 def test_each_setting_stays_until_it_is_changed(served):
     def store(email=None, server=None, authorities=""):
         return acme_settings.store(served.layout, served.cluster, email, server, authorities)
@@ -33,11 +43,17 @@ def test_each_setting_stays_until_it_is_changed(served):
         probe = ApiProbe.of(served.layout)
         return acme.Settings.of(probe.get_json(cluster.api_address, cluster.api_port, path, 60))
 
-    store("a@example.com")
-    assert stored() == ("a@example.com", acme.LETS_ENCRYPT, "")
+    store("a@podling.io")
+    assert stored()[:3] == ("a@podling.io", acme.LETS_ENCRYPT, "")
     store(server=PRIVATE, authorities="roots")
     store("b@example.com")
-    assert stored() == ("b@example.com", PRIVATE, "roots")
+    assert stored()[:3] == ("b@example.com", PRIVATE, "roots")
+    before = stored()
+    store("b@example.com")
+    assert stored().digest != before.digest
+    with pytest.raises(ClusterError, match="Let's Encrypt refuses the address b@example"):
+        store(server="")
+    assert stored().server == PRIVATE
     assert store("") == store("")
     with pytest.raises(ClusterError, match="needs --acme-email"):
         store(server=PRIVATE)

@@ -1,6 +1,8 @@
 """When the authority is asked, and what happens to Secrets. pebble cannot be made to fail so."""
 
+import base64
 import contextlib
+import json
 from random import Random
 
 import pytest
@@ -12,6 +14,7 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects.acme import Settings
+from podling.kube.objects.timestamps import format_time
 from podling.proxy.acme import records, tls_files
 from podling.proxy.acme.issuer import AcmeConfig, Issuer
 from podling.proxy.acme.ledger import Ledger
@@ -34,6 +37,9 @@ class Stage:
         self.informers = InformerFactory(self.client, Random(0))
         self.secrets = self.informers.informer(kinds.SECRET)
         self.now, self.requests, self.refused = START, [], "/order"
+        self.failures, self.orders, self.window, self.made = {}, [], None, {}
+        """`failures` has, by path, the statuses and the types of error of its next requests."""
+        self.has_challenge = False
         self.view = View(HOST, {ADDRESS: Answer.RIGHT}, {ADDRESS: Answer.RIGHT})
         app = web.Application()
         app.router.add_route("*", "/{path:.*}", self._answer)
@@ -43,6 +49,17 @@ class Stage:
         self.requests.append(request.path)
         url = self.server.make_url
         headers = {"Replay-Nonce": "bm9uY2U", "Location": str(url("/placed"))}
+        if request.path == "/order":
+            self.orders.append(
+                json.loads(base64.urlsafe_b64decode((await request.json())["payload"] + "=="))
+            )
+        if self.failures.get(request.path):
+            return _failure(request, *self.failures[request.path].pop(0))
+        if request.path.startswith("/advice/"):
+            window = dict(zip(("start", "end"), map(format_time, self.window), strict=True))
+            return web.json_response({"suggestedWindow": window}, headers={"Retry-After": "7200"})
+        if self.has_challenge and request.path in ("/placed", "/authorization"):
+            return web.json_response(self._pending(request.path), headers=headers)
         if request.path == self.refused:
             body = {"type": "urn:ietf:params:acme:error:rateLimited", "detail": "slow\ndown"}
             return web.json_response(body, status=429, headers=headers | {"Retry-After": "9000"})
@@ -56,7 +73,16 @@ class Stage:
         links = {
             f"new{each.title()}": str(url(f"/{each}")) for each in ("nonce", "account", "order")
         }
+        links |= {"renewalInfo": str(url("/advice"))} if self.window else {}
         return web.json_response(links, headers=headers)
+
+    def _pending(self, path):
+        url = self.server.make_url
+        if path == "/placed":
+            return {"status": "pending", "authorizations": [str(url("/authorization"))]}
+        self.has_challenge = False
+        challenge = {"type": "http-01", "url": str(url("/challenge")), "token": "a" * 43}
+        return {"status": "pending", "challenges": [challenge | {"status": "pending"}]}
 
     async def lead(self):
         """Begin a new term, with nothing but what is stored."""
@@ -84,7 +110,7 @@ class Stage:
         return chain
 
     def certificate(self, key=None):
-        made = self_signed(HOST, key=key, since=START, until=START + 90 * DAY)
+        made = self_signed(HOST, key=key, **{"since": START, "until": START + 90 * DAY} | self.made)
         return made.chain, made.key
 
     async def held(self):
@@ -93,6 +119,15 @@ class Stage:
         version = stored["metadata"]["resourceVersion"]
         await until(lambda: self.secrets.resource_version(WISH.secret) == version, "the informer")
         return tls_files.content(stored)[0]
+
+
+def _failure(request, status, code=""):
+    """The status 0 stands for a connection that breaks."""
+    if not status:
+        request.transport.abort()
+    if not code:
+        return web.Response(status=status or 500, text="<html>")
+    return web.json_response({"type": f"urn:ietf:params:acme:error:{code}"}, status=status)
 
 
 @pytest.fixture
@@ -198,3 +233,80 @@ def test_a_secret_that_cert_manager_has_adopted_is_not_ours():
     assert tls_files.is_ours(made)
     made["metadata"]["annotations"]["cert-manager.io/issuer-name"] = "own"
     assert not tls_files.is_ours(made)
+
+
+@pytest.mark.parametrize("path", ["/dir", "/nonce", "/account", "/order", "/placed", "/chain"])
+async def test_a_request_is_repeated_after_a_passing_error_without_beginning_again(stage, path):
+    stage.refused, stage.failures = "", {path: [(503,), (0,)]}
+    assert not await stage.keep()
+    assert await stage.held()
+    assert stage.requests.count("/account") == (3 if path == "/account" else 1)
+
+
+async def test_a_challenge_that_was_triggered_despite_an_error_keeps_its_order(stage):
+    stage.refused, stage.has_challenge = "", True
+    stage.failures = {"/challenge": [(500, "serverInternal"), (409, "conflict")]}
+    assert not await stage.keep()
+    assert await stage.held()
+    assert (stage.requests.count("/challenge"), len(stage.orders)) == (2, 1)
+
+
+async def test_a_corrected_address_is_tried_at_once(stage):
+    stage.refused, stage.failures = "", {"/account": [(400, "invalidContact")]}
+    assert "It will be asked again by" in (await stage.keep()).cause
+    assert await stage.keep()
+    stage.settings = stage.settings._replace(email="jane@podling.io")
+    await stage.keep()
+    assert await stage.held()
+
+
+async def test_settings_that_are_given_again_end_a_pause_within_the_limit_of_failures(stage):
+    stage.refused, stage.failures = "", {"/order": [(403, "caa")] * 9}
+    for number in range(5):
+        stage.settings = stage.settings._replace(given_at=str(number))
+        assert "CAA records" in (await stage.keep()).remedy
+    assert len(stage.orders) == 3
+
+
+async def test_new_settings_do_not_end_the_pause_that_the_authority_has_asked_for(stage):
+    await stage.keep()
+    stage.settings = stage.settings._replace(email="jane@podling.io")
+    assert "Wait for its limit" in (await stage.keep()).remedy
+    assert len(stage.orders) == 1
+
+
+IN_THE_RFC = {
+    "issuer_key": bytes.fromhex("69885B6B87464041E1B37B847BA0AE2CDE01C8D4"),
+    "serial": 0x87654321,
+}
+IDENTIFIER = "aYhba4dGQEHhs3uEe6CuLN4ByNQ.AIdlQyE"
+
+
+@pytest.mark.parametrize("failures", [[], [(409, "alreadyReplaced")]])
+async def test_a_revoked_certificate_is_replaced_when_the_authority_says_so(stage, failures):
+    stage.refused, stage.made, stage.now = "", IN_THE_RFC, START + DAY
+    stage.window, stage.failures = (START + 59 * DAY, START + 61 * DAY), {"/order": [*failures]}
+    revoked = await stage.remember()
+    await stage.keep()
+    stage.window = START, START + 1
+    stage.now += 7199
+    await stage.keep()
+    assert (await stage.held(), stage.requests) == (revoked, ["/dir", f"/advice/{IDENTIFIER}"])
+
+    stage.now += 1
+    stage.made = IN_THE_RFC | {"serial": 2, "since": stage.now, "until": stage.now + 45 * DAY}
+    assert not await stage.keep()
+    assert await stage.held() != revoked
+    assert not await stage.keep()  # The same advice about the new one orders no third one yet.
+    assert [each.get("replaces") for each in stage.orders] == [IDENTIFIER, *[None] * len(failures)]
+    assert stage.ledger.get(stage.settings.server, (HOST,)).orders[0].is_renewal
+
+
+@pytest.mark.parametrize(("window", "day"), [((64, 65), 65), ((200, 201), 75), ((65, 64), 60)])
+async def test_advice_may_put_a_renewal_off_but_never_until_the_expiry(stage, window, day):
+    stage.made, stage.window = IN_THE_RFC, [START + each * DAY for each in window]
+    await stage.remember()
+    for stage.now, count in ((START + (day - 1) * DAY, 0), (START + day * DAY, 1)):
+        await stage.keep()
+        await stage.held()
+        assert len(stage.orders) == count
