@@ -3,6 +3,7 @@
 Pure; `now` is the event loop's time in seconds. Records expire when they are read, with no timer.
 """
 
+import math
 from typing import Final
 
 from podling.kube.objects.observations import Attempt, Failure
@@ -26,6 +27,10 @@ class FailureRecords:
             del attempts[next(iter(attempts))]
         if len(self._clients) > CLIENTS_MAX:
             del self._clients[next(iter(self._clients))]
+
+    def seconds_since(self, client: str, attempt: Attempt, now: float) -> float:
+        """Return how long ago a client has last tried this in vain, which may be forever."""
+        return now - self._clients.get(client, {}).get(attempt, (0.0, -math.inf))[1]
 
     def read(self, now: float) -> dict[str, list[Failure]]:
         found = {

@@ -38,6 +38,8 @@ class Entrance:
     """The one at which a domain answers."""
     is_public: bool = False
     """Whether other hosts can reach them."""
+    trusts_proxies: bool = True
+    """False if Podling serves the Ingresses, and has no `--trusted-proxy`."""
 
 
 @dataclass(frozen=True, slots=True)

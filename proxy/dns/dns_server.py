@@ -19,8 +19,10 @@ from podling.aiokit.concurrency.tasks import OnDeath, TaskSet
 from podling.aiokit.sockets import addresses, kept_listeners
 from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
+from podling.kube.objects.observations import LOOKUP, NO_SUCH_NAME, Attempt
 from podling.proxy.dns import failed_lookups, records, wire
 from podling.proxy.dns.answers import NXDOMAIN, Answer, answer, search
+from podling.proxy.dns.search_order import SearchOrder
 from podling.proxy.dns.upstream import Upstream, UpstreamError
 from podling.proxy.dns.wire import NotAQuery, Query
 from podling.proxy.failures import FailureRecords
@@ -38,6 +40,8 @@ STREAMS_MAX = 256
 """Most open TCP connections. The oldest is closed to make room for a new one."""
 STREAM_IDLE_SECONDS = 10.0
 FIRST_LIST_SECONDS = 2.0
+SEARCH_SECONDS = 10.0
+"""How long a resolver may take from one search domain to the next."""
 GLIBC_PAYLOAD = 1200
 """The size that glibc offers with the option `edns0`. Go, c-ares and dig offer 1232."""
 _CODE = 0x0F
@@ -51,6 +55,8 @@ class DnsConfig:
     domain: str = "cluster.local"
     search_path: Callable[[str], Sequence[str]] = lambda _: ()
     """Returns the search domains to try for a client's address, if its resolver lacks them."""
+    is_of_compose: Callable[[str], bool] = lambda _: False
+    """Returns whether a client's address is that of a service of a compose file."""
 
 
 class DnsServer:
@@ -77,6 +83,7 @@ class DnsServer:
         self._read_services = Readings(self._services, records.read_service)
         self._read_slices = Readings(self._slices, records.read_slice)
         self._upstream = upstream
+        self._order = SearchOrder(upstream, self._has_missed)
         self._zone: records.Zone | None = None
         self._cache: dict[tuple[bytes, bool], Iterator[bytes]] = {}
         self._cache_bytes = 0
@@ -179,6 +186,12 @@ class DnsServer:
             now = asyncio.get_running_loop().time()
             self._failures.add(client, failed_lookups.attempt(query, code), now)
 
+    def _has_missed(self, client: str, name: str) -> bool:
+        """Whether a pod of a compose file has just tried a name with the cluster's domain."""
+        tried = Attempt(LOOKUP, f"{name}.{self._config.domain}", "", 0, (NO_SUCH_NAME,))
+        seconds = self._failures.seconds_since(client, tried, asyncio.get_running_loop().time())
+        return seconds < SEARCH_SECONDS and self._config.is_of_compose(client)
+
     def _encode(self, query: Query, *, stream: bool) -> bytes | None:
         found = self._answer(query, stream=stream)
         if found is None or found.alias:
@@ -241,7 +254,10 @@ class DnsServer:
                 if found is not None and not found.alias:
                     return self._whole(query, found, stream=stream)
             if found is None:
-                return await self._upstream.ask(data, whole=stream)
+                answered = await self._upstream.ask(data, whole=stream)
+                if not answered[3] & _CODE and await self._order.is_captured(query, client):
+                    return self._whole(query, NXDOMAIN, stream=stream)
+                return answered
             response = await self._upstream.ask(wire.question(query, found.alias), whole=True)
             return self._whole(query, wire.continued(found, response), stream=stream)
         except (UpstreamError, dns.exception.DNSException) as error:

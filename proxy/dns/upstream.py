@@ -60,6 +60,10 @@ class Upstream:
         """Return the options of the machine's resolver."""
         return ()
 
+    def searches(self) -> Sequence[str]:
+        """Return the search domains of the machine's resolver."""
+        return ()
+
     async def ask(self, query: bytes, *, whole: bool) -> bytes:
         """Return the first answer. With `whole`, retry a truncated one over TCP. Raises
         UpstreamError.
@@ -189,6 +193,10 @@ class MachineUpstream(Upstream):
     def options(self) -> Sequence[str]:
         self._reread()
         return self._listed.options
+
+    def searches(self) -> Sequence[str]:
+        self._reread()
+        return self._listed.searches
 
     async def ask(self, query: bytes, *, whole: bool) -> bytes:
         self._reread()

@@ -87,14 +87,22 @@ def test_bad_edits_exit_with_1_while_the_old_version_serves(podling: Shell, shop
         failure = podling("deploy", str(shop), fails=True)
     assert "web fails its requests" in failure and "KeyError: 'SHOPP'" in failure
 
+    (shop / "app.py").write_text(f"{APP}app.config['TRUSTED_HOSTS'] = ['shpo.localhost']")
+    failure = podling("deploy", str(shop), fails=True)
+    assert "web answers shop.localhost/ with the status 400" in failure
+    assert "--accept-new-answer" in failure and "the previous version is serving" in failure
+
     with polling(output) as answers:
         podling("project", "env", "shop", "SHOP=bob")
         eventually(lambda: "cart of bob" in answers, 30, lambda: str(answers))
     assert set(answers) == {"cart of ann", "cart of bob"}
     history = json.loads(podling("project", "history", "shop", "-o", "json"))
-    assert [each["outcome"] for each in history] == ["succeeded", "failed", "failed", "succeeded"]
-    assert re.search(r"shop +4 +1 of 1 services ready", podling("project", "list"))
+    assert [each["outcome"] for each in history] == ["succeeded", *["failed"] * 3, "succeeded"]
+    assert re.search(r"shop +5 +1 of 1 services ready", podling("project", "list"))
     assert re.search("SHOP +project env", podling("project", "env", "shop"))
+
+    (shop / "app.py").write_text(APP.replace('"/",', '"/home",'))
+    assert "release 6 is serving" in podling("deploy", str(shop), "--accept-new-answer")
 
     other = write(tmp_path / "other/shop", {"Procfile": "web: false"})
     assert "--replace" in podling("deploy", str(other), fails=True)

@@ -38,23 +38,24 @@ def machines(lan):
     return *cluster, laptop
 
 
-def page(laptop, machine):
-    return laptop(f"curl -sf -H Host:shop.localhost http://{machine.address}:10080/").strip()
+def page(machine, path="/"):
+    """Return a command for one of the cluster's machines, since only they get this name."""
+    return f"curl -sf -H Host:shop.localhost http://{machine.address}:10080{path}"
 
 
 def test_a_projects_user_deploys_goes_back_and_runs_commands_until_revoked(machines):
     vm1, vm2, _, laptop = machines
     output = laptop(f"podling deploy shop {REMOTE}")
-    assert f"web: http://{vm1.address}:10080 with the header Host: shop.localhost" in output
+    assert "web: http://shop.localhost:8000, while you run: kubectl" in output
     assert "web does not answer at localhost:80" in output
-    assert page(laptop, vm2) == "one"
+    assert vm1(page(vm2)).strip() == "one"
 
     before = vm1(PODS)
     assert "uploading" not in laptop(f"rm -r .cache; podling deploy shop {REMOTE}")
     assert vm1(PODS) == before
 
     laptop(f"echo two >shop/index.html; podling deploy shop {REMOTE}")
-    until(laptop, f"curl -sf -H Host:shop.localhost http://{vm2.address}:10080/", "two")
+    until(vm1, page(vm2), "two")
     failed = laptop.run(f"echo 'exit(\"a bad edit\")' >shop/app.py; podling deploy shop {REMOTE}")
     assert "a bad edit" in failed.stdout and "the previous version is serving" in failed.stdout
 
@@ -85,6 +86,6 @@ def test_an_upload_goes_on_at_another_machine_when_its_own_is_lost(machines):
         output = deploy.communicate(timeout=400)[0]
     assert deploy.returncode == 0, output
     assert "the upload was interrupted, and continues" in output
-    served = laptop(f"curl -sf -H Host:shop.localhost http://{vm2.address}:10080/large | cksum")
+    served = vm2(f"{page(vm2, '/large')} | cksum")
     assert served == laptop("cksum <shop/large")
     assert "release 1 is serving" in laptop(f"podling deploy shop {REMOTE}")

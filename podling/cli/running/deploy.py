@@ -59,7 +59,8 @@ if TYPE_CHECKING:
 @click.option(
     "--behind-proxy/--no-behind-proxy",
     default=None,
-    help="Serve the domains without TLS, to your own proxy (default: as last time).",
+    help="Serve the domains without TLS, to your own proxy, which the cluster must trust "
+    "(default: as last time).",
 )
 @click.option(
     "--scale",
@@ -104,6 +105,7 @@ if TYPE_CHECKING:
 @click.option(
     "--volumes", is_flag=True, help="With --down, also delete the volumes and their data."
 )
+@releases.accept_new_answer
 @releases.timeout
 @click.pass_context
 def deploy(context: click.Context, /, **options: Any) -> None:
@@ -154,7 +156,7 @@ def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
             behind_proxy=options["behind_proxy"],
         )
         folder = Folder(root, os.environ, choices)
-        request = Request(folder, options["name"], options["replace"])
+        request = Request(folder, options["name"], options["replace"], options["accept_new_answer"])
         name = folder.name(options["name"])
         runner = releases.runner(name, options["timeout"])
         if options["down"]:

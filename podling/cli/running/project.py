@@ -94,7 +94,7 @@ def rollback(name: str, number: int | None, downgrade: Sequence[str], timeout: f
 
     services = [*map(model.service_name, downgrade)]
     made = releases.runner(name, timeout).release(
-        name, lambda drafts: drafts.rollback(number, services)
+        name, lambda drafts: drafts.rollback(number, services), accepts_new_answers=True
     )
     how = "nothing has changed" if made.number == number else made.summary.action
     click.echo(f"{name} runs release {made.number} ({how})")
@@ -105,9 +105,16 @@ def rollback(name: str, number: int | None, downgrade: Sequence[str], timeout: f
 @_name
 @click.argument("assignments", metavar="[KEY=VALUE]...", nargs=-1)
 @click.option("--unset", multiple=True, metavar="KEY", help="Remove this variable. Repeatable.")
+@releases.accept_new_answer
 @releases.timeout
 @releases.reported()
-def env(name: str, assignments: Sequence[str], unset: Sequence[str], timeout: float) -> None:
+def env(
+    name: str,
+    assignments: Sequence[str],
+    unset: Sequence[str],
+    accept_new_answer: bool,
+    timeout: float,
+) -> None:
     """Set variables in a new release, or list their names.
 
     These variables beat those of .env and of the shell, also in later deploys.
@@ -121,7 +128,9 @@ def env(name: str, assignments: Sequence[str], unset: Sequence[str], timeout: fl
         raise click.UsageError(f"{both[0]} is both set and unset")
     runner = releases.runner(name, timeout)
     if values or unset:
-        made = runner.release(name, lambda drafts: drafts.env(values, unset))
+        made = runner.release(
+            name, lambda drafts: drafts.env(values, unset), accepts_new_answers=accept_new_answer
+        )
         down = f"{name} is down; its next deploy gets these variables, but a rollback does not"
         click.echo(f"{name} runs release {made.number}" if made.objects else down)
     else:

@@ -30,6 +30,11 @@ timeout = click.option(
     metavar="DURATION",
     help="How long to wait for each service.",
 )
+accept_new_answer = click.option(
+    "--accept-new-answer",
+    is_flag=True,
+    help="Succeed even if a site's page / turns into a status 4xx, or into a loop of redirects.",
+)
 
 
 class WithCommand(click.Command):

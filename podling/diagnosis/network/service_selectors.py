@@ -8,6 +8,10 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
+import orjson
+
+from podling.controlplane.controllers.apps import trials
+from podling.diagnosis.facts import Question
 from podling.diagnosis.findings import Finding, Subject
 from podling.diagnosis.network import remedies, similar
 from podling.diagnosis.network.remedies import label_text
@@ -18,6 +22,8 @@ from podling.kube import kinds
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
 
+_DEPLOY_SILENT_SECONDS: Final = 60.0
+"""A deploy that was killed leaves its Lease behind, but no longer renews it."""
 _OF_ONE_POD: Final = frozenset(
     ("statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index")
 )
@@ -25,7 +31,9 @@ _OF_ONE_POD: Final = frozenset(
 
 def find(scene: Scene) -> Iterator[Finding]:
     empty = [s for s in scene.selecting if not meta.owner_references(s) and not scene.behind(s)]
-    empty = [each for each in empty if not _awaits_label(scene, each)]
+    empty = [
+        each for each in empty if not (_awaits_label(scene, each) or _awaits_deploy(scene, each))
+    ]
     if not empty:
         return
     served = {w.subject for each in scene.facts.all(kinds.SERVICE) for w in scene.behind(each)}
@@ -58,6 +66,18 @@ def find(scene: Scene) -> Iterator[Finding]:
         else:
             continue
         yield Finding("selector", subject, summary, remedy, is_outage=True)
+
+
+def _awaits_deploy(scene: Scene, service: Object) -> bool:
+    """A deploy makes all Services first, and each Deployment only when what it needs is ready."""
+    if meta.labels(service).get("app.kubernetes.io/managed-by") != "podling-deploy":
+        return False
+    namespace = meta.namespace(service)
+    question = Question(kinds.LEASE.path(namespace, trials.LEASE), f"the deploy of {namespace}")
+    if (body := scene.facts.ask(question)) is None:
+        return question not in scene.facts.answers
+    lease = orjson.loads(body).get("spec") or {}
+    return scene.facts.seconds_since(lease.get("renewTime")) < _DEPLOY_SILENT_SECONDS
 
 
 def _awaits_label(scene: Scene, service: Object) -> bool:

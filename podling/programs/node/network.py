@@ -30,6 +30,7 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.kube.control.reflector import Source
+from podling.kube.objects.compose_annotations import OWN_NAMES
 from podling.kube.objects.service_annotations import ALL_PORTS, HOST_PORTS
 from podling.launcher.checks.setup_commands import RESTART
 from podling.launcher.forking import fork_client
@@ -96,6 +97,11 @@ def _own_networks(cluster: Cluster) -> list[IPv4Network]:
     """A machine that has an address of the load balancer pool calls it from that address."""
     ranges = cluster.network, cluster.pod_network, cluster.load_balancer_pool
     return [IPv4Network(each) for each in ranges if each]
+
+
+def _is_of_compose(runtime: RuntimeServer, address: str) -> bool:
+    pods = (each for each in runtime.table.sandboxes() if address in each.addresses)
+    return any(OWN_NAMES in each.config.annotations for each in pods)
 
 
 def _more_connections() -> str:
@@ -229,7 +235,13 @@ class NodeNetwork:
             yield RouteKeeper(self.pods)
         port = NODE_DNS_PORT if self._translates_dns else node.dns_port
         address = internal_address(cluster, node)
-        dns = DnsConfig(address, port, cluster.cluster_domain, runtime.search_path)
+        dns = DnsConfig(
+            address,
+            port,
+            cluster.cluster_domain,
+            runtime.search_path,
+            partial(_is_of_compose, runtime),
+        )
         yield self.guard
         self.pods.host_ports.links = faults.relayed
         context = NodeContext(

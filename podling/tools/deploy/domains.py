@@ -8,6 +8,8 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
+import idna
+
 from podling.kube import kinds
 from podling.kube.objects import acme, meta
 from podling.kube.objects.meta import Object
@@ -18,6 +20,10 @@ from podling.tools.deploy.own_objects import own, present
 DOMAINS_MAX: Final = 20
 REDIRECT: Final = "nginx.ingress.kubernetes.io/force-ssl-redirect"
 ANNOTATIONS: Final = REDIRECT, acme.WANTED
+NO_TRUSTED_PROXY: Final = (
+    "the cluster trusts no proxy, so the site takes each request for plain HTTP from the proxy's "
+    "address. On each machine, run: podling up --trusted-proxy ADDRESS"
+)
 _PREFIX: Final = "domain."
 """No service's name has a dot."""
 _NAME: Final = re.compile(
@@ -54,7 +60,11 @@ def parsed(entries: Iterable[str], servers: Sequence[str]) -> dict[str, str]:
 
 def _name(text: str) -> str:
     try:
-        name = text.removesuffix(".").encode("idna").decode().lower()
+        # Browsers map a name by UTS 46, and let labels in ASCII pass, such as `r3--cache`.
+        labels = idna.uts46_remap(text, std3_rules=False).removesuffix(".").split(".")
+        name = ".".join(
+            it if it.isascii() else f"xn--{it.encode('punycode').decode()}" for it in labels
+        )
     except UnicodeError:
         name = ""
     if not _NAME.fullmatch(name) or name.endswith(".localhost"):

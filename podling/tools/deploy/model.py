@@ -276,7 +276,8 @@ def needs_of(services: Sequence[Service]) -> dict[str, list[str]]:
 def problems(services: Sequence[Service], settings: Settings) -> Iterator[str]:
     """Yield what is wrong with the services, in whichever file they stand."""
     if not 0 < len(services) <= SERVICES_MAX:
-        yield f"there are {len(services)} services, but there must be 1 to {SERVICES_MAX}"
+        too_many = f"there are {len(services)} services, but there may be at most {SERVICES_MAX}"
+        yield too_many if services else "the file names no service"
         return
     for service in services:
         values, words = settings.values(service.name), [*service.entrypoint, *service.command]

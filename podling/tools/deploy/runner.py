@@ -4,6 +4,7 @@ import asyncio
 import functools
 import signal
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from podling.admin.projects.pod_logs import PodLogs
@@ -47,6 +48,7 @@ class Request(NamedTuple):
     folder: Folder
     name: str = ""
     replaces: bool = False
+    accepts_new_answers: bool = False
 
 
 class Runner:
@@ -77,10 +79,15 @@ class Runner:
     def projects(self) -> list[Overview]:
         return self.connected(lambda client: overview.projects(client, self._target.namespace))
 
-    def release(self, name: str, choose: Callable[[Drafts], Draft]) -> Release:
+    def release(
+        self, name: str, choose: Callable[[Drafts], Draft], *, accepts_new_answers: bool
+    ) -> Release:
+        def draft(drafts: Drafts) -> Draft:
+            return replace(choose(drafts), accepts_new_answers=accepts_new_answers)
+
         async def run(client: Client) -> Release:
             self._announce()
-            return await self._releaser(client, name).release(choose)
+            return await self._releaser(client, name).release(draft)
 
         return self.connected(run)
 
@@ -122,7 +129,8 @@ class Runner:
                 if not request.replaces:
                     _check_origin(name, current, checkout, folder.kind)
                 latest = folder.project(name, self._past(drafts.live, current))
-            return drafts.deploy(latest, images, source)
+            made = drafts.deploy(latest, images, source)
+            return replace(made, accepts_new_answers=request.accepts_new_answers)
 
         async def roll_out(client: Client) -> tuple[Release, list[str]]:
             releaser = self._releaser(client, name)
@@ -178,7 +186,9 @@ class Runner:
             return stored_certificates.choose(live.all(kinds.SECRET), now, name, has_acme=has_acme)
 
         settings = current.settings if current else None
-        return Past(settings, claims, self._volumes_of, other, certificate)
+        return Past(
+            settings, claims, self._volumes_of, other, certificate, self._target.trusts_proxies
+        )
 
     def _read(self, request: Request, live: Live, current: Release | None) -> Project:
         project = request.folder.project(request.name, self._past(live, current))

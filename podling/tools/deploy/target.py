@@ -45,6 +45,9 @@ class Target(Protocol):
     def has_acme(self) -> bool:
         """Return whether the cluster orders certificates."""
 
+    def trusts_proxies(self) -> bool:
+        """Return False if the cluster's Ingress believes no proxy in front of it."""
+
     def salt(self) -> bytes:
         """Return what viewers of the namespace do not know. It is only the key of an HMAC."""
 

@@ -121,3 +121,38 @@ async def test_a_loop_is_cut_short_and_named_once(ask, upstream, outside, monkey
         assert (await ask("other.test")).answer
     (text,) = upstream.loops
     assert ADDRESS in text and "/etc/resolv.conf" in text
+
+
+@pytest.mark.parametrize(
+    ("name", "is_searched", "is_of_compose", "is_hidden"),
+    [
+        ("api.example.com", True, True, True),
+        ("api.example.com", True, False, False),
+        ("api.example.com", False, True, False),
+        ("nas.cellar", True, True, False),
+        ("nas", True, True, False),
+    ],
+)
+async def test_a_wildcard_in_a_search_domain_captures_no_outside_name_of_a_compose_service(
+    cluster, outside, tmp_path, name, is_searched, is_of_compose, is_hidden
+):
+    def answer(query):
+        is_absent = query.question[0].name.to_text() == "nas.cellar."
+        return response(query, rcode=dns.rcode.NXDOMAIN if is_absent else dns.rcode.NOERROR)
+
+    async def code(name):
+        query = dns.message.make_query(name, "A")
+        return (await dns.asyncquery.udp(query, OWN, port=config.port, timeout=30)).rcode()
+
+    outside.answer = answer
+    (tmp_path / "resolv.conf").write_text(f"nameserver {ADDRESS}\nsearch home.test\n")
+    config = DnsConfig(OWN, *free_ports(1), is_of_compose=lambda _: is_of_compose)
+    upstream = MachineUpstream(tmp_path / "resolv.conf", outside.port)
+    server = DnsServer(config, cluster.informers, upstream)
+    await server.start()
+    try:
+        if is_searched:
+            assert await code(f"{name}.cluster.local") == dns.rcode.NXDOMAIN
+        assert (await code(f"{name}.home.test") == dns.rcode.NXDOMAIN) == is_hidden
+    finally:
+        await server.stop()

@@ -28,7 +28,7 @@ from podling.controlplane.apiserver.rest.handlers.proxy_targets import ProxyName
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
 from podling.kube.kinds import ENDPOINT_SLICE, NODE, POD
-from podling.kube.objects import errors
+from podling.kube.objects import errors, pod_proxy
 from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
 from podling.traffic import http_upgrade
@@ -142,11 +142,13 @@ class RestProxy:
         if "text/html" in http.header("accept"):
             headers.pop("accept-encoding", None)  # a page is read here for its links
         headers["x-forwarded-uri"] = http.path
+        if host := headers.pop(pod_proxy.HOST, "") if resource.kind == POD else "":
+            headers["host"] = host
         sent = None
         if http.body or "content-length" in headers or "transfer-encoding" in http.headers:
             sent = body.pieces() if body is not None else _whole(http.body)
         opened = self._client.forward(http.method, target, path, headers, sent)
-        return await self._answered(http, target, opened, links)
+        return await self._answered(http, target, opened, None if host else links)
 
     async def _target(self, obj: Object, resource: Resource, wanted: ProxyName) -> Target:
         if resource.kind == POD:
@@ -195,8 +197,9 @@ class RestProxy:
         http: ApiRequest,
         target: Target,
         opened: AbstractAsyncContextManager[ProxiedAnswer],
-        links: ProxiedLinks,
+        links: ProxiedLinks | None,
     ) -> ApiResponse:
+        """There are no `links` to rewrite if the client has chosen the pod's `Host`."""
         try:
             answer = await opened.__aenter__()
         except (OSError, TimeoutError) as error:
@@ -205,7 +208,9 @@ class RestProxy:
         for name in ("content-length", "set-cookie"):
             kept.pop(name, None)
         content_type = kept.pop("content-type", "application/octet-stream")
-        if "location" in kept:
+        if links is None:
+            kept[pod_proxy.HOST] = http.header(pod_proxy.HOST)
+        elif "location" in kept:
             kept["location"] = links.url(kept["location"])
         response = ApiResponse(
             answer.status, content_type=content_type, headers=kept, cookies=answer.cookies
@@ -214,7 +219,7 @@ class RestProxy:
             await opened.__aexit__(None, None, None)
             return response
         pieces = answer.pieces()
-        if content_type.startswith("text/html") and "content-encoding" not in kept:
+        if links and content_type.startswith("text/html") and "content-encoding" not in kept:
             pieces = self._rewritten(pieces, links)
 
         async def write(sink: Sink) -> None:

@@ -57,6 +57,7 @@ class ComposeProject:
         for key, value in self.file.top.items():
             with self.file.at(key):
                 self._check_section(key, value)
+        inactive = set[str]()
         for name, given in self.file.section("services").items():
             with self.file.at(f"services.{name}"):
                 own = values.names(values.mapping(given).get("profiles"))
@@ -66,6 +67,13 @@ class ComposeProject:
                     self.active[name] = {
                         k: v for k, v in values.mapping(given).items() if v is not None
                     }
+                else:
+                    inactive.update(own)
+        if inactive and not self.active:
+            self.file.problems.append(
+                "every service is in a profile that is not chosen; choose with --profile or "
+                f"COMPOSE_PROFILES among: {', '.join(sorted(inactive))}"
+            )
         self._share_builds()
         self._readers = {name: _ServiceReader(self, name) for name in self.active}
         # A folder is a volume for its readers too if any service writes data to it.

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from podling.kube.encoding import strict_yaml
+from podling.kube.encoding import config_files, strict_yaml
 from podling.tools.deploy import variables
 from podling.tools.deploy.reading import compose_merging as merging
 from podling.tools.deploy.reading import compose_values as values
@@ -116,7 +116,8 @@ class ComposeFiles:
             self.problems += twice
             document = values.mapping(self._interpolated(content, "", known))
         except strict_yaml.YamlError as error:
-            raise ValueError(f"{name}: {error.brief}") from None
+            cause = config_files.invisible_cause(self.files.content(name))
+            raise ValueError(f"{name}: {error.brief}{cause}") from None
         except ValueError as error:
             raise ValueError(str(error) if name in str(error) else f"{name}: {error}") from None
         if os.path.normpath(folder) == ".":

@@ -1,7 +1,7 @@
 """Finds out what a folder describes, and refuses it unless all of it can be deployed."""
 
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -47,6 +47,7 @@ class Past(NamedTuple):
     stranger: str = ""
     """Another project user who has written the settings, and must not choose what is read here."""
     certificates: domains.Certificates = domains.by_acme
+    trusts_proxies: Callable[[], bool] = lambda: True
 
 
 class Folder:
@@ -110,11 +111,13 @@ class Folder:
         shell = {"COMPOSE_PROJECT_NAME": name, **self._shell}
         used = {one for each in services for one in each.recipe.used}
         now.shell = {each: shell[each] for each in sorted(used & shell.keys())}
-        if problems := [*problems, *model.problems(services, now)]:
+        if services or not problems:  # Otherwise those say why there is no service.
+            problems += model.problems(services, now)
+        if problems:
             raise ProjectError(*problems)
         self._check_nothing_is_lost(past.settings, now)
         public = self._domains(name, services, now, past)
-        notes = list(dict.fromkeys(self._notes))
+        notes = list(dict.fromkeys([*self._notes, *_outages(services)]))
         return Project(name, services, now, notes, str(self.root), self._choices.install, public)
 
     def _domains(
@@ -142,6 +145,10 @@ class Folder:
         now.is_behind_proxy = bool(chosen) and (
             kept.is_behind_proxy if is_plain is None else is_plain
         )
+        if now.is_behind_proxy and not past.trusts_proxies():
+            if not kept.is_behind_proxy:
+                raise ProjectError(f"--behind-proxy cannot work yet: {domains.NO_TRUSTED_PROXY}")
+            self._notes.append(domains.NO_TRUSTED_PROXY)
         if now.is_behind_proxy:
             return [Domain(domain, service, None) for domain, service in chosen.items()]
         return domains.secured(name, chosen, past.certificates)
@@ -255,6 +262,19 @@ class Folder:
         now.fixed = ["PORT"]
         services = procfile.services(processes, str(self.root), now.known)
         return services, list(self._scale(services))
+
+
+def _outages(services: Sequence[Service]) -> Iterator[str]:
+    """Yield a note for each site that stops first only because it has a volume."""
+    servers = addresses.servers(services)
+    for each in services:
+        is_database = any(model.is_database(each, claim.target) for claim in each.claims)
+        if each.name in servers and each.stops_first and not (each.order or is_database):
+            yield (
+                f"{each.name} writes to a volume, so it is down whenever a deploy replaces it. If "
+                "two of its pods may share the volume, as for uploads, add "
+                "`deploy: {update_config: {order: start-first}}`"
+            )
 
 
 def _check_file_is_the_usual(kept: Settings, stranger: str) -> None:

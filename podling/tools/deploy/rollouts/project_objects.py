@@ -2,17 +2,18 @@
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Final
+from urllib.parse import parse_qsl
 
 import orjson
 
 from podling.controlplane.controllers.apps import trials
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.client.transport import TransportError
+from podling.kube.client.transport import HttpRequest, TransportError
 from podling.kube.kinds import Kind
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_proxy
 from podling.kube.objects.errors import ApiError, Invalid, NotFound
 from podling.kube.objects.meta import Object
 from podling.tools.deploy import own_objects
@@ -98,6 +99,22 @@ class ProjectObjects:
             return 0 if is_ours else error.code
         except TransportError, TimeoutError:
             return 0
+
+    async def page(
+        self, pod: Object, port: int, target: str, headers: Mapping[str, str]
+    ) -> tuple[int, Mapping[str, str]]:
+        """Return the pod's status and headers for a GET with `pod_proxy.HOST`, or the status 0."""
+        path, _, query = target.partition("?")
+        proxy = kinds.POD.path(self.name, f"{meta.name(pod)}:{port}", "proxy")
+        sent = {"Accept": "text/html, */*", "User-Agent": own_objects.MANAGER, **headers}
+        request = HttpRequest("GET", proxy + path, dict(parse_qsl(query, True)), sent)
+        with contextlib.suppress(ApiError, TransportError, TimeoutError, ValueError):
+            async with asyncio.timeout(ANSWER_SECONDS):
+                response = await self._client.transport.stream(request, timeout=ANSWER_SECONDS)
+            await response.close()
+            if pod_proxy.HOST in response.headers:
+                return response.status, response.headers
+        return 0, {}
 
     async def validate(self, wanted: Iterable[Object]) -> None:
         """Raise ProjectError if an object is invalid."""

@@ -19,6 +19,7 @@ from podling.tools.deploy.releases.drafts import Draft
 from podling.tools.deploy.releases.history import History
 from podling.tools.deploy.releases.release import FAILED, SUCCEEDED, UNFINISHED, Release
 from podling.tools.deploy.rollouts import advice, plan, steps
+from podling.tools.deploy.rollouts.front_pages import FrontPages
 from podling.tools.deploy.rollouts.project_objects import WATCHED, ProjectObjects
 from podling.tools.deploy.rollouts.watch import POLL_SECONDS, DeployFailed, Watch
 
@@ -37,6 +38,7 @@ class Rollout:
         self._say = say
         self._before = Live(objects.name, {})
         self._jobs: Sequence[str] = ()
+        self._pages: FrontPages | None = None
 
     async def after_migrations(self) -> Live:
         """Return the project's objects once no Job runs, or at the timeout."""
@@ -57,6 +59,10 @@ class Rollout:
         await self._objects.validate([*draft.secrets, *map(manifests.as_applied, release.objects)])
         await self._catch_up(history)
         is_new = planned.changes_pods or previous is None or not _is_same(previous, release)
+        if is_new and previous and not draft.accepts_new_answers:
+            self._pages = await FrontPages.before(
+                self._objects, live, previous.objects, release.objects
+            )
         for each in record if is_new else ():
             await self._objects.put(each)
         self._before = live
@@ -95,7 +101,9 @@ class Rollout:
                 case steps.AwaitGone(keys):
                     await self._wait_until_gone(keys)
                 case steps.Await():
-                    await self._watch.wait(step, self._before, self._jobs, self._timeout)
+                    await self._watch.wait(
+                        step, self._before, self._jobs, self._timeout, self._pages
+                    )
                 case steps.Pause(seconds):
                     await asyncio.sleep(seconds)
                 case steps.Say(text):
@@ -170,7 +178,7 @@ class Rollout:
         live = await self._objects.look(WATCHED)
         logged, failure.log = await self._watch.failure_log(live, failure.services)
         unstarted = release.workloads.keys() - live.own(kinds.DEPLOYMENT).keys()
-        found = failure.findings or await self._watch.findings()
+        found = failure.findings or await self._watch.findings(self._before, live)
         origin = release.summary.origin
         is_compose = origin is not None and origin.kind == "compose file"
         found = advice.relevant(found, live.project, unstarted)
@@ -185,7 +193,7 @@ class Rollout:
         """Return a sentence about what runs now."""
         self._say(f"going back to release {previous.number}")
         self._objects.act_for(previous)
-        self._before, self._jobs = await self._objects.look(), ()
+        self._before, self._jobs, self._pages = await self._objects.look(), (), None
         try:
             await self._take(plan.back(previous, self._before))
         except DeployFailed as failure:

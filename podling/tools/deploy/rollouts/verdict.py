@@ -73,6 +73,23 @@ class Verdict:
             return State("ended", failure=f"{name} ends with 0, but it kept running before")
         return State("completed", is_usable=True, is_done=True)
 
+    def is_answering(self, workload: Object) -> bool:
+        """Whether a service has got far enough that others cannot be waiting for it."""
+        is_running = workload["kind"] != "Job"
+        return is_running and any(map(pod_state.is_ready, self._live.pods(workload)))
+
+    def is_current(self, finding: Finding) -> bool:
+        """Whether a finding holds for this attempt.
+
+        A project's user cannot ask the nodes whether requests still fail, so the diagnosis goes by
+        an Event of the last ten minutes, although the service may long have recovered.
+        """
+        if finding.cause != "requests-failing":
+            return True
+        pods = self._live.all(kinds.POD)
+        own = (it for it in pods if meta.labels(it).get(own_objects.NAME) == finding.subject.name)
+        return any(self._news(each, failing_requests.REASON) for each in own)
+
     def is_new(self, pod: Object) -> bool:
         return meta.uid(pod) not in self._old
 
@@ -113,9 +130,14 @@ class Verdict:
                 if _seen(each) >= self._settled(name):
                     yield f"{name} fails its requests ({each.get('message', '')})"
 
+    def _news(self, pod: Object, reason: str) -> list[Object]:
+        """Return the pod's Events that have occurred since the attempt began."""
+        known = max(map(_seen, self._before.warnings(pod, reason)), default=0.0)
+        return [each for each in self._live.warnings(pod, reason) if _seen(each) > known]
+
     def _failing(self, pod: Object, reason: str) -> list[Object]:
         """Return the Events that say that the pod's requests fail, if its service's did not."""
-        events = self._live.warnings(pod, reason)
+        events = self._news(pod, reason)
         old = self._before.own(kinds.DEPLOYMENT).get(meta.labels(pod).get(own_objects.NAME, ""))
         if not events or old is None:
             return []

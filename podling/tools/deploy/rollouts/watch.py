@@ -17,8 +17,9 @@ from podling.kube.objects.first_request import FirstRequest
 from podling.kube.objects.meta import Object
 from podling.tools.deploy import checks, own_objects
 from podling.tools.deploy.live import CLAIM, Live
-from podling.tools.deploy.rollouts import init_scripts, verdict
+from podling.tools.deploy.rollouts import front_pages, init_scripts, verdict
 from podling.tools.deploy.rollouts.examination import Examination
+from podling.tools.deploy.rollouts.front_pages import FrontPages
 from podling.tools.deploy.rollouts.project_objects import WATCHED, ProjectObjects
 from podling.tools.deploy.rollouts.steps import Await
 from podling.tools.deploy.rollouts.verdict import Verdict
@@ -60,7 +61,14 @@ class Watch:
         self._initialized: set[str] = set()
         self._trusted_from: dict[str, float] = {}
 
-    async def wait(self, step: Await, before: Live, jobs: Sequence[str], timeout: float) -> None:
+    async def wait(
+        self,
+        step: Await,
+        before: Live,
+        jobs: Sequence[str],
+        timeout: float,
+        pages: FrontPages | None = None,
+    ) -> None:
         """Raises DeployFailed. Of the step's services, `jobs` are Jobs."""
         now = asyncio.get_running_loop().time
         began = examined = now()
@@ -73,7 +81,12 @@ class Watch:
                 open_ = [
                     it for it in workloads if not await self._is_reached(it, step, live, judge)
                 ]
-                if not (waiting := [*filter(step.needed.__contains__, map(meta.name, open_))]):
+                waiting = [*filter(step.needed.__contains__, map(meta.name, open_))]
+                # While a service is still starting, another may have good reason to refuse.
+                if pages and step.is_final and all(map(judge.is_answering, open_)):
+                    await _heed_pages(pages, live, is_last=not waiting)
+                    waiting = waiting or pages.in_doubt
+                if not waiting:
                     return
                 if now() - examined > EXAMINE_SECONDS:
                     await self._heed_findings(open_, judge)
@@ -83,8 +96,11 @@ class Watch:
                 raise DeployFailed(reason, waiting)
             await asyncio.sleep(POLL_SECONDS)
 
-    async def findings(self) -> Sequence[Finding]:
-        return await self._examination.findings()
+    async def findings(self, before: Live, live: Live) -> Sequence[Finding]:
+        return await self._findings(Verdict(before, live, self._clock()))
+
+    async def _findings(self, judge: Verdict) -> Sequence[Finding]:
+        return [*filter(judge.is_current, await self._examination.findings())]
 
     async def failure_log(self, live: Live, services: Sequence[str]) -> tuple[str, list[str]]:
         """Return one of the services, and what its newest failing pod has logged."""
@@ -170,7 +186,7 @@ class Watch:
         raise DeployFailed(f"an init script of {name} has failed", [name], remedy)
 
     async def _heed_findings(self, workloads: Sequence[Object], judge: Verdict) -> None:
-        findings = await self.findings()
+        findings = await self._findings(judge)
         for workload in workloads:
             name = meta.name(workload)
             for each in verdict.about(findings, workload):
@@ -180,6 +196,12 @@ class Watch:
                     raise failure
                 if workload["kind"] != "Job":
                     self.show(f"{name} is still awaited", each.summary)
+
+
+async def _heed_pages(pages: FrontPages, live: Live, *, is_last: bool) -> None:
+    if broken := await pages.broken(live, is_last=is_last):
+        name, reason = broken
+        raise DeployFailed(reason, [name], front_pages.REMEDY)
 
 
 def _workload(live: Live, name: str, is_job: bool) -> Object:

@@ -99,6 +99,9 @@ class ApiTarget:
     def has_acme(self) -> bool:
         return self._about.has_acme
 
+    def trusts_proxies(self) -> bool:
+        return self._about.entrance.trusts_proxies
+
     def salt(self) -> bytes:
         return self._about.salt
 

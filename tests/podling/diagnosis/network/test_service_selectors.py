@@ -1,5 +1,6 @@
 import pytest
 
+from tests.podling.diagnosis.cluster_picture import ago
 from tests.podling.diagnosis.network.shop import app, found, ingress, patched, service
 
 
@@ -82,3 +83,11 @@ def test_another_part_of_the_same_project_is_not_offered_if_it_has_its_own_servi
     web = service("web", selector=db | {"name": "web"})
     (finding,) = found(app("db", labels=db), service("db", selector=db), web, ingress("web"))
     assert finding.remedy.startswith("Create its pods")
+
+
+@pytest.mark.parametrize(("renewed", "is_found"), [(2, False), (600, True), (None, True)])
+def test_a_service_may_wait_for_its_deployment_while_its_deploy_runs(renewed, is_found):
+    waiting = service("front")
+    waiting["metadata"]["labels"] = {"app.kubernetes.io/managed-by": "podling-deploy"}
+    lease = {"/shop/leases/podling-deploy": {"spec": {"renewTime": ago(renewed or 0)}}}
+    assert bool(found(waiting, ingress("front"), answers=lease if renewed else {})) == is_found

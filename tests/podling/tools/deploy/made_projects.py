@@ -9,6 +9,7 @@ def project(*services, name="shop"):
     return Project(name, services, Settings(recipes={each.name: each.recipe for each in services}))
 
 
-def objects(*services, name="shop", images=None):
+def objects(*services, name="shop", images=None, domains=()):
     secrets = own_objects.Secrets(name, b"salt")
-    return manifests.objects(project(*services, name=name), images or {}, secrets)
+    made = project(*services, name=name)._replace(domains=domains)
+    return manifests.objects(made, images or {}, secrets)

@@ -169,3 +169,25 @@ def test_only_a_rule_of_another_namespace_makes_a_domain_taken():
     ]
     [problem] = domains.taken("shop", ["a.example", "b.example"], ingresses)
     assert problem.startswith("b.example belongs to blog")
+
+
+@pytest.mark.parametrize(
+    ("given", "expected"),
+    [
+        ("Straße.example", "xn--strae-oqa.example"),
+        ("βόλος.example", "xn--nxasmm1c.example"),
+        ("BU\N{COMBINING DIAERESIS}CHER\N{IDEOGRAPHIC FULL STOP}example", "xn--bcher-kva.example"),
+        ("r3--cache.xn--p1ai", "r3--cache.xn--p1ai"),
+    ],
+)
+def test_a_name_is_encoded_as_browsers_do(given, expected):
+    assert domains.parsed([given], ["web"]) == {expected: "web"}
+
+
+def test_behind_proxy_needs_a_trusted_proxy_unless_the_project_has_it_already(tmp_path):
+    choices = {"domains": ["a.example"], "behind_proxy": True}
+    with pytest.raises(ProjectError, match="podling up --trusted-proxy"):
+        Read(tmp_path, PROCFILE, Past(trusts_proxies=lambda: False), **choices)
+    first = Read(tmp_path, PROCFILE, **choices).project
+    again = Read(tmp_path, PROCFILE, Past(first.settings, trusts_proxies=lambda: False), **choices)
+    assert (first.notes, again.project.notes) == ([], [domains.NO_TRUSTED_PROXY])

@@ -94,6 +94,8 @@ async def answer(request: web.Request) -> web.StreamResponse:
         moved.headers.add("Set-Cookie", "a=1; Path=/")
         moved.headers.add("Set-Cookie", "b=2")
         return moved
+    if request.path == "/host":
+        return web.Response(status=302, headers={"Location": f"/{request.host}"})
     if request.path == "/compressed":
         compressed = web.json_response({"a": 1})
         compressed.enable_compression(web.ContentCoding.gzip)
@@ -171,6 +173,15 @@ async def test_cookies_redirects_and_pages(proxied: aiohttp.ClientSession) -> No
         assert (reply.status, reply.headers["Location"]) == (302, f"{PODS}/a/proxy/home")
     async with proxied.get(f"{PODS}/a/proxy/page", headers={"Accept": "text/html"}) as reply:
         assert await reply.text() == f'<a href="{PODS}/a/proxy/b">b</a>'
+
+
+async def test_a_client_may_choose_a_pod_s_host_and_then_gets_its_links_unchanged(
+    proxied: aiohttp.ClientSession,
+) -> None:
+    headers = {"Podling-Proxy-Host": "shop.example"}
+    async with proxied.get(f"{PODS}/a/proxy/host", headers=headers, allow_redirects=False) as reply:
+        assert reply.headers["Location"] == "/shop.example"
+        assert reply.headers["Podling-Proxy-Host"] == "shop.example"
 
 
 async def test_a_browser_shows_its_token_among_the_subprotocols(

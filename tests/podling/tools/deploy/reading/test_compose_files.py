@@ -107,3 +107,18 @@ def test_a_deployed_server_stays_until_other_profiles_are_chosen(tmp_path):
     past = Past(Read(tmp_path, files, profiles=["a"]).project.settings)
     assert list(Read(tmp_path, files, past).services) == ["web", "admin"]
     assert list(Read(tmp_path, files, past, profiles=["none"]).services) == ["web"]
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ("", "the file names no service"),
+        ("services: {a: {image: a, profiles: [web, db]}}", "with --profile .* among: db, web"),
+        ("services:\n\tweb: {image: a}", "line 2 is indented with a tab"),
+        ("services:\n  web:\n    image:\N{NO-BREAK SPACE}a\n    init: true", "no-break space"),
+    ],
+)
+def test_the_refusal_of_a_file_names_its_cause(tmp_path, text, cause):
+    with pytest.raises(ProjectError, match=cause) as refusal:
+        Read(tmp_path, {"compose.yaml": text})
+    assert len(refusal.value.args) == 1

@@ -152,3 +152,19 @@ def test_a_service_without_ports_keeps_an_address_unless_it_is_a_database(tmp_pa
         None,
         "None",
     ]
+
+
+@pytest.mark.parametrize(
+    ("keys", "is_noted"),
+    [
+        ("ports: [80], volumes: [/uploads]", True),
+        ("ports: [80], volumes: [/uploads], deploy: {update_config: {order: start-first}}", False),
+        ("ports: [80], volumes: [/uploads], deploy: {update_config: {order: stop-first}}", False),
+        ("ports: [80], volumes: [/var/lib/mysql]", False),
+        ("volumes: [/uploads]", False),
+        ("ports: [80]", False),
+    ],
+)
+def test_a_note_says_when_a_volume_makes_each_deploy_an_outage(tmp_path, keys, is_noted):
+    notes = read(tmp_path, keys).project.notes
+    assert any("order: start-first" in each for each in notes) == is_noted

@@ -252,3 +252,12 @@ def test_a_service_without_a_probe_is_usable_only_once_it_has_lasted():
     assert state(web) == "done" and judged(web)[0].state(unprobed).is_usable
     unprobed["status"]["availableReplicas"] = 0
     assert state(web) == ""
+
+
+@pytest.mark.parametrize("age", [30, 900])
+def test_requests_that_failed_before_the_deploy_began_are_not_held_against_it(age):
+    finding = Finding("requests-failing", Subject("Deployment", "shop", "web"), "", "")
+    earlier = running(events=[(REASON, age)])
+    assert state(earlier, old=earlier) == "done"
+    assert not judged(earlier, old=earlier)[0].is_current(finding)
+    assert judged(running(events=[(REASON, 0)]), old=earlier)[0].is_current(finding)
