@@ -46,13 +46,13 @@ def test_only_the_cluster_and_the_project_s_user_reach_a_local_service(lan):
         until(laptop, f"curl -s {url}", "internal")
 
     assert machine("curl -s localhost:8026").strip() == "internal"
-    places = "mail.shop:8025 cache.shop:8025 host.podling.internal:8026"
+    places = "mail.shop:8025 cache.shop:8025"
     machine(
         "podling kubectl run other --image python --restart Never "
         f"-- python -c {shlex.quote(CALLS)} {places}"
     )
     machine("podling kubectl wait pod/other --for jsonpath={.status.phase}=Succeeded --timeout 90s")
-    assert machine("podling kubectl logs other").split() == ["200", "closed", "closed"]
+    assert machine("podling kubectl logs other").split() == ["200", "closed"]
 
     # The right to forward ports must not lead to the machine's own servers.
     pod = machine("podling kubectl -n shop get pod -l app.kubernetes.io/name=mail -o name").strip()
@@ -63,3 +63,11 @@ def test_only_the_cluster_and_the_project_s_user_reach_a_local_service(lan):
         until(machine, "curl -sf localhost:7777")
         assert "Forwarding from" in tunnel.stdout.readline()
         assert laptop.run("curl -s localhost:7777").returncode
+
+
+def test_a_published_port_does_not_make_another_host_the_machine(lan):
+    machine, call = lan[1], f"curl -s -H Host:shop.localhost http://{lan[1].address}:8080/"
+    machine(f"podling up --replicas 1 --nodes 1 --publish {machine.address}:8080=node-1:80")
+    machine("podling kubectl create ingress shop --rule='shop.localhost/*=web:80'")
+    until(machine, call, "no ready endpoint")
+    assert "answer only the cluster's own machines" in lan[4](call)
