@@ -5,6 +5,8 @@ import json
 import pytest
 
 from podling.kube import kinds
+from podling.kube.objects import limited_reach, pod_state
+from podling.kube.objects.project_users import LIMITED
 from podling.tools.deploy import checks, overview, own_objects
 from podling.tools.deploy.live import Live
 from podling.tools.deploy.model import ProjectError
@@ -43,14 +45,27 @@ async def deploy(shop, folder):
     await shop.releaser().release(draft)
 
 
+def stored(kind):
+    return ending(json.loads((STORED / "deployed.json").read_text())[kind])
+
+
+async def run(user, shop, objects):
+    for each in objects:
+        await user.client.create(own_objects.kind_of(each), each)
+    count = sum(it["spec"].get("replicas", 1) for it in objects if "template" in it.get("spec", {}))
+    await user.until("all pods", lambda: len(shop.pods()) == count)
+
+
 @pytest.mark.ci
 @pytest.mark.parametrize("kind", FOLDERS)
 @simulated()
 async def test_adoption_replaces_no_pod_and_loses_no_variable(user, kind, tmp_path):
     shop, folder = Shop(user), write(tmp_path / "shop", FOLDERS[kind])
-    for each in ending(json.loads((STORED / "deployed.json").read_text())[kind]):
-        await user.client.create(own_objects.kind_of(each), each)
-    await user.until("all pods", lambda: len(shop.pods()) == 3 + (kind == "compose"))
+    objects = stored(kind)
+    for each in (it for it in objects if it["kind"] == "Deployment"):
+        # Only this annotation makes a deploy replace the pods, as the next test shows.
+        each["spec"]["template"]["metadata"].setdefault("annotations", {})[LIMITED] = "true"
+    await run(user, shop, objects)
     pods = shop.pods()
     assert [each.release.summary.action for each in await overview.projects(user.client, "")] == [
         "adopted"
@@ -69,6 +84,20 @@ async def test_adoption_replaces_no_pod_and_loses_no_variable(user, kind, tmp_pa
     assert shop.pods() == pods
     await shop.releaser().release(lambda drafts: with_ending(drafts.env({"NEW": "1"}, ())))
     assert checks.asks((await shop.listed(kinds.DEPLOYMENT))["web"])
+
+
+@pytest.mark.ci
+@simulated()
+async def test_pods_keep_their_reach_until_the_next_deploy_even_of_the_same_code(user, tmp_path):
+    async def are_of_earlier_deploy():
+        pods = filter(pod_state.is_active, (await shop.listed(kinds.POD)).values())
+        return {limited_reach.is_of_earlier_deploy(each, "shop") for each in pods}
+
+    shop = Shop(user)
+    await run(user, shop, stored("compose"))
+    assert await are_of_earlier_deploy() == {True}
+    await deploy(shop, write(tmp_path / "shop", FOLDERS["compose"]))
+    assert await are_of_earlier_deploy() == {False}
 
 
 def test_a_record_of_format_1_is_read():

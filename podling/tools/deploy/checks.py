@@ -12,6 +12,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.compose_annotations import CODE_AT, CODE_READ_ONLY, ULIMITS, USER
 from podling.kube.objects.first_request import ANNOTATION, FirstRequest
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_users import LIMITED
 
 LASTING_SECONDS: Final = 4
 """How long a new pod must be ready before an old one stops."""
@@ -62,9 +63,15 @@ def named_port(deployment: Object) -> int:
     return next((each["containerPort"] for each in ports if each.get("name") == MAIN_PORT), 0)
 
 
-def have_same_pods(one: Object, other: Object) -> bool:
-    """Whether two Deployments or ReplicaSets differ at most in checks and in `rollout restart`."""
-    first, second = (removed(each)["spec"]["template"] for each in (one, other))
+def have_same_pods(running: Object, wanted: Object) -> bool:
+    """Whether two Deployments or ReplicaSets differ at most in checks and in `rollout restart`.
+
+    Pods are also replaced in order to limit their reach, but not in order to lift that limit.
+    """
+    was, will_be = (LIMITED in meta.annotations(it["spec"]["template"]) for it in (running, wanted))
+    if will_be and not was:
+        return False
+    first, second = (removed(each)["spec"]["template"] for each in (running, wanted))
     return first == second or pod_templates.are_equivalent(first, second)
 
 
