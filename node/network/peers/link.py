@@ -21,7 +21,7 @@ from podling.node.network.peers.mirrors import Mirrors
 from podling.node.network.peers.peer_network import OnProblem, Peer
 from podling.node.network.peers.streams import WINDOW, Stream
 from podling.node.network.peers.tls_link import TlsLink
-from podling.traffic.ports.low_ports import actual_port, moved_port
+from podling.traffic.ports.low_ports import actual_port, asked_port, moved_port, original_ports
 from podling.traffic.relay import tcp
 from podling.traffic.relay.transports import Transports
 
@@ -31,6 +31,9 @@ STREAMS_MAX = 16384
 """The most streams on one link. Each uses a file descriptor, which the kubelet needs too."""
 UNREAD_FRAMES_MAX = 100_000
 """The most frames sent on a congested link; more mean that the peer writes but never reads."""
+
+Allows = Callable[[str, Address, str], bool]
+"""Returns whether NetworkPolicies let a client call an endpoint with a protocol."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +49,7 @@ class LinkDependencies:
     on_problem: OnProblem
     transports: Transports
     """The connections of pods, which may outlast a link to deliver its last bytes."""
+    allows: Allows = lambda *_: True
 
 
 class Link(TlsLink):
@@ -139,7 +143,7 @@ class Link(TlsLink):
 
     async def _dial(self, stream: Stream, source: str, destination: Address) -> None:
         try:
-            if (*destination, "TCP") not in self._announced:
+            if not self._may_call(source, destination, "TCP"):
                 raise ConnectionRefusedError
             tcp.reset_on_close(opened := addresses.bind_source(socket.socket(), source))
             real = destination[0], actual_port(*destination)
@@ -175,7 +179,7 @@ class Link(TlsLink):
 
     def _receive_datagram(self, source: Address, destination: Address, data: bytearray) -> None:
         self._check_owner(source[0])
-        if destination in self._udp_clients or (*destination, "UDP") in self._announced:
+        if destination in self._udp_clients or self._may_call(source[0], destination, "UDP"):
             real = self._udp_clients.get(destination)
             real = real or (destination[0], moved_port(*destination, "UDP"))
             self._called.pop((source, real), None)
@@ -184,6 +188,15 @@ class Link(TlsLink):
                 if len(self._called) > UDP_CLIENTS_MAX:
                     self._called.popitem(last=False)
             self._mirrors.send(data, source, real)
+
+    def _may_call(self, source: str, destination: Address, protocol: str) -> bool:
+        """The caller's node has applied the policies, but cannot tell a moved port's substitute."""
+        if (*destination, protocol) not in self._announced:
+            return False
+        asked = original_ports(*destination, protocol) and asked_port(*destination, protocol)
+        if not asked or asked == destination[1]:
+            return True
+        return self._node.allows(source, (destination[0], asked), protocol)
 
     def _source_for_peer(self, source: Address) -> Address:
         """Return the source that the peer sees, which is the node's for a non-pod client."""

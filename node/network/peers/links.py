@@ -13,7 +13,7 @@ from podling.kube.objects.meta import Object
 from podling.node.listen_records import ListenRecords
 from podling.node.network.kernel.listening_sockets import list_listeners
 from podling.node.network.peers.frames import Listener
-from podling.node.network.peers.link import LISTENERS_MAX, Link, LinkDependencies
+from podling.node.network.peers.link import LISTENERS_MAX, Allows, Link, LinkDependencies
 from podling.node.network.peers.peer_network import OnProblem, Peer
 from podling.node.network.peers.streams import Stream
 from podling.node.network.peers.tls_link import LinkManager, NodeCredentials
@@ -67,8 +67,13 @@ class Links:
     _on_problem: OnProblem
 
     def __init__(
-        self, credentials: NodeCredentials, informers: InformerFactory, records: ListenRecords
+        self,
+        credentials: NodeCredentials,
+        informers: InformerFactory,
+        records: ListenRecords,
+        allows: Allows = lambda *_: True,
     ) -> None:
+        self._allows = allows
         self.moved_ports: dict[Listener, int] = {}
         """The substitute ports of mirrors that could not bind their own."""
         self._records = records
@@ -122,6 +127,7 @@ class Links:
             self._announce_new,
             self._on_problem,
             self._transports,
+            self._allows,
         )
         return Link(peer, node)
 

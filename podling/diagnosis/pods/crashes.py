@@ -5,7 +5,7 @@ from typing import Final
 
 from podling.diagnosis import pod_summary
 from podling.diagnosis.findings import Finding
-from podling.diagnosis.pods import images, refused_writes
+from podling.diagnosis.pods import closed_machine, images, refused_writes
 from podling.diagnosis.pods.case import CERTAIN, LIKELY, SET_UP, Case
 from podling.diagnosis.pods.containers import LACKS_SERVER, Container, containers
 from podling.kube.objects import conditions, quantity
@@ -87,6 +87,8 @@ def explain(container: Container, trouble: str = "keeps crashing") -> Finding:
         remedy = case.edit(f"Correct the command of the {container}")
         return case.finding("command", f"cannot run: {how}", remedy, lines)
     if refused := refused_writes.find(container, of_last_end=True):
+        return refused
+    if refused := closed_machine.find(container, of_last_end=True):
         return refused
     hook = container.warning("FailedPostStartHook")
     if hook and case.seconds_since(hook) <= container.ended_ago + container.last_run + RECENT:

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from podling.diagnosis.findings import Finding, gravest
-from podling.diagnosis.pods import excuses, refused_writes
+from podling.diagnosis.pods import closed_machine, excuses, refused_writes
 from podling.diagnosis.pods.case import LIKELY, Case, listing
 from podling.diagnosis.pods.containers import LACKS_SERVER, Container, containers
 from podling.diagnosis.pods.crashes import LONG_RUN
@@ -69,7 +69,8 @@ def unready(case: Case) -> Finding | None:
 def _why_unready(case: Case) -> Iterator[Finding]:
     for container in containers(case):
         if container.is_running and (found := _endless(container) or _fails_probe(container)):
-            yield refused_writes.find(container, of_last_end=False) or found
+            refused = refused_writes.find(container, of_last_end=False)
+            yield refused or closed_machine.find(container, of_last_end=False) or found
     is_waiting = conditions.status_of(case.pod, "ContainersReady") == "True"
     if is_waiting and case.seconds_in("ContainersReady") >= 1.5 * LIKELY:
         for gate in case.spec.get("readinessGates") or ():

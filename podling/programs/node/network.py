@@ -415,4 +415,4 @@ class NodeNetwork:
         )
         if self._router is not None:
             return Tunnels(self._router, files)
-        return Links(files, informers, ListenRecords(layout.shim_state(name)))
+        return Links(files, informers, ListenRecords(layout.shim_state(name)), self.guard.allows)

@@ -25,10 +25,17 @@ def record(real: Address, port: int, protocol: str) -> None:
         low_ports.moved.hold(str(real.ipv4), real.port, protocol, port)
 
 
-def of_destination(wanted: Address, protocol: str) -> list[list[int]]:
-    """Return lists of ports. A call is allowed if the policies allow one port of each list."""
+def of_destination(wanted: Address, protocol: str, *, assumes_low: bool = False) -> list[list[int]]:
+    """Return lists of ports. A call is allowed if the policies allow one port of each list.
+
+    It is unknown whether a server on another machine asked for 10080 or for 80. With `assumes_low`,
+    the policies must allow the latter.
+    """
+    aliases = _aliases(wanted, protocol)
     asked = low_ports.asked_port(str(wanted.ipv4), wanted.port, protocol)
-    return [_aliases(wanted, protocol), *([[asked]] if asked else [])]
+    if not asked and assumes_low and aliases[0] < low_ports.PRIVILEGED_BELOW:
+        asked = aliases[0]
+    return [aliases, *([[asked]] if asked else [])]
 
 
 def of_socket(real: Address, protocol: str) -> list[int]:

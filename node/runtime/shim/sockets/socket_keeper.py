@@ -303,8 +303,9 @@ class SocketKeeper:
         if self._rules is None or wanted.ip in ITSELF or (rules := self._rules.current()) is None:
             return False
         ends, denied = (int(self._pod), address_sets.number(wanted.ip)), {}
+        is_strict = self._machine is not None and ends[1] in rules.ingress.isolated
         for protocol in [own.protocol] if own else SOCKET_TYPES:
-            for ports in port_holders.of_destination(wanted, protocol):
+            for ports in port_holders.of_destination(wanted, protocol, assumes_low=is_strict):
                 calls = [packet_rules.Call(*ends, protocol, port) for port in ports]
                 if not outgoing.is_allowed(rules, calls):
                     denied[protocol] = calls[0]

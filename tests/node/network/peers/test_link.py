@@ -1,5 +1,6 @@
 """The frames of one link, and what they do to the sockets of pods."""
 
+import asyncio
 from types import SimpleNamespace
 
 import pytest
@@ -41,7 +42,7 @@ OPENING = frame(OPEN, 1, packed(CALLER, SERVER))
 
 @pytest.fixture
 async def node(machine, loop, caplog):
-    made = SimpleNamespace(moved={}, problems=[])
+    made = SimpleNamespace(moved={}, problems=[], allows=lambda *_: True)
     links, transports = [], Transports()
 
     def link(*announced, peer=PEER, redirected=True):
@@ -53,6 +54,7 @@ async def node(machine, loop, caplog):
             lambda: None,
             lambda *said: made.problems.append(said),
             transports,
+            made.allows,
         )
         new = Link(peer, shared)
         wire = Wire(peer.name)
@@ -238,6 +240,22 @@ async def test_a_moved_udp_server_replies_from_the_port_that_was_called_last(
         link.data_received(frame(DATAGRAM, 0, packed(CALLER, called)))
         server.sendto(*await loop.sock_recvfrom(server, 9))
         await wire.expect(frame(DATAGRAM, 0, packed(called, CALLER)))
+
+
+async def test_policies_judge_a_call_of_a_substitute_as_one_of_the_moved_port(node, bound, moved):
+    real = SERVER[0], 18080
+    node.allows = lambda client, endpoint, _: (client, endpoint) != (CALLER[0], SERVER)
+    for protocol in ("TCP", "UDP"):
+        moved.record(8080, protocol)
+        moved.hold(*real, protocol, 8080)
+    bound(TCP, *real)
+    server = bound(UDP, *real)
+    link, wire = node.link((*real, "TCP"), (*real, "UDP"))
+    link.data_received(frame(OPEN, 1, packed(CALLER, real)))
+    await wire.expect(frame(RESET, 1))
+    for client in (CALLER, FAR):
+        link.data_received(frame(DATAGRAM, 0, packed(client, real) + client[0].encode()))
+    assert await asyncio.get_running_loop().sock_recv(server, 20) == FAR[0].encode()
 
 
 async def test_the_udp_client_that_was_silent_longest_is_forgotten(node, loop, bound):

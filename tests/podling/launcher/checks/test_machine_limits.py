@@ -78,3 +78,11 @@ def test_the_abilities_are_those_that_a_running_shim_reports(served, way):
         found = machine_limits.of_nodes(layout, served.cluster)
         assert mapping_checks.lacks_namespaces(layout) == (way == "none")
     assert (found.tried, found.loopback, found.ids_problem) == (tried, True, "")
+
+
+def test_a_shim_that_is_too_old_to_limit_pods_is_named_with_the_remedy():
+    def notes(tried):
+        return machine_limits.notes(machine_limits.of_report(tried, private_network=False))
+
+    assert "podling down" in notes(TRIED)[0]
+    assert notes(TRIED | dict.fromkeys(protocol.LATER_FEATURES, "true")) == []

@@ -7,11 +7,26 @@ import pytest
 
 from podling.firewall.address_sets import AddressSet, parse
 from podling.firewall.packet_rules import Direction, Rules
+from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.protocol import MachineAccess, ProcessSpec
 from podling.node.runtime.shim.sockets.machine_servers import MachineServers
 from podling.node.shim_rules import ShimRules
-from tests.node.runtime.shim.sockets.kept_pods import OUTSIDE, POD, kept, own_network
-from tests.node.runtime.shim.sockets.test_kept_pods import MACHINE, PEER, REFUSED, caller, tcp, udp
+from tests.node.runtime.shim.sockets.kept_pods import (
+    NET_BIND_SERVICE,
+    OUTSIDE,
+    POD,
+    kept,
+    own_network,
+)
+from tests.node.runtime.shim.sockets.test_kept_pods import (
+    MACHINE,
+    PEER,
+    REFUSED,
+    caller,
+    permit,
+    tcp,
+    udp,
+)
 
 NODE = "127.1.254.1"
 SEND = "new(UDP, ipv6={ipv6}).sendto(b'a', ({host!r}, {port}))"
@@ -89,6 +104,16 @@ async def test_only_a_client_s_port_gets_a_reply_past_the_policies(tmp_path):
         await pod.ask("(own := server(UDP, ANY, 7000))")
         assert await pod.ask(f"own.sendto(b'a', ({PEER!r}, 40000))") == "1"
         assert await pod.ask(f"own.sendto(b'a', ({PEER!r}, 8125))") == REFUSED
+
+
+@own_network
+async def test_the_real_number_of_a_low_port_does_not_get_past_the_policies(tmp_path):
+    linux.remove_capabilities([NET_BIND_SERVICE])
+    only = Direction(AddressSet.of([parse(PEER)]), (permit(POD, PEER, "TCP", 10080),))
+    ShimRules(tmp_path).write(Rules(ingress=only), tmp_path / "denials")
+    with tcp(PEER, 10080):  # This stands for the port 80 of a pod on another machine.
+        async with limited(tmp_path) as pod:
+            assert await call(pod, PEER, 10080) == REFUSED
 
 
 @pytest.mark.parametrize("host", [OUTSIDE, PEER, "127.0.0.2"])
