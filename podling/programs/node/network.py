@@ -30,6 +30,7 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.kube.control.reflector import Source
+from podling.kube.objects.compose_annotations import OWN_NAMES
 from podling.kube.objects.service_annotations import ALL_PORTS, HOST_PORTS
 from podling.launcher.checks.setup_commands import RESTART
 from podling.launcher.forking import fork_client
@@ -90,6 +91,17 @@ def internal_address(cluster: Cluster, node: NodeEntry) -> str:
 def machine_address(cluster: Cluster) -> str:
     """The address of `host.podling.internal`."""
     return str(pod_addresses.machine_address(IPv4Network(cluster.network)[0]))
+
+
+def _own_networks(cluster: Cluster) -> list[IPv4Network]:
+    """A machine that has an address of the load balancer pool calls it from that address."""
+    ranges = cluster.network, cluster.pod_network, cluster.load_balancer_pool
+    return [IPv4Network(each) for each in ranges if each]
+
+
+def _is_of_compose(runtime: RuntimeServer, address: str) -> bool:
+    pods = (each for each in runtime.table.sandboxes() if address in each.addresses)
+    return any(OWN_NAMES in each.config.annotations for each in pods)
 
 
 def _more_connections() -> str:
@@ -223,7 +235,13 @@ class NodeNetwork:
             yield RouteKeeper(self.pods)
         port = NODE_DNS_PORT if self._translates_dns else node.dns_port
         address = internal_address(cluster, node)
-        dns = DnsConfig(address, port, cluster.cluster_domain, runtime.search_path)
+        dns = DnsConfig(
+            address,
+            port,
+            cluster.cluster_domain,
+            runtime.search_path,
+            partial(_is_of_compose, runtime),
+        )
         yield self.guard
         self.pods.host_ports.links = faults.relayed
         context = NodeContext(
@@ -239,6 +257,8 @@ class NodeNetwork:
             origin=faults.origin(cluster, node.address),
             relayed=faults.relayed,
             trusted_proxies=allowed_clients.parse(cluster.trusted_proxy),
+            own_networks=_own_networks(cluster),
+            machines=self._machines.addresses,
             failover=self.failover,
             on_full=partial(
                 self.pods.host_ports.full.proxy_reporter, warn=self.pods.host_ports.warn_full
