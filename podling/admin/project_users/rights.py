@@ -21,7 +21,7 @@ _WRITE: Final = *_READ, "create", "update", "patch", "delete"
 _RULES: Final = (
     ("", "configmaps persistentvolumeclaims secrets services", _WRITE),
     ("", "pods", (*_READ, "delete")),
-    ("", "pods/attach pods/exec", ("create", "get")),
+    ("", "pods/attach pods/exec pods/portforward", ("create", "get")),
     ("", "namespaces pods/log pods/proxy", ("get",)),
     ("", "events", _READ),
     ("apps", "deployments", _WRITE),

@@ -169,9 +169,10 @@ def _entrance(cluster: Cluster) -> Entrance:
     if is_off or not (cluster.default_ingress_class and (cluster.nodes or cluster.machine)):
         return Entrance()
     http, https = map(low_ports.listening_port, (80, 443))
+    trusts_proxies = bool(cluster.trusted_proxy)
     if cluster.machine or cluster.load_balancer_pool:
-        return Entrance(http, https, is_public=True)
-    return Entrance(http, cluster.local_ingress_ports[1])
+        return Entrance(http, https, is_public=True, trusts_proxies=trusts_proxies)
+    return Entrance(http, cluster.local_ingress_ports[1], trusts_proxies=trusts_proxies)
 
 
 def _blobs(manifest: Descriptor, content: bytes) -> Sequence[Descriptor]:

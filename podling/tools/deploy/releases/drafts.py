@@ -30,6 +30,8 @@ class Draft:
     secrets: Sequence[Object] = ()
     runs_jobs: bool = True
     notes: Sequence[str] = ()
+    accepts_new_answers: bool = False
+    """Whether a site's `/` may turn from a success into a refusal."""
 
 
 class Drafts:

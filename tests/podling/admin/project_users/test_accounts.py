@@ -40,12 +40,13 @@ async def test_a_user_has_rights_only_in_the_project_and_cannot_get_more():
             assert await may(it.ci, verb, project_code.RESOURCE, group=project_code.GROUP)
             assert not await may(it.ci, verb, project_code.RESOURCE, "blog", project_code.GROUP)
         assert await may(it.ci, "get", "pods/log") and await may(it.ci, "create", "pods/exec")
+        assert await may(it.ci, "create", "pods/portforward")
         for namespace in ("", "default", "kube-system", project_users.NAMESPACE):
             assert not await may(it.ci, "list", "secrets", namespace)
         with pytest.raises(Forbidden):
             await it.ci.patch(kinds.NAMESPACE, "shop", {"metadata": {"labels": {"a": "b"}}})
         for group, resources in {
-            "": "pods pods/ephemeralcontainers pods/portforward pods/status services/status "
+            "": "pods pods/ephemeralcontainers pods/status services/status "
             "services/proxy endpoints serviceaccounts serviceaccounts/token resourcequotas",
             "apps": "replicasets statefulsets daemonsets",
             "discovery.k8s.io": "endpointslices",
