@@ -4,6 +4,8 @@
     GET  image?name=IMAGE                         KnownImage
     POST images                                   an Offer, answered by a Receipt
     PUT  blobs/DIGEST?size=BYTES&offset=BYTES     a part of a blob that a Receipt has asked for
+    DELETE images                                 removes the images that nothing names
+    ...  volumes                                  see `admin.project_users.retained_volumes`
 
 A client repeats its offer until nothing is missing. No state lies in a connection, so a cut upload
 continues, also at another replica. `kube.objects.project_code` names the rights.
@@ -76,8 +78,6 @@ class Offer:
     """That of the manifest, whose digest is in the name."""
     seconds: float
     """How long to wait for a copy on another machine."""
-    is_for_later: bool = False
-    """Whether no release follows at once, so that the image must wait for its first use."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,7 +23,7 @@ from podling.cluster.state.cluster_file import Cluster
 from podling.controlplane.apiserver.storage import encoded, interface
 from podling.controlplane.store.key_values import KeyValue
 from podling.kube import kinds
-from podling.kube.objects import meta, own_volumes
+from podling.kube.objects import meta, own_volumes, volume_retention
 
 VOLUMES: Final = b"/registry/persistentvolumes/"
 CLAIMS: Final = b"/registry/persistentvolumeclaims/"
@@ -56,11 +56,10 @@ def find(stored: Sequence[KeyValue], failed: dict[str, str]) -> list[Volume]:
         except encoded.Undecodable:
             failed[name] = "its PersistentVolume is encrypted or damaged"
             continue
-        spec, phase = volume["spec"], (volume.get("status") or {}).get("phase")
-        is_released = phase in ("Released", "Failed")
-        if is_released and spec.get("persistentVolumeReclaimPolicy") == "Delete":
+        if volume_retention.is_due(volume):
             continue
-        if (claim := spec.get("claimRef")) and not is_released:
+        spec = volume["spec"]
+        if (claim := spec.get("claimRef")) and not volume_retention.is_released(volume):
             name = meta.join_key(claim.get("namespace", ""), claim.get("name", ""))
         with contextlib.suppress(KeyError, ValueError):  # It is not one of Podling's own.
             folder = own_volumes.folder(spec["csi"])

@@ -2,7 +2,7 @@
 
 import click
 
-from podling.cli.running import releases
+from podling.cli.shared import releases
 from podling.cli.shared.value_types import Timeout
 
 

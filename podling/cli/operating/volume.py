@@ -98,7 +98,7 @@ def _cells_of_deleted(row: listing.Row) -> tuple[str, ...]:
 @click.argument("node")
 @click.pass_obj
 def move(layout: Layout, claim: str, node: str) -> None:
-    """Move a local volume to another node or machine, and lose nothing.
+    """Move a local volume to another node, and lose nothing.
 
     Its pods are replaced, and the volumes that are used with it move too.
     """

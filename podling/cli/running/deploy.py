@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from podling.aiokit.text.terminal_text import one_line
-from podling.cli.running import releases
+from podling.cli.shared import releases
 from podling.cli.shared.value_types import UserPath
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -97,7 +97,11 @@ if TYPE_CHECKING:
     is_flag=True,
     help="Take over a project that was deployed from another folder or kind of file.",
 )
-@click.option("--dry-run", is_flag=True, help="Print the manifests, with Secrets, and apply none.")
+@click.option(
+    "--dry-run",
+    is_flag=True,
+    help="Print the manifests, with Secrets, and apply none. Their code is kept for 30 minutes.",
+)
 @click.option(
     "--follow", is_flag=True, help="Afterwards, follow the logs of all pods until Ctrl-C."
 )

@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from podling.aiokit.text.terminal_text import one_line
-from podling.cli.running import releases
-from podling.cli.shared import tables
+from podling.cli.shared import releases, tables
 from podling.cli.shared.options import output_format
 
 if TYPE_CHECKING:

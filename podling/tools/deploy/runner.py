@@ -97,7 +97,7 @@ class Runner:
         current = History(live).current
         project = self._read(request, live, current)
         secrets = own_objects.Secrets(name, self._target.salt())
-        images = self._pack(project, request, live, is_for_later=True)
+        images = self._pack(project, request, live)
         objects = manifests.objects(project, images, secrets)
         if secrets.made:
             self._say("warning: the manifests have the values of Secrets; keep them out of git")
@@ -121,7 +121,7 @@ class Runner:
         source = Summary(
             "", "", "", checkout.origin(folder.kind), checkout.commit, checkout.is_modified()
         )
-        images = self._pack(project, request, live, is_for_later=False)
+        images = self._pack(project, request, live)
 
         def draft(drafts: Drafts) -> Draft:
             latest, current = project, drafts.history.current
@@ -202,14 +202,10 @@ class Runner:
             self._say(f"note: {note}")
         return project
 
-    def _pack(
-        self, project: Project, request: Request, live: Live, *, is_for_later: bool
-    ) -> dict[str, str]:
+    def _pack(self, project: Project, request: Request, live: Live) -> dict[str, str]:
         with self._target.destination() as to:
             images = Code(to, self._say).stage(project, request.folder.include, live)
-            self._target.upload(
-                to, sorted({*images.values()}), self._timeout, is_for_later=is_for_later
-            )
+            self._target.upload(to, sorted({*images.values()}), self._timeout)
         return images
 
 

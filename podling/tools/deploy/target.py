@@ -34,10 +34,8 @@ class Target(Protocol):
     def destination(self) -> AbstractContextManager[Destination]:
         """Yield a store whose blobs stay until the block is left."""
 
-    def upload(
-        self, to: Destination, images: Sequence[str], seconds: float, *, is_for_later: bool
-    ) -> None:
-        """Make images available to all nodes. The other arguments are those of an `Offer`."""
+    def upload(self, to: Destination, images: Sequence[str], seconds: float) -> None:
+        """Make images available to all nodes. `seconds` is that of an `Offer`."""
 
     def username(self) -> str:
         """Return the name by which the cluster knows this client."""

@@ -78,16 +78,12 @@ class ApiTarget:
         with self._way.destination(self._project, self._about.platform) as to:
             yield to
 
-    def upload(
-        self, to: Destination, images: Sequence[str], seconds: float, *, is_for_later: bool
-    ) -> None:
+    def upload(self, to: Destination, images: Sequence[str], seconds: float) -> None:
         store = ImageStore(to.store)
         files = {name: store.blob(name.partition("@")[2]) for name in images}
         # A volume keeps its first seed, which another machine may have packed.
         offers = [
-            Offer(it, file.stat().st_size, seconds, is_for_later)
-            for it, file in files.items()
-            if file.exists()
+            Offer(it, file.stat().st_size, seconds) for it, file in files.items() if file.exists()
         ]
         for warning in dict.fromkeys(self._offer(store, offers) if offers else ()):
             self._say(f"warning: {warning}")

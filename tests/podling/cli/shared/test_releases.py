@@ -3,7 +3,7 @@
 import click
 import pytest
 
-from podling.cli.running import releases
+from podling.cli.shared import releases
 from podling.tools.deploy.rollouts.watch import DeployFailed
 
 

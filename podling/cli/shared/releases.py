@@ -1,4 +1,4 @@
-"""What `podling deploy` and `podling project` share: their options, and how they report."""
+"""What the commands about projects share: their options, and how they report."""
 
 import asyncio
 import contextlib
