@@ -10,6 +10,7 @@ import signal
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Executor
 from dataclasses import replace
+from typing import NamedTuple
 
 from podling.aiokit.files.file_trees import remove_tree
 from podling.aiokit.system.ids import IdSource
@@ -23,6 +24,7 @@ from podling.node.runtime.cri import (
     given_paths,
     images,
     isolation,
+    kept_files,
     known_accounts,
     packed_volumes,
     port_owners,
@@ -33,6 +35,7 @@ from podling.node.runtime.cri import (
 )
 from podling.node.runtime.cri.container_images import ContainerImages
 from podling.node.runtime.cri.cri_errors import Code, CriError
+from podling.node.runtime.cri.machine_access import Machine
 from podling.node.runtime.cri.nri.plugins import Plugins
 from podling.node.runtime.cri.packed_containers import PackedContainer
 from podling.node.runtime.cri.packed_images import PackedImage
@@ -45,10 +48,14 @@ from podling.node.runtime.nripb import nri_pb2 as nri
 from podling.node.runtime.shim.protocol import (
     AWAITS_CLIENT,
     GRANTS,
+    KEPT,
+    MACHINE_ACCESS,
+    ONLY_SHOWN,
     SIGNALS_ALL,
     ULIMITS,
     ErrorCode,
     ExecSpec,
+    Grants,
     ShimError,
 )
 from podling.node.runtime.streaming.process_streams import Wanted
@@ -69,6 +76,13 @@ _CODES: Mapping[ErrorCode, Code] = {
 }
 
 
+class Reach(NamedTuple):
+    """What decides which of the machine's files and servers a container gets."""
+
+    files: given_paths.GivenPaths
+    servers: Machine
+
+
 class ContainerCalls:
     """Implements CRI's container methods. Each takes a request, and may raise CriError."""
 
@@ -81,7 +95,7 @@ class ContainerCalls:
         environment: Mapping[str, str],
         streaming: StreamingServer,
         remover: Executor,
-        given: given_paths.GivenPaths,
+        reach: Reach,
     ) -> None:
         """`environment` holds the variables that every container gets besides its own.
 
@@ -94,7 +108,7 @@ class ContainerCalls:
         self._images = container_images
         self._ids = ids
         self._environment = environment
-        self._given = given
+        self._given, self.machine = reach
         self._streaming = streaming
         self._remover = remover
         self._starting: dict[str, asyncio.Event] = {}
@@ -162,10 +176,12 @@ class ContainerCalls:
         """Settle a new container's user, files and volumes. Raises CriError and OSError."""
         config, files, loop = record.config, self._table.files, asyncio.get_running_loop()
         security = config.linux.security_context
-        if is_confined := confinement.applies(sandbox):
+        if confinement.applies(sandbox):
             confinement.check_level(sandbox)
             if project or not self._images.find(config.image.image, sandbox.level):
-                self._given.check_confined(project or config.image.image)
+                self._given.check_confined(
+                    project or config.image.image, confinement.is_limited(config)
+                )
         if security.run_as_username and (
             project
             or not self._images.find(config.image.image, sandbox.level)
@@ -176,7 +192,7 @@ class ContainerCalls:
         if container_process.other_user(record) and not sandbox.isolated:
             open_folders.provide(files.folder(sandbox.id), files.changes(record).name)
         changes = files.changes(record)
-        own = changes / "image"
+        own, kept = changes / "image", kept_files.provide(record, sandbox)
         self._images.apply_volumes(record, sandbox)
         mounts = [copy.copy(each) for each in config.mounts]
         fills = container_notes.FILL_VOLUMES in config.annotations
@@ -184,19 +200,30 @@ class ContainerCalls:
         if record.image_volumes:
             await loop.run_in_executor(None, packed_volumes.provide, record, sandbox, changes)
         if packed:
-            await loop.run_in_executor(None, packed.prepare, own)
+            await loop.run_in_executor(None, packed.prepare, own, kept)
         else:
             self._images.apply(record, sandbox, own)
         if record.image is None and not security.privileged:
-            choice = None if project else await self._images.choose(config.image)
-            program = choice.match.program if choice and choice.is_other_version else ""
-            grants = self._given.of_image(project or config.image.image, program, is_confined)
+            grants = await self._grants(config, sandbox, project)
             record.grants = given_paths.of_container(grants, record, sandbox, mounts)
-            if is_confined:
-                confinement.check_mounts(config.mounts, grants)
         if filling:
             await loop.run_in_executor(None, filling.run)
         postgres_passwords.require(record, sandbox, own, self._table.containers(sandbox.id))
+
+    async def _grants(
+        self, config: cri.ContainerConfig, sandbox: SandboxRecord, project: PackedImage | None
+    ) -> Grants:
+        """Return what a container on the node's files gets by its image. Raises CriError."""
+        wanted = project or config.image.image
+        is_confined, is_limited = confinement.applies(sandbox), confinement.is_limited(config)
+        choice = None if project else await self._images.choose(config.image)
+        program = choice.match.program if choice and choice.is_other_version else ""
+        # An older shim cannot hide the rest, and `podling status` says so.
+        can_hide = ONLY_SHOWN in self._shim.capabilities
+        grants = self._given.of_image(wanted, program, is_confined, is_limited and can_hide)
+        if is_confined:
+            confinement.check_mounts(config.mounts, grants)
+        return self._given.without_backups(grants, wanted) if is_limited else grants
 
     async def StartContainer(
         self, request: cri.StartContainerRequest
@@ -214,10 +241,15 @@ class ContainerCalls:
             raise CriError("unavailable", self._shim.trouble)
         if spec.signals_all and SIGNALS_ALL not in self._shim.capabilities:
             spec = replace(spec, signals_all=False)
+        kept = kept_files.find(record, sandbox)
+        if kept and sandbox.isolated and KEPT in self._shim.capabilities:
+            spec = replace(spec, root=replace(spec.root, kept=str(kept)))
         if record.grants and GRANTS in self._shim.capabilities:
-            own = files.changes(record)
+            own = [*filter(None, (files.changes(record), kept))]
             grants = given_paths.with_own_directories(record.grants, sandbox, folder, own)
             spec = replace(spec, grants=grants)
+        if MACHINE_ACCESS in self._shim.capabilities:
+            spec = replace(spec, machine_access=self.machine.access_of(sandbox))
         if not sandbox.ready:
             raise CriError("failed_precondition", f"pod sandbox {sandbox.id} is stopped")
         settled = self._starting[record.id] = asyncio.Event()
