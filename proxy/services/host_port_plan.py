@@ -31,6 +31,12 @@ class Machine(NamedTuple):
     """Its IPv4 addresses, without those of the cluster."""
     reserved: Mapping[Frontend, str]
     """Who has each place that Podling needs otherwise, whether or not it listens there now."""
+    for_pods: str = ""
+    """The address at which pods call its localhost, if they share its network.
+
+    A port on localhost is served there too, where a caller keeps its pod's address. Otherwise it
+    would count as the machine, which NetworkPolicies always allow.
+    """
 
 
 class Plan(NamedTuple):
@@ -75,7 +81,8 @@ def _places(port: HostPort, machine: Machine) -> list[Frontend]:
     else:
         is_own = port.address in machine.addresses or port.address.startswith("127.0.")
         found = [port.address] if is_own else []
-    found += [IPV6_LOCALHOST] if LOCALHOST in found else []
+    if LOCALHOST in found:
+        found += filter(None, (IPV6_LOCALHOST, machine.for_pods))
     return [Frontend(address, port.port, port.protocol) for address in found]
 
 

@@ -46,13 +46,13 @@ def test_only_the_cluster_and_the_project_s_user_reach_a_local_service(lan):
         until(laptop, f"curl -s {url}", "internal")
 
     assert machine("curl -s localhost:8026").strip() == "internal"
-    places = "mail.shop:8025 cache.shop:8025"
+    places = "mail.shop:8025 cache.shop:8025 host.podling.internal:8025 host.podling.internal:8026"
     machine(
         "podling kubectl run other --image python --restart Never "
         f"-- python -c {shlex.quote(CALLS)} {places}"
     )
     machine("podling kubectl wait pod/other --for jsonpath={.status.phase}=Succeeded --timeout 90s")
-    assert machine("podling kubectl logs other").split() == ["200", "closed"]
+    assert machine("podling kubectl logs other").split() == ["200", "closed"] * 2
 
     # The right to forward ports must not lead to the machine's own servers.
     pod = machine("podling kubectl -n shop get pod -l app.kubernetes.io/name=mail -o name").strip()

@@ -19,7 +19,7 @@ from podling.diagnosis.network.scene import Scene, declared_ports, own_labels, s
 from podling.diagnosis.wording import kubectl
 from podling.diagnosis.workloads import Workload
 from podling.kube import kinds
-from podling.kube.objects import meta, pod_state
+from podling.kube.objects import meta, pod_state, project_labels
 from podling.kube.objects.meta import Object
 
 _DEPLOY_SILENT_SECONDS: Final = 60.0
@@ -70,9 +70,8 @@ def find(scene: Scene) -> Iterator[Finding]:
 
 def _awaits_deploy(scene: Scene, service: Object) -> bool:
     """A deploy makes all Services first, and each Deployment only when what it needs is ready."""
-    if meta.labels(service).get("app.kubernetes.io/managed-by") != "podling-deploy":
+    if not project_labels.is_own(service, namespace := meta.namespace(service)):
         return False
-    namespace = meta.namespace(service)
     question = Question(kinds.LEASE.path(namespace, trials.LEASE), f"the deploy of {namespace}")
     if (body := scene.facts.ask(question)) is None:
         return question not in scene.facts.answers

@@ -23,6 +23,7 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.objects import meta
 from podling.node.network.kernel import machine_sockets
+from podling.node.runtime.shim.sockets import pod_addresses
 from podling.proxy.ingress import names as ingress_names
 from podling.proxy.readings import Readings
 from podling.proxy.routes.node_context import NodeContext
@@ -126,7 +127,10 @@ class ServiceHostPorts:
         reserved = {at: f"the Service {e.service}" for at, e in routes if at.port in ports}
         spaces = {meta.split_key(wish.service)[0] for wish in wishes}
         labels = {name: self._namespaces.labels(name) for name in spaces}
-        return host_port_plan.plan(wishes, Machine(own, reserved | dict(self._reserved())), labels)
+        by_name = pod_addresses.machine_address(IPv4Network(cluster.network)[0])
+        for_pods = str(by_name) if by_name.is_loopback else ""
+        machine = Machine(own, reserved | dict(self._reserved()), for_pods)
+        return host_port_plan.plan(wishes, machine, labels)
 
     def _reserved(self) -> Iterator[tuple[Frontend, str]]:
         """Yield the places of Podling's own servers, some of which listen only when needed."""

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from ipaddress import IPv4Address, IPv4Network
 from typing import Final, NamedTuple
 
-from podling.aiokit.sockets.addresses import is_bound, is_bound_everywhere, is_local
+from podling.aiokit.sockets.addresses import SOCKET_TYPES, is_bound, is_bound_everywhere, is_local
 from podling.node.listen_records import ListenRecords
 from podling.node.network.kernel import listening_sockets
 from podling.node.runtime.shim import inspection, process_table
@@ -257,10 +257,14 @@ class PodSockets:
         return found if self._is_bound_on_pod(found.port, socket.SOCK_DGRAM) else wanted
 
     def _remote_destination(self, wanted: Address, protocol: str) -> Address:
-        is_machine = wanted.ipv4 == self._machine
-        return (
-            wanted.with_ipv4(LOCALHOST_IPV4) if is_machine else _with_actual_port(wanted, protocol)
-        )
+        if wanted.ipv4 != self._machine:
+            return _with_actual_port(wanted, protocol)
+        # A Service's host port listens at that very address too, so that it sees which pod calls.
+        kind = SOCKET_TYPES[protocol]
+        is_served = self._machine.is_loopback and is_bound(self._machine, wanted.port, kind)
+        if is_served and not is_bound_everywhere(wanted.port, kind):
+            return wanted
+        return wanted.with_ipv4(LOCALHOST_IPV4)
 
     def _is_bound_on_pod(self, port: int, kind: int) -> bool:
         """Whether a port is bound on the pod's address, and not merely on all addresses."""
