@@ -7,7 +7,6 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
 from podling.node import container_notes
-from podling.node.runtime.cri import confinement
 from podling.node.runtime.cri.records import SandboxRecord
 from podling.node.runtime.shim.protocol import MachineAccess
 
@@ -15,7 +14,8 @@ _DNS_PORT = 53
 
 
 def is_limited(sandbox: SandboxRecord) -> bool:
-    return confinement.applies(sandbox) and container_notes.LIMITED in sandbox.config.annotations
+    notes = sandbox.config.annotations
+    return container_notes.CONFINED in notes and container_notes.LIMITED in notes
 
 
 @dataclass(frozen=True, slots=True)

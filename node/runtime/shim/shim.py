@@ -413,7 +413,7 @@ class Shim:
             self._cuts,
             dns,
             guards_low_ports=spec.guards_low_ports,
-            machine=spec.machine_access and MachineServers(spec, self.networks),
+            machine=MachineServers(spec, self.networks) if spec.machine_access else None,
         )
         if is_guarded := spec.grants and not spec.sandbox and self._landlock < landlock.SOCKETS:
             keeper.closed = landlock.socket_places(self._node_files)

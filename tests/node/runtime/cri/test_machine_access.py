@@ -52,7 +52,7 @@ for name, trial in trials.items():
 @pytest.fixture
 async def tried(node):
     """Returns a function that gives the outcomes of PROGRAM in a pod with some annotations."""
-    abilities.require(abilities.CONTAINERS)
+    abilities.require(abilities.PRIVATE_MOUNTS)
     name = f"podling-test-{os.getpid()}"
     with (
         socket.create_server(("127.0.0.1", 0)) as server,
