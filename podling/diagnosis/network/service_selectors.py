@@ -70,8 +70,9 @@ def find(scene: Scene) -> Iterator[Finding]:
 
 def _awaits_deploy(scene: Scene, service: Object) -> bool:
     """A deploy makes all Services first, and each Deployment only when what it needs is ready."""
-    if not project_labels.is_own(service, namespace := meta.namespace(service)):
+    if meta.labels(service).get(project_labels.MANAGED_BY) != project_labels.MANAGER:
         return False
+    namespace = meta.namespace(service)
     question = Question(kinds.LEASE.path(namespace, trials.LEASE), f"the deploy of {namespace}")
     if (body := scene.facts.ask(question)) is None:
         return question not in scene.facts.answers
