@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from podling.aiokit.text.terminal_text import one_line
-from podling.cli.running import releases
+from podling.cli.shared import releases
 from podling.cli.shared.value_types import UserPath
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -59,7 +59,8 @@ if TYPE_CHECKING:
 @click.option(
     "--behind-proxy/--no-behind-proxy",
     default=None,
-    help="Serve the domains without TLS, to your own proxy (default: as last time).",
+    help="Serve the domains without TLS, to your own proxy, which the cluster must trust "
+    "(default: as last time).",
 )
 @click.option(
     "--scale",
@@ -96,7 +97,11 @@ if TYPE_CHECKING:
     is_flag=True,
     help="Take over a project that was deployed from another folder or kind of file.",
 )
-@click.option("--dry-run", is_flag=True, help="Print the manifests, with Secrets, and apply none.")
+@click.option(
+    "--dry-run",
+    is_flag=True,
+    help="Print the manifests, with Secrets, and apply none. Their code is kept for 30 minutes.",
+)
 @click.option(
     "--follow", is_flag=True, help="Afterwards, follow the logs of all pods until Ctrl-C."
 )
@@ -104,6 +109,7 @@ if TYPE_CHECKING:
 @click.option(
     "--volumes", is_flag=True, help="With --down, also delete the volumes and their data."
 )
+@releases.accept_new_answer
 @releases.timeout
 @click.pass_context
 def deploy(context: click.Context, /, **options: Any) -> None:
@@ -154,7 +160,7 @@ def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
             behind_proxy=options["behind_proxy"],
         )
         folder = Folder(root, os.environ, choices)
-        request = Request(folder, options["name"], options["replace"])
+        request = Request(folder, options["name"], options["replace"], options["accept_new_answer"])
         name = folder.name(options["name"])
         runner = releases.runner(name, options["timeout"])
         if options["down"]:

@@ -34,16 +34,17 @@ class Target(Protocol):
     def destination(self) -> AbstractContextManager[Destination]:
         """Yield a store whose blobs stay until the block is left."""
 
-    def upload(
-        self, to: Destination, images: Sequence[str], seconds: float, *, is_for_later: bool
-    ) -> None:
-        """Make images available to all nodes. The other arguments are those of an `Offer`."""
+    def upload(self, to: Destination, images: Sequence[str], seconds: float) -> None:
+        """Make images available to all nodes. `seconds` is that of an `Offer`."""
 
     def username(self) -> str:
         """Return the name by which the cluster knows this client."""
 
     def has_acme(self) -> bool:
         """Return whether the cluster orders certificates."""
+
+    def trusts_proxies(self) -> bool:
+        """Return False if the cluster's Ingress believes no proxy in front of it."""
 
     def salt(self) -> bytes:
         """Return what viewers of the namespace do not know. It is only the key of an HMAC."""

@@ -57,6 +57,7 @@ class ComposeProject:
         for key, value in self.file.top.items():
             with self.file.at(key):
                 self._check_section(key, value)
+        inactive = set[str]()
         for name, given in self.file.section("services").items():
             with self.file.at(f"services.{name}"):
                 own = values.names(values.mapping(given).get("profiles"))
@@ -66,6 +67,13 @@ class ComposeProject:
                     self.active[name] = {
                         k: v for k, v in values.mapping(given).items() if v is not None
                     }
+                else:
+                    inactive.update(own)
+        if inactive and not self.active:
+            self.file.problems.append(
+                "every service is in a profile that is not chosen; choose with --profile or "
+                f"COMPOSE_PROFILES among: {', '.join(sorted(inactive))}"
+            )
         self._share_builds()
         self._readers = {name: _ServiceReader(self, name) for name in self.active}
         # A folder is a volume for its readers too if any service writes data to it.
@@ -257,6 +265,9 @@ class _ServiceReader:
         ports = self.service.ports
         for each in values.items(value):
             own, on_host = values.ports(each, is_published=is_published)
+            # A port that is published twice is local only if both entries say so.
+            wider = {port[:2]: port for port in own if port.is_published and not port.is_local}
+            ports[:] = [wider.get(port[:2], port) for port in ports]
             ports += [port for port in own if all(port[:2] != other[:2] for other in ports)]
             self.service.host_ports += on_host
             if len(ports) > values.PORTS_MAX:

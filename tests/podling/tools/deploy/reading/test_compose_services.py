@@ -35,6 +35,26 @@ def test_only_published_ports_are_open_beyond_a_service_s_networks(tmp_path):
 
 
 @pytest.mark.parametrize(
+    ("keys", "is_open"),
+    [
+        ("ports: ['127.0.0.1:81:80']", False),
+        ("ports: ['[::1]:81:80'], expose: [80]", False),
+        ("ports: ['127.0.0.1::80']", False),
+        ("ports: ['127.0.0.1:81:80', '82:80']", True),
+        ("ports: ['192.0.2.1:81:80']", True),
+        ("ports: ['127.0.0.1:81:80'], x-podling: {domains: [a.example]}", True),
+    ],
+)
+def test_a_port_that_is_published_only_at_localhost_is_closed_to_other_projects(
+    tmp_path, keys, is_open
+):
+    _, rule = read(tmp_path, keys).objects["NetworkPolicy/web-default"]["spec"]["ingress"]
+    assert rule["ports"] == [{"port": 80, "protocol": "TCP"}]
+    admitted = [[*each["podSelector"]["matchLabels"].values()] for each in rule.get("from", ())]
+    assert admitted == ([] if is_open else [["podling-ingress"]])
+
+
+@pytest.mark.parametrize(
     ("keys", "may_complete"),
     [("", True), ("restart: on-failure", True), ("restart: always", False), ("expose: [1]", False)],
 )
@@ -132,3 +152,19 @@ def test_a_service_without_ports_keeps_an_address_unless_it_is_a_database(tmp_pa
         None,
         "None",
     ]
+
+
+@pytest.mark.parametrize(
+    ("keys", "is_noted"),
+    [
+        ("ports: [80], volumes: [/uploads]", True),
+        ("ports: [80], volumes: [/uploads], deploy: {update_config: {order: start-first}}", False),
+        ("ports: [80], volumes: [/uploads], deploy: {update_config: {order: stop-first}}", False),
+        ("ports: [80], volumes: [/var/lib/mysql]", False),
+        ("volumes: [/uploads]", False),
+        ("ports: [80]", False),
+    ],
+)
+def test_a_note_says_when_a_volume_makes_each_deploy_an_outage(tmp_path, keys, is_noted):
+    notes = read(tmp_path, keys).project.notes
+    assert any("order: start-first" in each for each in notes) == is_noted

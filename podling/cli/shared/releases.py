@@ -1,4 +1,4 @@
-"""What `podling deploy` and `podling project` share: their options, and how they report."""
+"""What the commands about projects share: their options, and how they report."""
 
 import asyncio
 import contextlib
@@ -29,6 +29,11 @@ timeout = click.option(
     show_default=True,
     metavar="DURATION",
     help="How long to wait for each service.",
+)
+accept_new_answer = click.option(
+    "--accept-new-answer",
+    is_flag=True,
+    help="Succeed even if a site's page / turns into a status 4xx, or into a loop of redirects.",
 )
 
 
