@@ -4,7 +4,7 @@ These are the requests below `/podling/v1/projects/NAMESPACE/volumes`:
 
     GET  (that path)      a list of RetainedVolume
     POST NAME/undelete    binds a new claim of the former name to the volume
-    POST NAME/discard     erases the volume as soon as its claim is gone
+    POST NAME/discard     erases a volume whose claim is gone
 """
 
 import contextlib
@@ -72,8 +72,12 @@ class RetainedVolumes:
         async def discarded(volume: Object, retention: Retention) -> Object:
             reference = volume["spec"]["claimRef"]
             claim = await self._find(CLAIM, reference["name"], self._project)
-            if claim and claim["spec"].get("volumeName") == name and not meta.is_deleting(claim):
-                raise BadRequest(f"the claim {meta.key(claim)} still has the volume {name}")
+            if claim and claim["spec"].get("volumeName") == name:
+                # Its pods would go on accepting writes that nobody could bring back.
+                raise BadRequest(
+                    f"the claim {meta.key(claim)} still has the volume {name}; a deleted claim "
+                    "goes when its pods have stopped"
+                )
             ended = msgspec.structs.replace(retention, is_discarded=True)
             return volume_retention.recorded(volume, ended)
 

@@ -233,15 +233,6 @@ class NodeNetwork:
             self._sockets.ports = backend.moved_ports
         if isinstance(self.pods, BridgeNetwork):
             yield RouteKeeper(self.pods)
-        port = NODE_DNS_PORT if self._translates_dns else node.dns_port
-        address = internal_address(cluster, node)
-        dns = DnsConfig(
-            address,
-            port,
-            cluster.cluster_domain,
-            runtime.search_path,
-            partial(_is_of_compose, runtime),
-        )
         yield self.guard
         self.pods.host_ports.links = faults.relayed
         context = NodeContext(
@@ -269,6 +260,7 @@ class NodeNetwork:
             yield self.contact
         upstream = MachineUpstream(Path("/etc/resolv.conf"), rng=context.rng)
         upstream.on_loop = partial(self._warn, "DNSForwardingLoop")
+        dns = self._dns_config(runtime)
         yield DnsServer(dns, informers, upstream, on_death, self._kept, self.failures)
         if cluster.publish:
             from podling.programs.node.publisher import Publisher
@@ -292,6 +284,15 @@ class NodeNetwork:
                 self._router.hide_machine(self.pods.range)
             except OSError as error:
                 log.error("the machine's servers may answer for pods: %s", error.strerror)
+
+    def _dns_config(self, runtime: RuntimeServer) -> DnsConfig:
+        return DnsConfig(
+            internal_address(self._cluster, self._node),
+            NODE_DNS_PORT if self._translates_dns else self._node.dns_port,
+            self._cluster.cluster_domain,
+            runtime.search_path,
+            partial(_is_of_compose, runtime),
+        )
 
     def _proxies(
         self,

@@ -86,11 +86,11 @@ class DeletedVolumes:
             raise ProjectError(
                 f"{len(found)} volumes of {claim} are set aside; choose with --volume: {choices}"
             )
-        others = ", ".join(f"{each.claim} ({each.name})" for each in deleted) or "none"
-        raise ProjectError(
-            f"no volume {name or claim} of {self._project} is set aside; it has {others}. Only an "
-            "administrator sees those of a namespace that was deleted"
-        )
+        others = ", ".join(f"{each.claim} ({each.name})" for each in deleted)
+        hint = "if its namespace was deleted, use an administrator's kubeconfig"
+        if others:
+            hint = f"it has these: {others}"
+        raise ProjectError(f"{self._project} has no deleted volume {name or claim!r}; {hint}")
 
     async def _remove(self, claim: Object, seconds: float) -> None:
         """Delete a claim and its pods. Their successors wait for the next claim of that name."""

@@ -176,7 +176,7 @@ class Rollout:
 
     async def _explain(self, failure: DeployFailed, release: Release) -> None:
         live = await self._objects.look(WATCHED)
-        logged, failure.log = await self._watch.failure_log(live, failure.services)
+        logged, failure.log = await self._watch.failure_log(self._before, live, failure.services)
         unstarted = release.workloads.keys() - live.own(kinds.DEPLOYMENT).keys()
         found = failure.findings or await self._watch.findings(self._before, live)
         origin = release.summary.origin

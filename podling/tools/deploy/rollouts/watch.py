@@ -102,8 +102,11 @@ class Watch:
     async def _findings(self, judge: Verdict) -> Sequence[Finding]:
         return [*filter(judge.is_current, await self._examination.findings())]
 
-    async def failure_log(self, live: Live, services: Sequence[str]) -> tuple[str, list[str]]:
+    async def failure_log(
+        self, before: Live, live: Live, services: Sequence[str]
+    ) -> tuple[str, list[str]]:
         """Return one of the services, and what its newest failing pod has logged."""
+        judge = Verdict(before, live, self._clock())
         pods = [
             pod
             for kind in (kinds.DEPLOYMENT, kinds.JOB)
@@ -113,7 +116,10 @@ class Watch:
         ]
         for pod in sorted(pods, key=lambda it: (-pod_state.restarts(it), pod_state.is_ready(it))):
             # A run that has just begun has yet to say why it fails.
-            last = _last_run(pod) if pod_state.restarts(pod) else {}
+            is_crashing = pod_state.restarts(pod) and (
+                judge.is_new(pod) or not pod_state.is_ready(pod)
+            )
+            last = _last_run(pod) if is_crashing else {}
             if lines := (await self._objects.log(pod, **_END, **last)).splitlines():
                 return meta.labels(pod)[own_objects.NAME], excerpt(lines, 20)
         return "", []

@@ -89,6 +89,8 @@ async def test_no_release_stops_the_last_user_of_a_deleted_claim(user, tmp_path)
             await change()
     await site.deploy(service("db", claims=DATA), service("web", "2"))
     assert site.pods("db") == database
+    with pytest.raises(BadRequest, match="goes when its pods have stopped"):
+        await site.deleted.discard("data", "")
 
     await site.deleted.undelete("data", "", 60)
     await site.until_served_from(volume)
@@ -114,7 +116,9 @@ async def test_a_deploy_says_that_it_starts_empty_and_undeleting_swaps_the_volum
         await site.deleted.discard("data", "")
     await site.deleted.discard("data", second)
     await user.until("it is erased", lambda: [*site.volumes()] == [first])
-    with pytest.raises(ProjectError, match="no volume other of shop is set aside"):
+    with pytest.raises(
+        ProjectError, match="shop has no deleted volume 'other'; it has these: data"
+    ):
         await site.deleted.undelete("other", "", 60)
 
 
@@ -145,7 +149,7 @@ async def test_only_an_administrator_brings_back_the_volume_of_a_deleted_namespa
     await site.until_set_aside(volume)
 
     later = await Site.granted(user)
-    with pytest.raises(ProjectError, match="it has none"):
+    with pytest.raises(ProjectError, match="use an administrator's kubeconfig"):
         await later.deleted.undelete("data", volume, 60)
     for action in ("undelete", "discard"):
         with pytest.raises(NotFound):
