@@ -37,7 +37,8 @@ OLD_SHIM = (
 OPEN_MACHINE = (
     "the shims of this machine are from an earlier release, so packed code and stand-ins can read "
     "its files outside the homes, and the pods of projects' users can call its own servers unless "
-    f"they have a network namespace. To end that, restart the pods of this machine: {RESTART}"
+    f"they have a network namespace. To end that, restart the pods of this machine, which "
+    f"empties what they keep outside volumes: {RESTART}"
 )
 NO_IMAGES = "images cannot run, so a pod of a pulled or loaded image waits unless it is mapped"
 CHANGED_USER = (

@@ -1,8 +1,8 @@
 """The pod of a project's user, in a network namespace, reaches none of the machine's servers."""
 
+from tests.node.network.bridged_pods import KINDS
+from tests.node.network.bridged_pods import node as node
 from tests.node.network.conftest import MACHINE, OUTSIDE, TCP
-from tests.node.network.test_packet_filter import KINDS
-from tests.node.network.test_packet_filter import node as node
 
 HOST, NODE = "10.44.253.1", "10.44.254.1"
 

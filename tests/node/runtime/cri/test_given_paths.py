@@ -11,6 +11,7 @@ from podling.node import container_notes
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.mapped_images import MappedImage
 from tests import abilities
+from tests.node.runtime.cri.shop_containers import execute, run, volume
 from tests.node.runtime.installed import install
 from tests.node.runtime.launched import PATH, ShimProcess
 from tests.node.runtime.served import Node
@@ -22,7 +23,6 @@ FILES = (
     "Documents/thesis", "shop/app", "named/data", "lib/code", "lib/.env", "tools/1/bin/tool",
     ".ssh/key", ".podling/pki/ca.key", "volume/inner/file", "fixed/file",
 )  # fmt: skip
-OWN_PIDS = {"security_context": {"namespace_options": {"pid": cri.CONTAINER}}}
 RESTRICTED = {"no_new_privs": True, "capabilities": {"drop_capabilities": ["ALL"]}}
 CONNECT = "import socket, sys; socket.socket(socket.AF_UNIX).connect(sys.argv[1])"
 confined = pytest.mark.parametrize("node", ["landlock"], indirect=True)
@@ -57,22 +57,6 @@ async def node(request, folder, home):
     yield served
     await served.stop()
     shim.close()
-
-
-async def run(node, *command, image="shop", **values):
-    sandbox = await node.sandbox(linux=OWN_PIDS)
-    container = await node.create(sandbox, *command, image={"image": image}, **values)
-    await node.start_container(container)
-    return container
-
-
-async def execute(node, container, *command):
-    request = cri.ExecSyncRequest(container_id=container, cmd=map(str, command), timeout=60)
-    return await node.cri.ExecSync(request)
-
-
-def volume(path, **values):
-    return {"host_path": str(path), "container_path": str(path), **values}
 
 
 async def test_only_what_is_given_can_be_read_whatever_the_pod_names(node, home):

@@ -11,7 +11,7 @@ from podling.node import container_notes
 from podling.node.images.mapped_images import MappedImage
 from podling.node.runtime.shim.isolation import backup_places
 from tests import abilities
-from tests.node.runtime.cri.test_given_paths import execute, run, volume
+from tests.node.runtime.cri.shop_containers import execute, run, volume
 from tests.node.runtime.launched import PATH, ShimProcess
 from tests.node.runtime.served import Node
 

@@ -57,7 +57,7 @@ def test_a_question_that_is_refused_leads_to_no_finding_and_is_said(served):
 def test_without_all_objects_nothing_is_judged(served, is_down):
     if is_down:
         served.front.close()
-    found, (why,), _ = examine(served, *secure_site(), cut=True)
+    found, (why,), *_ = examine(served, *secure_site(), cut=True)
     assert not found
     assert ("does not answer" if is_down else "there are more than 10000 pods") in why
 

@@ -18,7 +18,7 @@ from tests.node.runtime.shim.sockets.kept_pods import (
     kept,
     own_network,
 )
-from tests.node.runtime.shim.sockets.test_kept_pods import (
+from tests.node.runtime.shim.sockets.peers import (
     MACHINE,
     PEER,
     REFUSED,
