@@ -139,8 +139,8 @@ def test_a_schedule_keeps_its_credentials_privately(stopped, fake_restic, tmp_pa
     podling(layout, "backup", "--restic=b2:bucket", secret, "--every=6h")
     seen.unlink()
     monkeypatch.setenv("PATH", str(tmp_path / "nothing"))
-    for name in "B2_ACCOUNT_KEY", "HOME":
-        monkeypatch.delenv(name)
+    monkeypatch.delenv("B2_ACCOUNT_KEY")
+    monkeypatch.setenv("HOME", str(tmp_path))  # Without one, the account's real home would count.
 
     podling(layout, "backup", "--scheduled")
 
