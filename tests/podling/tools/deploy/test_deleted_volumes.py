@@ -92,8 +92,10 @@ async def test_no_release_stops_the_last_user_of_a_deleted_claim(user, tmp_path)
     with pytest.raises(BadRequest, match="goes when its pods have stopped"):
         await site.deleted.discard("data", "")
 
+    others = site.pods("web")
     await site.deleted.undelete("data", "", 60)
     await site.until_served_from(volume)
+    assert site.pods("web") == others
     assert annotations.items() <= meta.annotations((await site.listed(CLAIM))["data"]).items()
     await site.deploy(service("db", "2", claims=DATA), service("web"))
     await site.until_served_from(volume)
@@ -111,6 +113,7 @@ async def test_a_deploy_says_that_it_starts_empty_and_undeleting_swaps_the_volum
 
     await site.deleted.undelete("data", "", 60)
     await site.until_served_from(first)
+    await site.until_set_aside(second)  # The claim of that name is now another one.
     await site.lose_the_claim()
     with pytest.raises(ProjectError, match=f"--volume: {second} until .*, {first} until"):
         await site.deleted.discard("data", "")

@@ -91,3 +91,12 @@ def test_a_domain_that_a_project_s_user_has_chosen_keeps_that_user_s_limits(toda
     record = shop.objects[kinds.CONFIG_MAP, trials.record_name(2)]
     record["metadata"]["annotations"] = {WRITTEN_BY: "ann"}
     assert shop.drafts.rollback(1, ()).release.writer == writer
+
+
+def test_a_domain_goes_back_to_its_former_service_if_today_s_is_new():
+    shop, old = Stored(), [service("app"), service("mail")]
+    first = shop.record(draft(shop, old, {"a.example": "app"}))
+    shop.record(draft(shop, [*old, service("site")], {"a.example": "site"}))
+    assert domains.among(shop.drafts.rollback(1, ()).release.objects) == domains.among(
+        first.objects
+    )

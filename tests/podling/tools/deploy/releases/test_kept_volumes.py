@@ -84,3 +84,21 @@ def test_an_image_goes_back_with_the_volume_unless_another_image_has_written_to_
     assert own_objects.container(back.workloads["db"])["image"] == "postgres:16"
     assert back.settings.values("blog") == {"V": "1"}
     assert own_objects.claim_paths(back.workloads["blog"]) == {"uploads": "/uploads"}
+
+
+def test_a_service_that_has_joined_a_volume_s_writer_keeps_the_volume():
+    shop = Stored()
+    shop.deploy(code("web", "1"), code("worker", "1", claims=DATA))
+    shop.deploy(code("web", "2", claims=DATA), code("worker", "2", claims=DATA))
+    web = shop.drafts.rollback(1, ()).release.workloads["web"]
+    assert own_objects.claim_paths(web) == {"data": "/data"}
+
+
+def test_the_old_code_stays_the_sole_writer_of_its_former_volume_too():
+    shop = Stored()
+    shop.deploy(code("web", "1", claims=DATA))
+    shop.deploy(code("web", "2", claims=[UPLOADS]))
+    spec = shop.drafts.rollback(1, ()).release.workloads["web"]["spec"]["template"]["spec"]
+    (terms,) = spec["affinity"]["podAntiAffinity"].values()
+    labels = {label for term in terms for label in term["labelSelector"]["matchLabels"]}
+    assert labels == {own_objects.WRITES + "data", own_objects.WRITES + "uploads"}
