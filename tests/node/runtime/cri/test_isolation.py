@@ -109,7 +109,7 @@ async def sleeper(node: Node, sandbox: str, script: str) -> tuple[str, str]:
 async def test_the_nodes_files_are_copy_on_write(node: Node) -> None:
     paths = [f"{top}/{node.folder.name}" for top in ("", "/etc", "/var/log", "/tmp", "/run")]
     listed, sandbox = " ".join(paths), await new_sandbox(node)
-    script = f"ls {node.folder}; test -s /etc/passwd && touch {listed} ~/a && pwd"
+    script = f"ls {node.folder} 2>/dev/null; test -s /etc/passwd && touch {listed} ~/a && pwd"
     assert await output(node, sandbox, script) == "/pod"
     assert not any(map(os.path.exists, paths))
     assert await output(node, sandbox, f"ls {listed} a 2>/dev/null") == ""
