@@ -14,6 +14,12 @@ def of(project: str) -> dict[str, str]:
     return {MANAGED_BY: MANAGER, INSTANCE: project}
 
 
+def namespace(project: str) -> Object:
+    """Return the Namespace of a project."""
+    metadata = {"name": project, "labels": of(project)}
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata}
+
+
 def is_own(obj: Object, project: str) -> bool:
     """Return whether a deploy has made the object itself, and not one of its controllers."""
     return of(project).items() <= meta.labels(obj).items() and not meta.owner_references(obj)

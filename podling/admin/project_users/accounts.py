@@ -8,7 +8,7 @@ from podling.cluster.errors import LauncherError
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.kinds import Kind
-from podling.kube.objects import meta
+from podling.kube.objects import meta, project_labels
 from podling.kube.objects.errors import AlreadyExists, NotFound
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_users import NAMESPACE
@@ -24,7 +24,7 @@ async def grant(
     user.check()
     if needs_isolation:
         rights.check_isolation((await client.list(kinds.NODE)).items)
-    project = await _namespace(client, rights.namespace(user.project))
+    project = await _namespace(client, project_labels.namespace(user.project))
     rights.check_namespace(project)
     await _namespace(client, {"metadata": {"name": NAMESPACE}})
     wanted = rights.account(user, project, needs_isolation=needs_isolation)

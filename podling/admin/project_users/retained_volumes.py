@@ -13,7 +13,6 @@ from dataclasses import dataclass
 
 import msgspec
 
-from podling.admin.project_users import rights
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.kinds import Kind
@@ -114,7 +113,7 @@ class RetainedVolumes:
                 raise BadRequest(f"another claim has the name {meta.key(claim)}; try again")
             return claim
         with contextlib.suppress(AlreadyExists):
-            await self._client.create(kinds.NAMESPACE, rights.namespace(self._project))
+            await self._client.create(kinds.NAMESPACE, project_labels.namespace(self._project))
         metadata = {
             "name": name,
             "namespace": self._project,

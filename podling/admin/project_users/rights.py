@@ -7,7 +7,7 @@ from typing import Final, NamedTuple, Self
 from podling.cluster.errors import LauncherError
 from podling.kube import kinds
 from podling.kube.kinds import Kind
-from podling.kube.objects import meta, project_code, project_labels, project_users
+from podling.kube.objects import meta, project_code, project_users
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_labels import MANAGED_BY, MANAGER
 from podling.node.isolation_levels import PROCESS
@@ -68,11 +68,6 @@ class ProjectUser(NamedTuple):
             raise LauncherError(
                 f"the namespace {self.project} belongs to the cluster; choose another --project"
             )
-
-
-def namespace(project: str) -> Object:
-    """Return the project's Namespace as `podling deploy` makes it."""
-    return _object(kinds.NAMESPACE, project, labels=project_labels.of(project))
 
 
 def check_namespace(stored: Object) -> None:

@@ -8,9 +8,9 @@ from collections.abc import AsyncIterator, Callable
 from podling.cluster import project_api
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.objects import project_users, timestamps
+from podling.kube.objects import project_labels, project_users, timestamps
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
-from podling.tools.deploy import domains, own_objects, settings
+from podling.tools.deploy import domains, settings
 from podling.tools.deploy.deleted_volumes import DeletedVolumes
 from podling.tools.deploy.live import CLAIM, Live
 from podling.tools.deploy.model import ProjectError
@@ -46,7 +46,7 @@ class Releaser:
     async def create_namespace(self) -> None:
         if not await self._exists():
             with contextlib.suppress(AlreadyExists):
-                namespace = own_objects.own(kinds.NAMESPACE, self._name, self._name)
+                namespace = project_labels.namespace(self._name)
                 await self._client.create(kinds.NAMESPACE, namespace)
 
     async def release(self, choose: Callable[[Drafts], Draft]) -> Release:

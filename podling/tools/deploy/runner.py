@@ -15,7 +15,7 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.encoding import yaml_writer
-from podling.kube.objects import meta
+from podling.kube.objects import meta, project_labels
 from podling.tools.deploy import (
     manifests,
     one_off,
@@ -101,7 +101,7 @@ class Runner:
         objects = manifests.objects(project, images, secrets)
         if secrets.made:
             self._say("warning: the manifests have the values of Secrets; keep them out of git")
-        namespace = own_objects.own(kinds.NAMESPACE, name, name)
+        namespace = project_labels.namespace(name)
         applied = [namespace, *secrets.made.values(), *map(manifests.as_applied, objects)]
         return b"---\n".join(map(yaml_writer.dumps, applied))
 

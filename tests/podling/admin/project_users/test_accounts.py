@@ -11,7 +11,7 @@ from podling.admin.project_users.rights import ProjectUser
 from podling.cluster.errors import LauncherError
 from podling.controlplane.apiserver.admission.plugins.project_users import ProjectWrites
 from podling.kube import kinds
-from podling.kube.objects import meta, project_code, project_users
+from podling.kube.objects import meta, project_code, project_labels, project_users
 from podling.kube.objects.errors import Forbidden, Invalid, Unauthorized
 from podling.node import container_notes
 from podling.node.kubelet.registration.node_object import ISOLATION_LABEL
@@ -65,7 +65,6 @@ def test_admission_judges_each_kind_that_a_user_writes_unless_it_stays_in_the_na
 
 
 def test_the_layers_that_cannot_import_each_other_agree_on_names():
-    assert rights.namespace("shop") == own_objects.own(kinds.NAMESPACE, "shop", "shop")
     assert rights.ISOLATION == ISOLATION_LABEL
     assert container_notes.CONFINED == project_users.CONFINED
     assert container_notes.WHERE_POSSIBLE == project_users.WHERE_POSSIBLE
@@ -129,7 +128,7 @@ async def test_a_user_of_format_1_is_listed_and_limited():
 async def test_nothing_is_made_for_a_namespace_that_is_no_project_s_or_without_isolation():
     async with granted() as it:
         await it.admin.create(kinds.NAMESPACE, {"metadata": {"name": "vault"}})
-        await it.admin.create(kinds.NAMESPACE, rights.namespace("old"))
+        await it.admin.create(kinds.NAMESPACE, project_labels.namespace("old"))
         await it.admin.delete(kinds.NAMESPACE, "old")
         for project, name, problem in [
             *((each, "ci", "belongs to the cluster") for each in ("default", "kube-system")),
