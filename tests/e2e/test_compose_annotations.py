@@ -6,7 +6,7 @@ import pytest
 
 from podling.kube.objects import pod_state
 from tests import abilities
-from tests.podling.admin.projects.made_projects import shop
+from tests.podling.deploy.packing.made_projects import shop
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.ci, pytest.mark.e2e, abilities.needs(abilities.PRIVATE_MOUNTS)]

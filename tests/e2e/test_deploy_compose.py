@@ -11,7 +11,7 @@ import yaml
 
 from tests.e2e.shell import PODLING, SMALL, Shell
 from tests.e2e.waiting import fetch_directly
-from tests.podling.admin.projects.made_projects import write
+from tests.podling.deploy.packing.made_projects import write
 from tests.waiting import eventually
 
 pytestmark = [

@@ -10,8 +10,8 @@ import pytest
 from tests import abilities
 from tests.e2e.shell import SMALL, Shell
 from tests.e2e.waiting import fetch_directly
-from tests.podling.admin.projects.made_projects import write
-from tests.podling.tools.deploy.dependencies.made_packages import package, wheel
+from tests.podling.deploy.dependencies.made_packages import package, wheel
+from tests.podling.deploy.packing.made_projects import write
 
 pytestmark = pytest.mark.e2e
 

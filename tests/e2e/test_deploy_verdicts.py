@@ -15,7 +15,7 @@ import pytest
 
 from tests.e2e.shell import PODLING, SMALL, Shell
 from tests.e2e.waiting import fetch_directly
-from tests.podling.admin.projects.made_projects import write
+from tests.podling.deploy.packing.made_projects import write
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.ci]

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from tests.podling.admin.projects.made_projects import shop, write
+from tests.podling.deploy.packing.made_projects import shop, write
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.ci, pytest.mark.e2e]

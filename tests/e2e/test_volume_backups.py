@@ -11,7 +11,7 @@ import pytest
 from tests.e2e.shell import PODLING
 from tests.machines.claims import CLAIM
 from tests.manifests import pod
-from tests.podling.admin.projects.made_projects import write
+from tests.podling.deploy.packing.made_projects import write
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e, pytest.mark.ci]

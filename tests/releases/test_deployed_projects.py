@@ -4,19 +4,19 @@ import json
 
 import pytest
 
+from podling.deploy import checks, overview, own_objects
+from podling.deploy.live import Live
+from podling.deploy.model import ProjectError
+from podling.deploy.reading.folder import Folder, Past
+from podling.deploy.releases.history import History
+from podling.deploy.releases.release import Summary
 from podling.kube import kinds
 from podling.kube.objects import limited_reach, pod_state
 from podling.kube.objects.project_users import LIMITED
-from podling.tools.deploy import checks, overview, own_objects
-from podling.tools.deploy.live import Live
-from podling.tools.deploy.model import ProjectError
-from podling.tools.deploy.reading.folder import Folder, Past
-from podling.tools.deploy.releases.history import History
-from podling.tools.deploy.releases.release import Summary
 from podling.tools.simulate.cluster.machines import RUNS_FOR
 from tests.controlplane.controllers.simulated import simulated
-from tests.podling.admin.projects.made_projects import write
-from tests.podling.tools.deploy.simulated_projects import Shop
+from tests.podling.deploy.packing.made_projects import write
+from tests.podling.deploy.simulated_projects import Shop
 from tests.releases import RELEASES
 from tests.releases.deployed_folders import CODE, FOLDERS
 

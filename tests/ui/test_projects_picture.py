@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from podling.deploy.overview import Overview
+from podling.deploy.releases.release import FAILED, SUCCEEDED, Entry, Summary
 from podling.diagnosis.local_volumes import Volume
 from podling.diagnosis.volume_safety import Situation
 from podling.kube.objects.volume_placement import Placement, State
-from podling.tools.deploy.overview import Overview
-from podling.tools.deploy.releases.release import FAILED, SUCCEEDED, Entry, Summary
 from podling.tools.ui.views.projects import releases, volume_picture
 
 RECORD = Placement(

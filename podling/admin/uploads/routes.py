@@ -12,9 +12,9 @@ import msgspec
 
 from podling.admin.images import collection, settling
 from podling.admin.images.catalogue import CatalogueError
-from podling.admin.project_users.retained_volumes import RetainedVolumes
 from podling.admin.uploads import quota
 from podling.admin.uploads.depot import Depot
+from podling.admin.uploads.retained_volumes import RetainedVolumes
 from podling.admin.uploads.staging import NotWanted
 from podling.aiokit.system import os_errors
 from podling.aiokit.timing.clock import system_wall_clock

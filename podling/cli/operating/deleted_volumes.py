@@ -7,7 +7,7 @@ from podling.cli.shared.value_types import Timeout
 
 
 def _split(_: click.Context, __: click.Parameter, text: str) -> tuple[str, str]:
-    from podling.tools.deploy import model
+    from podling.deploy import model
 
     project, _slash, claim = text.partition("/")
     if not (model.is_name(project) and claim):
@@ -43,7 +43,7 @@ def undelete(claim: tuple[str, str], volume: str, timeout: float) -> None:
     Such a volume is set aside for a week. The claim's pods are replaced, and if it has got a new
     volume meanwhile, that one is set aside instead.
     """
-    from podling.tools.deploy.deleted_volumes import DeletedVolumes
+    from podling.deploy.deleted_volumes import DeletedVolumes
 
     project, name = claim
     releases.runner(project).connected(
@@ -59,7 +59,7 @@ def undelete(claim: tuple[str, str], volume: str, timeout: float) -> None:
 @releases.reported()
 def discard(claim: tuple[str, str], volume: str) -> None:
     """Erase a project's deleted volume now, to free its room."""
-    from podling.tools.deploy.deleted_volumes import DeletedVolumes
+    from podling.deploy.deleted_volumes import DeletedVolumes
 
     project, name = claim
     releases.runner(project).connected(

@@ -17,7 +17,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 
 if TYPE_CHECKING:
-    from podling.tools.deploy.runner import Request, Runner
+    from podling.deploy.runner import Request, Runner
 
 
 @click.command(cls=releases.WithCommand)
@@ -144,8 +144,8 @@ def deploy(context: click.Context, /, **options: Any) -> None:
 
 
 def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
-    from podling.tools.deploy.reading.folder import Choices, Folder
-    from podling.tools.deploy.runner import Request
+    from podling.deploy.reading.folder import Choices, Folder
+    from podling.deploy.runner import Request
 
     root = options["path"].resolve()
     files, env_file = [*map(os.path.abspath, options["file"])], _within(root, options["env_file"])
@@ -178,8 +178,8 @@ def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
 
 
 def _manifests(runner: Runner, request: Request, layout: Layout, seconds: float) -> bytes:
-    from podling.tools.deploy.live import Live
-    from podling.tools.deploy.runner import Runner
+    from podling.deploy.live import Live
+    from podling.deploy.runner import Runner
 
     name = request.folder.name(request.name)
     try:
@@ -187,7 +187,7 @@ def _manifests(runner: Runner, request: Request, layout: Layout, seconds: float)
     except LauncherError:  # Manifests for this machine need no running cluster.
         if releases.is_elsewhere():
             raise
-        from podling.tools.deploy.targets.stopped import StoppedTarget
+        from podling.deploy.targets.stopped import StoppedTarget
 
         runner = Runner(StoppedTarget(layout, name, releases.say), seconds, releases.say)
         live = Live(name, {})

@@ -222,8 +222,8 @@ def remove(layout: Layout, name: str, force: bool) -> None:
 
 def _refuse_running_code(layout: Layout, store: ImageStore, name: str, *, force: bool) -> None:
     from podling.cluster.clients.admin_client import AdminClient, Unreachable
+    from podling.deploy import running_code
     from podling.kube.objects.errors import ApiError
-    from podling.tools.deploy import running_code
 
     found = store.find(name)
     names = found.names if found and ("@" in name or found.id.endswith(name)) else [name]

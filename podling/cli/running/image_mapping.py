@@ -184,7 +184,7 @@ def pack(  # noqa: PLR0913 - one for each option
     podling image pack shop -- uvicorn shop.main:app
     podling image pack api --include bin/api -- bin/api
     """
-    from podling.admin.projects import packing  # The other subcommands do not need it.
+    from podling.deploy.packing import packing  # The other subcommands do not need it.
 
     try:
         with reported():
@@ -224,7 +224,7 @@ def watch(layout: Layout, names: tuple[str, ...], grace_period: float) -> None:
     cause no restart. Press Ctrl-C to stop watching; the pods keep running.
     """
     # The other subcommands need neither an API client nor a file watcher.
-    from podling.admin.projects import watching
+    from podling.deploy.packing import watching
 
     with reported(), contextlib.suppress(KeyboardInterrupt, asyncio.CancelledError):
         asyncio.run(watching.run(layout, names, grace_period, click.echo))

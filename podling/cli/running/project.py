@@ -12,11 +12,11 @@ from podling.cli.shared import releases, tables
 from podling.cli.shared.options import output_format
 
 if TYPE_CHECKING:
-    from podling.tools.deploy.releases.release import Entry
+    from podling.deploy.releases.release import Entry
 
 
 def _checked(_: click.Context, __: click.Parameter, name: str) -> str:
-    from podling.tools.deploy import model
+    from podling.deploy import model
 
     if not model.is_name(name):
         raise click.BadParameter(f"{name!r} is no project's name; see: podling project list")
@@ -55,7 +55,7 @@ def list_projects(output: str) -> None:
 @releases.reported()
 def history(name: str, output: str) -> None:
     """List a project's last ten releases, and how each has ended."""
-    from podling.tools.deploy import overview
+    from podling.deploy import overview
 
     found = releases.runner(name).connected(lambda client: overview.releases(client, name))
     current = overview.current(found)
@@ -89,7 +89,7 @@ def rollback(name: str, number: int | None, downgrade: Sequence[str], timeout: f
     N is the release's number, and by default the last that succeeded before the current one. All
     services go back together. Data is left alone, and no migration runs.
     """
-    from podling.tools.deploy import model
+    from podling.deploy import model
 
     services = [*map(model.service_name, downgrade)]
     made = releases.runner(name, timeout).release(
@@ -118,7 +118,7 @@ def env(
 
     These variables beat those of .env and of the shell, also in later deploys.
     """
-    from podling.tools.deploy.releases.history import History
+    from podling.deploy.releases.history import History
 
     if not all("=" in each for each in assignments):
         raise click.UsageError("write each variable as KEY=VALUE")

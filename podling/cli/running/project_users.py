@@ -8,8 +8,6 @@ import yaml
 
 from podling import __version__
 from podling.admin.machines import diagnosis, upgrades
-from podling.admin.project_users import accounts
-from podling.admin.project_users.rights import ProjectUser
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cli.shared import tables
 from podling.cluster.errors import LauncherError
@@ -17,6 +15,8 @@ from podling.cluster.identity import kubeconfigs
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.state.cluster_file import Cluster
+from podling.deploy.users import accounts
+from podling.deploy.users.rights import ProjectUser
 from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError

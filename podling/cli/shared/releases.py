@@ -17,8 +17,8 @@ from podling.cli.shared.options import directory
 from podling.cli.shared.value_types import Timeout, UserPath
 
 if TYPE_CHECKING:
-    from podling.tools.deploy.rollouts.watch import DeployFailed
-    from podling.tools.deploy.runner import Runner
+    from podling.deploy.rollouts.watch import DeployFailed
+    from podling.deploy.runner import Runner
 
 COMMAND = "podling.deploy.command"
 
@@ -88,10 +88,10 @@ def is_elsewhere() -> bool:
 
 def runner(project: str, seconds: float = 0.0) -> Runner:
     """Return a runner for the cluster that the options choose. $KUBECONFIG alone chooses none."""
-    from podling.tools.deploy.runner import Runner
-    from podling.tools.deploy.targets.api_target import ApiTarget
-    from podling.tools.deploy.targets.elsewhere import Elsewhere
-    from podling.tools.deploy.targets.this_machine import ThisMachine
+    from podling.deploy.runner import Runner
+    from podling.deploy.targets.api_target import ApiTarget
+    from podling.deploy.targets.elsewhere import Elsewhere
+    from podling.deploy.targets.this_machine import ThisMachine
 
     context = click.get_current_context()
     file, name = context.params["kubeconfig"], context.params["kube_context"] or ""
@@ -102,8 +102,8 @@ def runner(project: str, seconds: float = 0.0) -> Runner:
 @contextlib.contextmanager
 def reported() -> Iterator[None]:
     """Turn the errors of a project's commands into messages."""
-    from podling.tools.deploy.model import ProjectError
-    from podling.tools.deploy.rollouts.watch import DeployFailed
+    from podling.deploy.model import ProjectError
+    from podling.deploy.rollouts.watch import DeployFailed
 
     try:
         yield

@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from podling.node.images import bytecode
-from tests.podling.admin.projects.made_projects import SITE, pack, plain, shop, stored, write
+from tests.podling.deploy.packing.made_projects import SITE, pack, plain, shop, stored, write
 
 SUFFIX = f"{sys.implementation.cache_tag}.pyc"
 

@@ -8,7 +8,7 @@ from podling.cluster.layout import Layout
 from podling.node.images.image_policy import OPEN
 from podling.node.images.image_store import ImageStore
 from podling.node.runtime.cri.packed_images import PackedImages
-from tests.podling.admin.projects.made_projects import SITE, pack, pack_whole, shop, write
+from tests.podling.deploy.packing.made_projects import SITE, pack, pack_whole, shop, write
 
 
 async def test_an_edit_and_a_rollback_are_newer_and_nothing_else_changes(tmp_path):

@@ -10,7 +10,7 @@ import pytest
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.official_images.catalogue import IMAGES
 from podling.node.runtime.official_images.stand_in import NotInstalled, StandIn
-from tests.podling.admin.projects.made_projects import write
+from tests.podling.deploy.packing.made_projects import write
 
 pytestmark = pytest.mark.also_as_root
 HOME = "/var/lib/postgresql"

@@ -5,7 +5,7 @@ import sys
 import msgspec
 
 from podling.cluster import platforms
-from tests.podling.admin.projects.made_projects import write
+from tests.podling.deploy.packing.made_projects import write
 
 
 def test_it_has_the_pythons_that_a_node_finds_and_survives_json(tmp_path, monkeypatch):

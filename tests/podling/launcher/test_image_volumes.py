@@ -15,7 +15,7 @@ from podling.node.runtime.official_images import data_directories
 from podling.node.runtime.official_images.catalogue import IMAGES
 from tests.node.images import made_images
 from tests.node.images.conftest import registry, without_proxies  # noqa: F401
-from tests.podling.admin.projects.made_projects import write
+from tests.podling.deploy.packing.made_projects import write
 
 
 def made(*volumes):

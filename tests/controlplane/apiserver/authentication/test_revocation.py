@@ -7,10 +7,10 @@ import aiohttp
 import pytest
 from grpc import StatusCode
 
-from podling.admin.project_users import accounts
 from podling.controlplane.apiserver.authentication import revocation
 from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.controlplane.clusterpb import cluster_pb2 as pb
+from podling.deploy.users import accounts
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects.errors import Unauthorized
@@ -19,7 +19,7 @@ from tests.controlplane.apiserver.api import ADMIN
 from tests.controlplane.apiserver.frontends.grpc.both_ports import both_ports
 from tests.controlplane.apiserver.frontends.grpc.clients import CONFIG_MAP
 from tests.controlplane.apiserver.server import HOST
-from tests.podling.admin.project_users.granted import CI, HOUR
+from tests.podling.deploy.users.granted import CI, HOUR
 
 
 def test_a_request_ends_well_within_ten_seconds():

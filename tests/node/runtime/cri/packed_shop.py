@@ -4,7 +4,7 @@ import os
 import shutil
 
 from podling.node.cripb import api_pb2 as cri
-from tests.podling.admin.projects.made_projects import pack, shop
+from tests.podling.deploy.packing.made_projects import pack, shop
 
 
 def packed_shop(folder, tmp_path):

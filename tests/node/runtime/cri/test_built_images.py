@@ -9,7 +9,7 @@ from podling.node.images.image_policy import OPEN, ImagePolicy, Rule
 from podling.node.images.image_store import ImageStore
 from podling.node.runtime.cri.built_images import BuiltImages
 from podling.node.runtime.cri.cri_errors import CriError
-from tests.podling.admin.projects.made_projects import pack, plain, write
+from tests.podling.deploy.packing.made_projects import pack, plain, write
 
 
 class Arriving:

@@ -17,7 +17,7 @@ from podling.node.runtime.cri.given_paths import GivenPaths
 from podling.node.runtime.cri.images import ImageTable
 from podling.node.runtime.cri.packed_images import PackedImages
 from tests import abilities
-from tests.podling.admin.projects.made_projects import SITE, pack, shop, write
+from tests.podling.deploy.packing.made_projects import SITE, pack, shop, write
 
 ALWAYS = {CONFINED: "always"}
 PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"

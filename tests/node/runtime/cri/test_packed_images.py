@@ -14,7 +14,7 @@ from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.packed_images import PackedImages
 from podling.node.runtime.packed_label import Label, Python
 from tests.node.runtime.cri.foreign_packs import python, relabeled
-from tests.podling.admin.projects.made_projects import SITE, pack, shop, write
+from tests.podling.deploy.packing.made_projects import SITE, pack, shop, write
 
 FORMAT_1 = Path(__file__).parents[3] / "releases/formats/packed-label-1.json"
 OWN_PYTHON = SITE.split("/")[1]

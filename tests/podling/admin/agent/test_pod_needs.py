@@ -10,7 +10,7 @@ from podling.node.runtime.cri.substitutes import StandInRules
 from tests.node.runtime.conftest import folder, shim
 from tests.node.runtime.cri.foreign_packs import python, relabeled
 from tests.node.runtime.served import Node
-from tests.podling.admin.projects.made_projects import pack, shop
+from tests.podling.deploy.packing.made_projects import pack, shop
 
 __all__ = ["folder", "shim"]
 pytestmark = pytest.mark.ci

@@ -2,9 +2,9 @@
 
 import random
 
-from podling.admin.projects import packing
 from podling.cluster import platforms
 from podling.cluster.project_api import Offer
+from podling.deploy.packing import packing
 from podling.node.images.image_store import ImageStore
 from podling.node.images.mapped_images import MappedImage
 

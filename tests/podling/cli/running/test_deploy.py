@@ -8,7 +8,7 @@ from click.testing import CliRunner
 from podling.cli.main import main
 from podling.cluster.layout import Layout
 from podling.node.images.image_store import ImageStore
-from tests.podling.admin.projects.made_projects import write
+from tests.podling.deploy.packing.made_projects import write
 
 
 @pytest.fixture

@@ -4,14 +4,14 @@ import pytest
 from click.testing import CliRunner
 
 from podling.cli.main import main
+from podling.deploy import own_objects
+from podling.deploy.model import Service
 from podling.kube import kinds
 from podling.node.images.shared_store import SharedStore
-from podling.tools.deploy import own_objects
-from podling.tools.deploy.model import Service
 from tests import manifests as examples
 from tests.podling.admin.images.stores import WEB, put
 from tests.podling.cluster.fixtures import home, served
-from tests.podling.tools.deploy import made_projects
+from tests.podling.deploy import made_projects
 
 __all__ = ["home", "served"]
 

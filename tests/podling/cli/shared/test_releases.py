@@ -4,7 +4,7 @@ import click
 import pytest
 
 from podling.cli.shared import releases
-from podling.tools.deploy.rollouts.watch import DeployFailed
+from podling.deploy.rollouts.watch import DeployFailed
 
 
 def test_the_log_of_a_failed_pod_stands_above_the_notes(capsys):

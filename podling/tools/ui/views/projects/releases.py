@@ -4,12 +4,12 @@ import asyncio
 from collections.abc import AsyncGenerator, Sequence
 from typing import Final
 
+from podling.deploy import overview
+from podling.deploy.model import ProjectError
+from podling.deploy.overview import Overview
+from podling.deploy.releases.release import Entry
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.meta import Object
-from podling.tools.deploy import overview
-from podling.tools.deploy.model import ProjectError
-from podling.tools.deploy.overview import Overview
-from podling.tools.deploy.releases.release import Entry
 from podling.tools.ui import probing
 from podling.tools.ui.endpoints import Parameters
 from podling.tools.ui.session import Session

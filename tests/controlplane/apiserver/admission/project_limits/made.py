@@ -1,7 +1,7 @@
 """Objects of the project `shop` that its user may write, until a test adds to them."""
 
+from podling.deploy import own_objects
 from podling.kube import kinds
-from podling.tools.deploy import own_objects
 
 
 def made(kind, spec, name="web", namespace="shop", **metadata):

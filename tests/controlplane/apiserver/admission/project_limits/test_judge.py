@@ -3,15 +3,15 @@
 import orjson
 import pytest
 
+from podling.deploy import manifests, model, own_objects
+from podling.deploy.one_off import job as one_off
+from podling.deploy.own_objects import kind_of
 from podling.kube import kinds
 from podling.kube.objects import meta, volumes
 from podling.kube.objects.errors import AlreadyExists, ApiError, Invalid
 from podling.kube.objects.project_users import CONFINED, LIMITED, WRITTEN_BY
 from podling.kube.objects.service_annotations import HOST_PORTS
 from podling.node.images import packed_names
-from podling.tools.deploy import manifests, model, own_objects
-from podling.tools.deploy.one_off import job as one_off
-from podling.tools.deploy.own_objects import kind_of
 from tests.controlplane.apiserver.admission.project_limits import made
 from tests.controlplane.apiserver.admission.project_limits.made import (
     claim,
@@ -20,8 +20,8 @@ from tests.controlplane.apiserver.admission.project_limits.made import (
     service,
     template_of,
 )
-from tests.podling.admin.project_users.granted import granted
-from tests.podling.tools.deploy.reading.folders import Read
+from tests.podling.deploy.reading.folders import Read
+from tests.podling.deploy.users.granted import granted
 
 pytestmark = pytest.mark.ci
 

@@ -14,7 +14,7 @@ from podling.kube.objects.limited_reach import MACHINE_PORTS
 from podling.kube.objects.project_users import CONFINED, LIMITED
 from tests.controlplane.apiserver.admission.project_limits import made
 from tests.controlplane.apiserver.admission.project_limits.made import deployment, template_of
-from tests.podling.admin.project_users.granted import granted
+from tests.podling.deploy.users.granted import granted
 
 pytestmark = pytest.mark.ci
 

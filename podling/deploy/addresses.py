@@ -1,0 +1,169 @@
+"""Makes the objects that say how a service is reached, and by whom. Pure."""
+
+import re
+from collections.abc import Iterator, Sequence
+
+from podling.deploy import checks, domains, model
+from podling.deploy.model import Port, Project, Service
+from podling.deploy.own_objects import INSTANCE, NAME, own, present
+from podling.diagnosis.workloads import ONE_OFF
+from podling.kube import kinds
+from podling.kube.objects import service_annotations as notes
+from podling.kube.objects.meta import Object
+
+UNUSED_PORT = 9
+"""A Service needs one port to have an address, even if it leads to all of them."""
+DEBUGGERS = frozenset({2345, 5005, 5678, 9003, 9229, 35729})
+"""The ports of debuggers and of live reloading, which are rarely what a service is for."""
+POSTGRES_PORT = 5432
+_OWN_INGRESS = {
+    "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}},
+    "podSelector": {"matchLabels": {NAME: "podling-ingress"}},
+}
+_POSTGRES_IMAGE = re.compile(r"(.*/)?postgres([:@][^/]*)?")
+_MAY_MOVE_PORT = re.compile(r"-[pDh]|(-c|--)?(port|config.file|listen.addresses)=")
+
+
+def http_port(service: Service) -> Port | None:
+    """Return the first published port that probably speaks HTTP."""
+    published = (each for each in _tcp_ports(service) if each.is_published)
+    return next((each for each in published if each.number not in checks.NOT_HTTP), None)
+
+
+def _tcp_ports(service: Service) -> list[Port]:
+    ports = [each for each in service.ports if each.protocol == "TCP"]
+    return sorted(
+        ports, key=lambda each: bool(service.build or service.built) and each.number in DEBUGGERS
+    )
+
+
+def main_port(service: Service) -> Port | None:
+    return http_port(service) or next(iter(_tcp_ports(service)), None)
+
+
+def awaited_port(project: Project, service: Service) -> int:
+    """Return the port that must be open before a pod without a healthcheck is ready, or 0."""
+    if port := main_port(service):
+        return port.number
+    # Compose files rarely name a database's port. This one opens only after the initialization.
+    return POSTGRES_PORT if _is_postgres_at_usual_port(project, service) else 0
+
+
+def _is_postgres_at_usual_port(project: Project, service: Service) -> bool:
+    if service.entrypoint or not _POSTGRES_IMAGE.fullmatch(service.image):
+        return False
+    first, *_ = *service.command, "postgres"
+    return (
+        (first == "postgres" or first.startswith("-"))
+        and not any(map(_MAY_MOVE_PORT.match, service.command))
+        and "PGPORT" not in project.settings.values(service.name)
+    )
+
+
+def servers(services: Sequence[Service]) -> list[str]:
+    """Return the services that can get an Ingress."""
+    lasting = (each for each in services if not (each.is_job or each.schedule))
+    return [each.name for each in lasting if http_port(each)]
+
+
+def hosts(project: Project) -> dict[str, str]:
+    """Return the name below `localhost` of each service that gets one, for lack of a domain."""
+    names = [
+        each.name
+        for each in project.services
+        if (port := http_port(each)) and not port.is_local and not (each.is_job or each.schedule)
+    ]
+    return {
+        name: f"{'' if name == 'web' or len(names) == 1 else f'{name}.'}{project.name}.localhost"
+        for name in names
+        if name not in {each.service for each in project.domains}
+    }
+
+
+def first_host(project: Project, service: str) -> str:
+    public = (each.name for each in project.domains if each.service == service)
+    return next(public, hosts(project).get(service, ""))
+
+
+def aliases(service: Service) -> list[str]:
+    return sorted({each.lower() for each in service.aliases} - {service.name, ""})
+
+
+def objects(project: Project, service: Service) -> Iterator[Object]:
+    """Yield the Service, the NetworkPolicy and the Ingress, as far as it has them."""
+    selector = {NAME: service.name, INSTANCE: project.name}
+    yield _policy(project, service, selector)
+    if service.is_job or service.schedule:
+        return
+    ports = [
+        {"name": f"{protocol.lower()}-{number}", "port": number, "protocol": protocol}
+        for number, protocol, *_ in service.ports
+    ]
+    # A proxy such as nginx looks a name up only once, so it must outlast the pods. The clients of a
+    # database look it up again, and reach a headless one as soon as it listens.
+    if not ports and service.aliases and not model.is_database(service, ""):
+        ports = [{"name": "unused", "port": UNUSED_PORT, "protocol": "TCP"}]
+    address: Object = {"ports": ports} if ports else {"clusterIP": "None"}
+    made = own(kinds.SERVICE, project.name, service.name, spec={"selector": selector, **address})
+    on_host = ["{}:{}:{}/{}".format(*each) for each in service.host_ports]
+    wanted = {
+        notes.ALL_PORTS: "true" if ports and service.aliases else "",
+        notes.ALIASES: ",".join(aliases(service)),
+        notes.HOST_PORTS: ",".join(dict.fromkeys(on_host)),
+    }
+    made["metadata"] |= present(annotations=present(**wanted))
+    yield made
+    if host := hosts(project).get(service.name):
+        yield own(kinds.INGRESS, project.name, service.name, spec={"rules": [_rule(host, service)]})
+    for domain in (each for each in project.domains if each.service == service.name):
+        yield domains.ingress(project.name, domain, _rule(domain.name, service))
+
+
+def _rule(host: str, service: Service) -> Object:
+    port = http_port(service)
+    assert port is not None
+    backend = {"service": {"name": service.name, "port": {"number": port.number}}}
+    return {
+        "host": host,
+        "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]},
+    }
+
+
+def _policy(project: Project, service: Service, selector: Object) -> Object:
+    """Admit the namespace, except services of other networks, and others at published ports."""
+    apart = [it.name for it in project.services if not {*it.networks} & {*service.networks}]
+    excluded = [
+        {"key": it, "operator": "NotIn", "values": apart} for it in (NAME, ONE_OFF) if apart
+    ]
+    rules: list[Object] = [{"from": [{"podSelector": present(matchExpressions=excluded)}]}]
+    rules += _published_rules(project, service)
+    spec: Object = {
+        "podSelector": {"matchLabels": selector},
+        "policyTypes": ["Ingress"],
+        "ingress": rules,
+    }
+    if service.is_internal:
+        names = [{"port": 53, "protocol": each} for each in ("UDP", "TCP")]
+        egress = [{"to": [{"podSelector": {}}]}, {"ports": names}]
+        spec |= {"policyTypes": ["Ingress", "Egress"], "egress": egress}
+    made = own(kinds.NETWORK_POLICY, project.name, f"{service.name}-default", spec=spec)
+    made["metadata"]["annotations"] = {notes.FALLBACK: "true"}
+    return made
+
+
+def _published_rules(project: Project, service: Service) -> Iterator[Object]:
+    """A port at 127.0.0.1 is closed to other projects, but an Ingress of its own may lead there."""
+    public = {it[2:] for it in service.host_ports if not it.address.startswith("127.")}
+    has_domain = any(each.service == service.name for each in project.domains)
+    if has_domain and (port := http_port(service)):
+        public.add(port[:2])
+    published = [each for each in service.ports if each.is_published]
+    closed = [each for each in published if each.is_local and each[:2] not in public]
+    if open_ports := [each for each in published if each not in closed]:
+        yield {"ports": _policy_ports(open_ports)}
+    if closed:
+        yield {"from": [_OWN_INGRESS], "ports": _policy_ports(closed)}
+
+
+def _policy_ports(ports: Sequence[Port]) -> list[Object]:
+    return [{"port": each.number, "protocol": each.protocol} for each in ports]

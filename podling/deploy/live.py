@@ -1,0 +1,68 @@
+"""A project's objects at one moment. Pure."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from podling.controlplane.controllers.apps import revisions
+from podling.deploy import own_objects
+from podling.kube import kinds
+from podling.kube.kinds import Kind
+from podling.kube.objects import conditions, meta, pod_state
+from podling.kube.objects.meta import Object
+
+CLAIM = kinds.PERSISTENT_VOLUME_CLAIM
+Key = tuple[Kind, str]
+
+
+def key(obj: Object) -> Key:
+    return own_objects.kind_of(obj), meta.name(obj)
+
+
+@dataclass(frozen=True, slots=True)
+class Live:
+    project: str
+    listed: Mapping[Kind, Sequence[Object]]
+    """All objects of these kinds in the namespace, each with its `kind`. Events are Warnings."""
+
+    def all(self, kind: Kind) -> Sequence[Object]:
+        return self.listed.get(kind, ())
+
+    def own(self, kind: Kind) -> dict[str, Object]:
+        """Return the objects that a deploy has made, by name."""
+        return {meta.name(it): it for it in self.all(kind) if own_objects.is_own(it, self.project)}
+
+    def revisions(self, deployment: Object) -> list[Object]:
+        """Return a Deployment's ReplicaSets, newest first."""
+        found = (it for it in self.all(kinds.REPLICA_SET) if meta.is_controlled_by(it, deployment))
+        return sorted(found, key=revisions.revision_of, reverse=True)
+
+    def pods(self, workload: Object) -> list[Object]:
+        """Return the pods of a Job, or the active ones of a Deployment's current template."""
+        pods = self.all(kinds.POD)
+        if workload["kind"] == "Job":
+            return [each for each in pods if meta.is_controlled_by(each, workload)]
+        owner = revisions.find_new(workload, self.revisions(workload))
+        active = filter(pod_state.is_active, pods)
+        return [each for each in active if owner and meta.is_controlled_by(each, owner)]
+
+    def warnings(self, pod: Object, reason: str) -> list[Object]:
+        about = (it for it in self.all(kinds.EVENT) if it.get("reason") == reason)
+        return [each for each in about if each["involvedObject"].get("uid") == meta.uid(pod)]
+
+    def migrations(self) -> list[str]:
+        """Return the Jobs that may be at work. It needs their pods too."""
+        return [name for name, job in self.own(kinds.JOB).items() if self._may_work(job)]
+
+    def _may_work(self, job: Object) -> bool:
+        # What the cluster reports is a moment old, so only a pod that cannot start is idle.
+        return not has_ended(job) and not all(map(_is_stuck, self.pods(job)))
+
+
+def has_ended(job: Object) -> bool:
+    return any(conditions.status_of(job, each) == "True" for each in ("Complete", "Failed"))
+
+
+def _is_stuck(pod: Object) -> bool:
+    statuses = pod.get("status", {}).get("containerStatuses") or [{}]
+    reason = statuses[0].get("state", {}).get("waiting", {}).get("reason")
+    return not pod_state.node_name(pod) or reason not in (None, "ContainerCreating")

@@ -1,0 +1,272 @@
+"""Chooses the files of a project and its environments that are packed, and their places in /app."""
+
+import operator
+import os
+import re
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from podling.aiokit.text.terminal_text import one_line
+from podling.deploy.packing import ignore_patterns, ignored_files
+from podling.node.images.layers import WHITEOUT
+from podling.node.runtime import project_files
+from podling.node.runtime.packed_label import APP
+from podling.node.runtime.shim.isolation import credentials
+
+BATCH: Final = 5000
+"""About how many files git is asked about at once."""
+EXAMPLES: Final = 3
+_WHITEOUT: Final = f"/{WHITEOUT}"
+_ENV_FILE: Final = re.compile(r"\.env(\..*)?", re.DOTALL)
+_EXAMPLE: Final = (".example", ".sample", ".template", ".dist")
+_CREDENTIALS: Final = tuple(f"/{name}" for name in credentials.IN_A_HOME)
+_CREDENTIAL: Final = re.compile(rf"(?:{'|'.join(map(re.escape, _CREDENTIALS))})(?=/|\Z)")
+_OFTEN_OWN: Final = {".docker", ".npmrc"}
+"""The names of credentials that projects also use for settings. Those are packed if tracked."""
+_LOGIN: Final = re.compile(rb'(?m)^[^#;\n]*(_auth\w*|_password) *= *(?!"?\$)\S|"auths"')
+_LFS_POINTER: Final = b"version https://git-lfs.github.com/spec/"
+_LFS_SIZES: Final = range(120, 150)
+
+
+class Entry(NamedTuple):
+    """A file, a link or, with none of the other fields, a directory."""
+
+    name: str
+    """The absolute path in the image."""
+    source: str = ""
+    status: os.stat_result | None = None
+    content: bytes | None = None
+    """What is packed instead of the bytes of `source`."""
+    link: str = ""
+    mode: int | None = None
+    time: int | None = None
+    """These two replace the uniform mode and time."""
+
+
+class PackedFiles:
+    """The files of one project. Its methods raise OSError and ValueError."""
+
+    def __init__(
+        self,
+        project: str,
+        venv: str,
+        cluster: Path | None,
+        include: Sequence[Path],
+        secrets: Sequence[str] = (),
+        ignore_file: str = "",
+        top: str = "",
+    ) -> None:
+        """`project`, `venv` and `include` are absolute, without links before their last part."""
+        self._top = Path(os.path.realpath(top or project))
+        self._rules = (
+            ignored_files.read_rules(Path(project, ignore_file), ignore_patterns.of_docker)
+            if ignore_file
+            else []
+        )
+        self._ignore_file = os.path.basename(ignore_file)
+        self._project = project
+        self._include = set(include)
+        self._included = tuple(f"{path}/" for path in include)
+        self._on_the_way = {str(parent) for path in include for parent in path.parents}
+        own = os.path.realpath(cluster) if cluster else ""
+        clusters = (own, *credentials.default_directories(), *credentials.of_other_clusters(own))
+        self._secret = {*clusters, *map(os.path.realpath, secrets)}
+        self._secret.update(map(str, project_files.credentials()))
+        self._places = {project: APP}
+        self.environments: dict[str, str] = {}
+        """The place in the image of each environment. It is complete after `of_project`."""
+        if venv:
+            self._places = {venv: self.place(venv) or f"{APP}/.venv", project: APP}
+            self.environments[venv] = self._places[venv]
+        self._remarks = defaultdict[str, list[str]](list)
+        self._tracked: dict[Path, set[Path]] = {}
+        self._misfit: Callable[[Path], str] = lambda _: ""
+
+    def choose_modules(self, installed: Mapping[str, str], misfit: Callable[[Path], str]) -> None:
+        """Add each `installed` directory at its place in the project.
+
+        Any other `node_modules` is left out if `misfit` gives a reason.
+        """
+        places = {directory: f"{APP}/{place}" for directory, place in installed.items()}
+        self._places = places | self._places
+        self.environments |= places
+        self._misfit = misfit
+
+    def place(self, path: str) -> str:
+        """Return where a path of this machine is in the image, or "" if it is outside."""
+        for directory, place in self._places.items():
+            if path.startswith(directory) and path[(end := len(directory)) : end + 1] in "/":
+                return place + path[end:]
+        return ""
+
+    def among(self, paths: Set[str]) -> set[str]:
+        """Return those of some existing paths that are packed, or have something that is."""
+        missing = {place: path for path in paths if (place := self.place(path))}
+        known = set(missing.values())
+
+        def is_wanted(path: str) -> bool:
+            place = self.place(path)
+            return any(_is_in(place, each) or _is_in(each, place) for each in missing)
+
+        for entry in self.of_project(is_wanted):
+            is_environment = entry.name in self.environments.values()
+            for place in [*missing]:
+                if _is_in(entry.name, place) or (is_environment and _is_in(place, entry.name)):
+                    del missing[place]
+        return known - set(missing.values())
+
+    def of_project(self, is_wanted: Callable[[str], bool] = bool) -> Iterator[Entry]:
+        """Yield the project's files, level by level. Like git, this skips empty directories."""
+        yield Entry(APP)
+        waiting = deque([self._project])
+        ignored = ignored_files.IgnoredFiles(Path(self._project), self._top)
+        while waiting:
+            batch: list[os.DirEntry[str]] = []
+            while waiting and len(batch) < BATCH:
+                listed = self._listed(waiting.popleft())
+                batch += [it for it in listed if is_wanted(it.path) and self._is_of_project(it)]
+            kept = ignored.without(each.path for each in batch)
+            for found in batch:
+                path = found.path
+                is_included = f"{path}/".startswith(self._included)
+                is_named = is_included or path in self._on_the_way
+                if not (is_named or path in kept):
+                    self._leave_out("what git ignores (add it with --include)", found.path)
+                elif self._rules and not is_named and self._is_excluded(found):
+                    reason = f"what {self._ignore_file} excludes (add it with --include)"
+                    self._leave_out(reason, found.path)
+                elif not found.is_dir(follow_symlinks=False):
+                    if entry := self._entry(found):
+                        self._check_pointer(entry)
+                        yield entry
+                else:
+                    waiting.append(found.path)
+                    yield from [Entry(self.place(found.path))] if is_included else ()
+        # The environments are mounted on these.
+        yield from map(Entry, sorted(self.environments.values()))
+
+    def of_environment(self, directory: str, skipped: re.Pattern[str]) -> Iterator[Entry]:
+        """Yield an environment's files, without those whose path in it matches `skipped`."""
+        waiting = [directory]
+        while waiting:
+            yield Entry(self.place(waiting[-1]))
+            for found in self._listed(waiting.pop()):
+                if skipped.fullmatch(found.path, len(directory) + 1) or self._is_secret(found):
+                    continue
+                if found.path.endswith(_CREDENTIALS) and found.name not in _OFTEN_OWN:
+                    self._leave_out("what may hold secrets", found.path)
+                    continue
+                if found.is_dir(follow_symlinks=False):
+                    waiting.append(found.path)
+                elif entry := self._entry(found):
+                    yield entry
+
+    def notes(self) -> list[str]:
+        """Say what has been left out so far, and what will not work."""
+        notes = []
+        for remark, paths in self._remarks.items():
+            more = " and more" if len(paths) > EXAMPLES else ""
+            notes.append(f"{remark}: {', '.join(map(one_line, paths[:EXAMPLES]))}{more}")
+        return notes
+
+    def _listed(self, directory: str) -> list[os.DirEntry[str]]:
+        with os.scandir(directory) as listing:
+            found = [each for each in listing if each.name != "__pycache__"]
+        return sorted(found, key=operator.attrgetter("name"))
+
+    def _is_of_project(self, found: os.DirEntry[str]) -> bool:
+        if self.environments and self.place(found.path) in self.environments.values():
+            if os.path.realpath(found.path) not in self.environments:
+                self._leave_out("what another environment replaces", found.path)
+            return False
+        if self._is_secret(found):
+            return False
+        if self._is_credential(found):
+            self._leave_out("what may hold credentials (add it with --include)", found.path)
+            return False
+        if not found.is_dir(follow_symlinks=False):
+            return True
+        if found.name == "node_modules" and (why := self._misfit(Path(found))):
+            self._leave_out(f"what was installed for another system ({why})", found.path)
+        elif found.name == "node_modules":
+            self.environments[found.path] = self.place(found.path)
+        elif os.path.exists(f"{found.path}/pyvenv.cfg"):
+            self._leave_out(
+                "other virtual environments (activate one to use it, unless there is a .venv)",
+                found.path,
+            )
+        else:
+            return True
+        return False
+
+    def _is_secret(self, found: os.DirEntry[str]) -> bool:
+        name = found.name
+        is_env = _ENV_FILE.fullmatch(name) and not name.endswith(_EXAMPLE)
+        if is_env or name == ".git" or found.path in self._secret:
+            self._leave_out("what may hold secrets", found.path)
+            return True
+        return False
+
+    def _is_credential(self, found: os.DirEntry[str]) -> bool:
+        """Including a directory above a credential does not include the credential."""
+        if not (match := _CREDENTIAL.search(found.path, len(self._project))):
+            return False
+        path, credential = Path(found), Path(found.path[: match.end()])
+        named = (each for each in self._include if each.is_relative_to(credential))
+        if any(path.is_relative_to(each) or each.is_relative_to(path) for each in named):
+            return False
+        if credential.name not in _OFTEN_OWN:
+            return True
+        if credential not in self._tracked:
+            self._tracked[credential] = ignored_files.tracked(credential)
+        if not any(each.is_relative_to(path) for each in self._tracked[credential]):
+            return True
+        is_settings = found.name in (".npmrc", "config.json") and found.is_file()
+        return is_settings and _LOGIN.search(path.read_bytes()) is not None
+
+    def _is_excluded(self, found: os.DirEntry[str]) -> bool:
+        path = found.path.removeprefix(f"{self._project}/")
+        if not ignore_patterns.docker_excludes(self._rules, path):
+            return False
+        is_directory = found.is_dir(follow_symlinks=False)
+        return not (is_directory and ignore_patterns.docker_may_keep_below(self._rules, path))
+
+    def _check_pointer(self, entry: Entry) -> None:
+        is_small = entry.status and entry.status.st_size in _LFS_SIZES
+        if is_small and Path(entry.source).read_bytes().startswith(_LFS_POINTER):
+            remark = "packed Git LFS pointers, not their files (run: git lfs pull)"
+            self._remark(remark, entry.source)
+
+    def _entry(self, found: os.DirEntry[str]) -> Entry | None:
+        name = self.place(found.path)
+        if _WHITEOUT in name:
+            self._leave_out("names that an image cannot hold", found.path)
+        elif found.is_file(follow_symlinks=False):
+            return Entry(name, found.path, found.stat(follow_symlinks=False))
+        elif not found.is_symlink():
+            self._leave_out("sockets, pipes and devices", found.path)
+        elif target := self.place(_next_stop(found.path)):
+            return Entry(name, link=os.path.relpath(target, os.path.dirname(name)))
+        else:
+            self._leave_out("links that leave the project", found.path)
+        return None
+
+    def _leave_out(self, reason: str, path: str) -> None:
+        self._remark(f"left out {reason}", path)
+
+    def _remark(self, remark: str, path: str) -> None:
+        paths, path = self._remarks[remark], path.removeprefix(f"{self._project}/")
+        if len(paths) <= EXAMPLES and path not in paths:
+            paths.append(path)
+
+
+def _is_in(path: str, directory: str) -> bool:
+    return f"{path}/".startswith(f"{directory}/")
+
+
+def _next_stop(link: str) -> str:
+    """Follow one link. If it leads to another, that one is judged on its own."""
+    parent, name = os.path.split(os.path.join(os.path.dirname(link), os.readlink(link)))
+    return os.path.normpath(os.path.join(os.path.realpath(parent), name))

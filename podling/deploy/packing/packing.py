@@ -1,0 +1,175 @@
+"""Stores a project as it is now, as an image that is named by its content.
+
+The image store is imported only when something is packed, so that `would_pack` is cheap.
+"""
+
+import os
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from podling.aiokit.system import os_errors
+from podling.aiokit.text.terminal_text import one_line
+from podling.cluster import platforms
+from podling.cluster.layout import Layout
+from podling.cluster.platforms import Platform
+from podling.deploy.packing import foreign_environments
+from podling.deploy.packing.packed_files import PackedFiles
+from podling.launcher.mapping import project_venv
+from podling.node.images.mapped_images import MappedImage
+
+_NAME: Final = re.compile(r"[a-z0-9]+(([._/]|-+)[a-z0-9]+)*")
+MAX_NAME: Final = 200
+
+
+@dataclass(frozen=True, slots=True)
+class Packed:
+    name: str
+    """The complete name, for a container's `image`."""
+    notes: tuple[str, ...]
+    """What was left out, and what may keep it from running."""
+
+
+@dataclass(frozen=True, slots=True)
+class Destination:
+    """An image store that gets the blobs of an image, which is neither unpacked nor named there."""
+
+    store: Path
+    platform: Platform
+    """That of the cluster which is to run the image."""
+    layout: Layout | None = None
+    """The cluster of this machine whose store it is, unless it is only a cache for uploads."""
+
+
+def pack(
+    layout: Layout,
+    name: str,
+    image: MappedImage,
+    include: Sequence[Path] = (),
+    secrets: Sequence[str] = (),
+    ignore_file: str = "",
+    top: str = "",
+) -> Packed:
+    """Pack the project of a mapping, whether or not the cluster runs.
+
+    `include` has files and directories that are packed although they are ignored, and
+    `ignore_file` is a `.dockerignore`, which need not exist. Both are absolute or relative to the
+    project. `secrets` are never packed. Outside a repository, the `.gitignore` files from the
+    directory `top` down apply. Raises LauncherError and ValueError.
+    """
+    from podling.deploy.packing import packed_images
+
+    files = _files(layout, name, image, include, secrets, ignore_file, top)
+    platform = platforms.own()
+    foreign_environments.refuse(image.project, image.venv, platform)
+    files.choose_modules({}, partial(foreign_environments.of_modules, platform=platform))
+    return Packed(*packed_images.of_project(layout, name, image, files))
+
+
+def stage(
+    to: Destination,
+    name: str,
+    image: MappedImage,
+    include: Sequence[Path] = (),
+    secrets: Sequence[str] = (),
+    ignore_file: str = "",
+    top: str = "",
+    modules: Mapping[str, str] | None = None,
+) -> Packed:
+    """Like `pack`, but only write the blobs. The caller must keep the store from being swept.
+
+    `modules` has the place in the project of each `node_modules` that was installed elsewhere.
+    """
+    from podling.deploy.packing import packed_images
+
+    files = _files(to.layout, name, image, include, secrets, ignore_file, top)
+    misfit = partial(foreign_environments.of_modules, platform=to.platform)
+    files.choose_modules(modules or {}, misfit)
+    return Packed(*packed_images.staged_project(to.store, to.platform, name, image, files))
+
+
+def stage_whole(to: Destination, name: str, directory: str) -> Packed:
+    """Like `stage`, for all of a folder of data, with its modes and times, for an image volume."""
+    from podling.deploy.packing import packed_images
+
+    _check_name(name)
+    folder = Path(os.path.realpath(directory))
+    own = (to.layout.root if to.layout else to.store).resolve()
+    if not os.path.isdir(folder):
+        raise ValueError(f"{one_line(directory)} is not a directory")
+    if own.is_relative_to(folder) or folder.is_relative_to(own):
+        raise ValueError(f"{one_line(directory)} cannot be copied: it has files of the cluster")
+    return Packed(*packed_images.staged_data(to.store, to.platform, name, str(folder)))
+
+
+def _files(
+    layout: Layout | None,
+    name: str,
+    image: MappedImage,
+    include: Sequence[Path],
+    secrets: Sequence[str],
+    ignore_file: str,
+    top: str,
+) -> PackedFiles:
+    from podling.launcher.mapping import mapping_checks
+
+    _check_name(name)
+    if not image.project:
+        raise ValueError("only a project can be packed; name it with --project")
+    if image.venv and Path(image.project).is_relative_to(image.venv):
+        raise ValueError("the project cannot be packed, because it is in its virtual environment")
+    if layout:
+        mapping_checks.check_directories(image, layout)
+    included = [_included(image.project, path) for path in include]
+    cluster = layout.root if layout else None
+    return PackedFiles(image.project, image.venv, cluster, included, secrets, ignore_file, top)
+
+
+def would_pack(
+    project: Path,
+    parts: Sequence[str],
+    ignore_file: str = "",
+    top: str = "",
+    include: Sequence[Path] = (),
+) -> set[str]:
+    """Return those of the relative paths that would be in the image. Raises ValueError.
+
+    A directory is there if anything in it is. The other arguments are those of `pack`.
+    """
+    root = os.path.realpath(project)
+    own = project_venv.find(Path(root))
+    venv = os.path.realpath(own) if own else ""
+    included = [_included(root, path) for path in include]
+    files = PackedFiles(root, venv, None, included, (), ignore_file, top)
+    paths = {part: _resolved(Path(root, part), venv) for part in parts}
+    try:
+        found = files.among(set(filter(os.path.exists, paths.values())))
+    except OSError as error:
+        raise ValueError(os_errors.describe(error)) from None
+    return {part for part, path in paths.items() if path in found}
+
+
+def _resolved(path: Path, venv: str) -> str:
+    """Follow links, except that to the environment's Python, which the node provides."""
+    parent = os.path.realpath(path.parent)
+    is_program = venv and parent == f"{venv}/bin"
+    return os.path.normpath(f"{parent}/{path.name}") if is_program else os.path.realpath(path)
+
+
+def _check_name(name: str) -> None:
+    if len(name) > MAX_NAME or not _NAME.fullmatch(name):
+        raise ValueError(
+            f'"{one_line(name)}" cannot name a packed project: use lowercase letters, digits and '
+            "hyphens, and no tag"
+        )
+
+
+def _included(project: str, given: Path) -> Path:
+    path = Path(os.path.normpath(Path(project, given)))
+    path = path.parent.resolve() / path.name
+    if not path.is_relative_to(project) or not os.path.lexists(path):
+        raise ValueError(f"{one_line(str(given))} cannot be included: it is not in {project}")
+    return path

@@ -1,0 +1,56 @@
+"""Makes services of a Procfile, or of a single command. Pure."""
+
+import re
+from collections.abc import Mapping, Sequence
+
+from podling.deploy.model import Port, ProjectError, Service
+from podling.deploy.settings import Recipe
+
+WEB = "web"
+JOBS = "release", "migrate"
+"""The lines that run to their end, in this order, before the others start."""
+PORT = 8000
+GRACE_SECONDS = 30
+_OF_BASH = re.compile(r"(^|[;&|]) *(source |\[\[ )")
+_LINE = re.compile(r"([-\w]+)\s*:\s*(\S.*)")
+
+
+def commands(text: str) -> dict[str, Sequence[str]]:
+    """Return the command of each process type. Raises ProjectError."""
+    found: dict[str, Sequence[str]] = {}
+    problems = []
+    for number, line in enumerate(map(str.strip, text.split("\n")), 1):
+        if not line or line.startswith("#"):
+            continue
+        if not (parts := _LINE.fullmatch(line)):
+            problems.append(f"Procfile: line {number} is not NAME: COMMAND")
+        elif parts[1] in found:
+            problems.append(f"Procfile: line {number} names {parts[1]} a second time")
+        else:
+            found[parts[1]] = ("bash" if _OF_BASH.search(parts[2]) else "sh", "-c", parts[2])
+    if problems:
+        raise ProjectError(*problems)
+    return found
+
+
+def services(
+    processes: Mapping[str, Sequence[str]], directory: str, variables: Mapping[str, str]
+) -> list[Service]:
+    """Return a service for each process type. Raises ProjectError."""
+    port = variables.get("PORT", str(PORT))
+    if not (re.fullmatch("[0-9]{1,5}", port) and 0 < int(port) < 1 << 16):
+        raise ProjectError("the variable PORT must be a number from 1 to 65535")
+    jobs = [each for each in JOBS if each in processes]
+    return [
+        Service(
+            name,
+            build=directory,
+            command=command,
+            recipe=Recipe({"PORT": port} if name == WEB else {}, [None], is_own_code=True),
+            ports=[Port(int(port), is_published=True)] if name == WEB else [],
+            needs=jobs[: jobs.index(name)] if name in jobs else [*jobs],
+            grace_seconds=GRACE_SECONDS,
+            is_job=name in jobs,
+        )
+        for name, command in processes.items()
+    ]

@@ -1,0 +1,136 @@
+"""Makes a project's releases through a client, each in its turn."""
+
+import contextlib
+import getpass
+import socket
+from collections.abc import AsyncIterator, Callable
+
+from podling.cluster import project_api
+from podling.deploy import domains, settings
+from podling.deploy.deleted_volumes import DeletedVolumes
+from podling.deploy.live import CLAIM, Live
+from podling.deploy.model import ProjectError
+from podling.deploy.releases.drafts import Draft, Drafts
+from podling.deploy.releases.history import History
+from podling.deploy.releases.release import Release
+from podling.deploy.rollouts import refusals, stand_ins
+from podling.deploy.rollouts.examination import Examination
+from podling.deploy.rollouts.project_objects import ProjectObjects
+from podling.deploy.rollouts.rollout import Rollout
+from podling.deploy.rollouts.turn import NoTurn, Turn
+from podling.deploy.rollouts.watch import Watch
+from podling.deploy.target import Target
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.objects import project_labels, project_users, timestamps
+from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
+
+
+class Releaser:
+    """Methods raise ProjectError, DeployFailed, ApiError and TransportError."""
+
+    def __init__(
+        self, client: Client, target: Target, name: str, timeout: float, say: Callable[[str], None]
+    ) -> None:
+        self._client = client
+        self._target = target
+        self._name = name
+        self._timeout = timeout
+        self._say = say
+        self._deleted = DeletedVolumes(client, name, say)
+        self._turn = Turn(client, name, target.now)
+        objects = ProjectObjects(client, name, self._turn, target.username)
+        watch = Watch(objects, Examination(client, name, target), target.now, say)
+        self._rollout = Rollout(objects, watch, timeout, say)
+
+    async def create_namespace(self) -> None:
+        if not await self._exists():
+            with contextlib.suppress(AlreadyExists):
+                namespace = project_labels.namespace(self._name)
+                await self._client.create(kinds.NAMESPACE, namespace)
+
+    async def release(self, choose: Callable[[Drafts], Draft]) -> Release:
+        """Run the release that `choose` makes of the project as it is in this command's turn."""
+        if not await self._exists():
+            raise ProjectError(f"nothing is deployed as {self._name}; see: podling project list")
+        async with self._drafts() as (drafts, live):
+            draft, current = choose(drafts), drafts.history.current
+            if problems := [*refusals.deleted_claims(live, draft.release)]:
+                raise ProjectError(*problems)
+            await self._check_domains(draft.release, live)
+            for note in (*draft.notes, *await self._deleted.notes(live, draft.release)):
+                self._say(f"note: {note}")
+            for line in (
+                settings.differences(current.settings, draft.release.settings) if current else ()
+            ):
+                self._say(line)
+            release = await self._rollout.run(drafts.history, live, draft)
+        for note in await stand_ins.notes(self._client, self._name, self._target.is_stand_in):
+            self._say(f"note: {note}")
+        return release
+
+    async def take_down(self, check: Callable[[History], None], *, with_volumes: bool) -> bool:
+        """Remove the project's services unless `check` raises, and return whether it had any."""
+        if not await self._exists():
+            return False
+        async with self._drafts() as (drafts, live):
+            check(drafts.history)
+            made = kinds.DEPLOYMENT, kinds.JOB, kinds.SERVICE, kinds.INGRESS
+            is_up = any(map(live.own, made)) or drafts.history.previous is not None
+            if is_up:
+                draft = drafts.down()
+                lost = [*refusals.lost_databases(live, draft.release)]
+                lost += refusals.deleted_claims(live, draft.release)
+                if lost and not with_volumes:
+                    raise ProjectError(*lost)
+                await self._rollout.run(drafts.history, live, draft)
+            if with_volumes:
+                await self._rollout.delete_volumes()
+                await self._free_room(live)
+            else:
+                for name in live.own(CLAIM):
+                    self._say(f"the volume {name} is kept; --volumes would delete it")
+            return is_up or bool(live.own(CLAIM))
+
+    @contextlib.asynccontextmanager
+    async def _drafts(self) -> AsyncIterator[tuple[Drafts, Live]]:
+        try:
+            async with self._turn.taken(self._timeout, self._say):
+                live = await self._rollout.after_migrations()
+                time = timestamps.format_time(self._target.now())
+                author = _author(self._target.username())
+                yield Drafts(History(live), live, self._target.salt(), author, time), live
+        except NoTurn as error:
+            raise ProjectError(str(error)) from None
+
+    async def _check_domains(self, release: Release, live: Live) -> None:
+        had, wanted = domains.among(live.all(kinds.INGRESS)), domains.among(release.objects)
+        if added := [each for each in wanted if each not in had]:
+            with contextlib.suppress(Forbidden):  # Admission refuses such a user others' hosts.
+                ingresses = (await self._client.list(kinds.INGRESS)).items
+                if problems := [*domains.taken(self._name, added, ingresses)]:
+                    raise ProjectError(*problems)
+        if removed := [each for each in had if each not in wanted]:
+            self._say(f"domains removed: {', '.join(removed)}")
+
+    async def _free_room(self, live: Live) -> None:
+        """Without the right, or on a server that is not upgraded yet, the cluster does it later."""
+        with contextlib.suppress(Forbidden, NotFound):
+            await self._deleted.discard_those_of(live)
+            await self._client.raw("DELETE", project_api.path(self._name, "images"))
+
+    async def _exists(self) -> bool:
+        try:
+            with contextlib.suppress(Forbidden):  # Then the next request will tell.
+                await self._client.get(kinds.NAMESPACE, self._name)
+        except NotFound:
+            return False
+        return True
+
+
+def _author(username: str) -> str:
+    try:
+        name = username.rpartition(".")[2] if project_users.is_one(username) else getpass.getuser()
+        return f"{name}@{socket.gethostname()}"
+    except KeyError, OSError:  # A container's user may have no name.
+        return socket.gethostname()

@@ -1,0 +1,116 @@
+"""Gives the workloads of an earlier release the data volumes that were added since. Pure.
+
+Without them, old code would not find the data, and would write where a new pod loses it.
+"""
+
+import copy
+from collections.abc import Container, Mapping, Sequence
+
+from podling.controlplane.controllers.apps import trials
+from podling.deploy import own_objects
+from podling.deploy.own_objects import WRITES, claim_paths
+from podling.deploy.releases.release import Release
+from podling.deploy.templates import TOGETHER
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+
+_CLAIM = "PersistentVolumeClaim"
+_TERMS = "requiredDuringSchedulingIgnoredDuringExecution"
+
+
+def applied(
+    goal: Release, today: Release, services: Container[str]
+) -> tuple[list[Object], list[str]]:
+    """Return the goal's objects with the further volumes of these services, and a note for each."""
+    objects, notes, kept = [], [], set[str]()
+    for obj in goal.objects:
+        now = today.workloads[meta.name(obj)] if meta.name(obj) in services else None
+        if now and now["kind"] == obj["kind"] and (added := _added(goal, obj, now)):
+            objects.append(_with_claims(obj, now, added))
+            kept |= added.keys()
+            notes += [
+                f"{meta.name(obj)} keeps the volume {claim} at {path}"
+                for claim, path in added.items()
+            ]
+        else:
+            objects.append(obj)
+    kept -= {meta.name(each) for each in objects if each["kind"] == _CLAIM}
+    claims = [each for each in today.objects if each["kind"] == _CLAIM and meta.name(each) in kept]
+    return [*claims, *objects], notes
+
+
+def _added(goal: Release, old: Object, now: Object) -> dict[str, str]:
+    """Return the path of each claim that a workload has today, where it had none."""
+    had, labels = claim_paths(old), meta.labels(now["spec"]["template"])
+    of_others = {claim for each in goal.workloads.values() for claim in own_objects.written(each)}
+    return {
+        claim: path
+        for claim, path in claim_paths(now).items()
+        if claim not in had
+        and path not in had.values()
+        # A volume with a single writer goes back to the service that was its writer.
+        and not (claim in of_others and labels.get(WRITES + claim) == "true")
+    }
+
+
+def _with_claims(old: Object, now: Object, added: Mapping[str, str]) -> Object:
+    result = copy.deepcopy(old)
+    template, todays = result["spec"]["template"], now["spec"]["template"]
+    new_mounts = [each for each in _mounts(now) if _claim(each[0]) in added]
+    paths = {mount["mountPath"] for _, mount in new_mounts}
+    old_mounts = [each for each in _mounts(result) if each[1]["mountPath"] not in paths]
+    _set_mounts(result, sorted([*old_mounts, *new_mounts], key=lambda each: not _claim(each[0])))
+    wanted = {TOGETHER, *(WRITES + each for each in added)}
+    template["metadata"]["labels"] |= {k: v for k, v in meta.labels(todays).items() if k in wanted}
+    _place(template["spec"], todays["spec"])
+    if now["spec"].get("strategy") == trials.RECREATE:
+        _stop_first(result)
+    return result
+
+
+def _mounts(workload: Object) -> list[tuple[Object, Object]]:
+    """Return each mount with its volume."""
+    volumes = {it["name"]: it for it in workload["spec"]["template"]["spec"].get("volumes", ())}
+    mounts = own_objects.container(workload).get("volumeMounts", ())
+    return [(volumes[each["name"]], each) for each in mounts]
+
+
+def _claim(volume: Object) -> str:
+    return str(volume.get("persistentVolumeClaim", {}).get("claimName", ""))
+
+
+def _set_mounts(workload: Object, mounts: Sequence[tuple[Object, Object]]) -> None:
+    """Number the volumes as a deploy does, so that a pod is not replaced for their names alone."""
+    sources: list[Object] = []
+    volumes: list[Object] = []
+    renamed = []
+    for volume, mount in mounts:
+        if volume not in sources:
+            sources.append(volume)
+            prefix = volume["name"].rpartition("-")[0]
+            volumes.append(volume | {"name": f"{prefix}-{len(volumes)}"})
+        renamed.append(mount | {"name": volumes[sources.index(volume)]["name"]})
+    workload["spec"]["template"]["spec"]["volumes"] = volumes
+    own_objects.container(workload)["volumeMounts"] = renamed
+
+
+def _place(spec: Object, todays: Object) -> None:
+    """A pod with a volume runs where that is, and never beside another sole writer of it."""
+    spec.pop("topologySpreadConstraints", None)
+    before = spec.get("affinity", {})
+    affinity = before | copy.deepcopy(todays.get("affinity", {}))
+    for term in before.get("podAntiAffinity", {}).get(_TERMS, ()):
+        if term not in affinity["podAntiAffinity"][_TERMS]:
+            affinity["podAntiAffinity"][_TERMS].append(term)
+    spec |= own_objects.present(affinity=affinity)
+
+
+def _stop_first(deployment: Object) -> None:
+    """A pod that has no successor yet would only lengthen the outage by waiting."""
+    deployment["spec"]["strategy"] = trials.RECREATE
+    container = own_objects.container(deployment)
+    lifecycle = container.pop("lifecycle", {})
+    if pause := lifecycle.pop("preStop", None):
+        spec = deployment["spec"]["template"]["spec"]
+        spec["terminationGracePeriodSeconds"] -= pause.get("sleep", {}).get("seconds", 0)
+    container |= own_objects.present(lifecycle=lifecycle)

@@ -1,0 +1,168 @@
+"""A release, and the two objects that record it. Pure.
+
+The ConfigMap has `release.json` and `manifests.json.gz`, and its labels have the number and the
+outcome. The Secret of the same name has `settings.json.gz`, and the digest of the ConfigMap's
+content, so that the right to edit ConfigMaps is not enough to choose what a rollback runs. The
+Secrets that the manifests name are kept beside them. This is format 1.
+"""
+
+import base64
+import gzip
+import hashlib
+import zlib
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import msgspec
+
+from podling.controlplane.controllers.apps import trials
+from podling.deploy import own_objects
+from podling.deploy.model import SECRET_MAX, ProjectError
+from podling.deploy.releases.origins import Origin
+from podling.deploy.settings import Settings
+from podling.kube import kinds
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+from podling.kube.objects.project_users import WRITTEN_BY
+
+FORMAT: Final = 1
+NUMBER: Final = "podling.io/release"
+REASON: Final = "podling.io/reason"
+UNFINISHED, SUCCEEDED, FAILED = "unfinished", trials.SUCCEEDED, "failed"
+_SUMMARY, _MANIFESTS = "release.json", "manifests.json.gz"
+_SETTINGS, _DIGEST = "settings.json.gz", "digest"
+_KINDS: Final = {*own_objects.WORKLOADS, "Service", "Ingress", "PodDisruptionBudget"} | {
+    "PersistentVolumeClaim",
+    "NetworkPolicy",
+}
+_UNPACKED_MAX: Final = 128 << 20
+
+
+class Summary(msgspec.Struct, frozen=True):
+    """What anyone who may view the namespace can read."""
+
+    action: str
+    author: str = ""
+    time: str = ""
+    origin: Origin | None = None
+    commit: str = ""
+    is_modified: bool = False
+    needs: dict[str, list[str]] = {}
+    images: dict[str, str] = {}
+    """A packed image is kept while it is named here."""
+    format: int = FORMAT
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """A release as its ConfigMap shows it."""
+
+    number: int
+    summary: Summary
+    outcome: str = UNFINISHED
+    reason: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Release(Entry):
+    objects: Sequence[Object]
+    """The manifests, without the Secrets. A release that takes the project down has none."""
+    settings: Settings
+    writer: str = ""
+    """The project's user who has chosen any of this, and within whose limits it must stay."""
+
+    @property
+    def workloads(self) -> dict[str, Object]:
+        return {meta.name(it): it for it in self.objects if it["kind"] in own_objects.WORKLOADS}
+
+    @property
+    def state(self) -> str:
+        """What to say of it once it is in place, after its name."""
+        counts = [it["spec"]["replicas"] for it in self.objects if it["kind"] == "Deployment"]
+        return "is serving" if any(counts) else "is in place, but has no replicas to serve"
+
+
+def encode(project: str, release: Release) -> tuple[Object, Object]:
+    """Return the Secret and the ConfigMap, in the order of their creation. Raises ProjectError."""
+    images = {name: own_objects.container(it)["image"] for name, it in release.workloads.items()}
+    for name, workload in release.workloads.items():
+        for each in workload["spec"]["template"]["spec"].get("volumes", ()):
+            images |= (
+                {f"{name}/{each['name']}": each["image"]["reference"]} if "image" in each else {}
+            )
+    summary = msgspec.json.encode(msgspec.structs.replace(release.summary, images=images)).decode()
+    objects, settings = _packed(release.objects), _packed(release.settings)
+    if max(len(summary) + len(objects), len(settings)) > SECRET_MAX:
+        raise ProjectError("the manifests or the variables are larger than 1 MB when compressed")
+    name = trials.record_name(release.number)
+    record = own_objects.own(kinds.CONFIG_MAP, project, name, immutable=True)
+    record |= {"data": {_SUMMARY: summary}, "binaryData": {_MANIFESTS: _text(objects)}}
+    record["metadata"]["labels"] |= {NUMBER: str(release.number), trials.OUTCOME: release.outcome}
+    data = {_SETTINGS: _text(settings), _DIGEST: _digest(record)}
+    return own_objects.own(kinds.SECRET, project, name, immutable=True, data=data), record
+
+
+def ending(outcome: str, reason: str) -> Object:
+    """Return the merge patch that gives a record its outcome."""
+    return {"metadata": {"labels": {trials.OUTCOME: outcome}, "annotations": {REASON: reason}}}
+
+
+def entry(record: Object) -> Entry | None:
+    """Return None if the ConfigMap is no record. Raises ProjectError for a newer format."""
+    try:
+        fields = msgspec.json.decode(record["data"][_SUMMARY], type=dict)
+        if fields["format"] > FORMAT:
+            raise ProjectError(f"a newer Podling has deployed {meta.namespace(record)}; upgrade")
+        return Entry(
+            int(meta.labels(record)[NUMBER]),
+            msgspec.convert(fields, Summary),
+            meta.labels(record)[trials.OUTCOME],
+            meta.annotations(record).get(REASON, ""),
+        )
+    except KeyError, TypeError, ValueError:
+        return None
+
+
+def decode(record: Object, secret: Object | None) -> Release | None:
+    """Return None unless the record is whole, and as it was written. Raises ProjectError."""
+    found, data = entry(record), (secret or {}).get("data", {})
+    try:
+        if found is None or data[_DIGEST] != _digest(record):
+            return None
+        objects = msgspec.json.decode(
+            _unpacked(record["binaryData"][_MANIFESTS]), type=list[Object]
+        )
+        settings = msgspec.json.decode(_unpacked(data[_SETTINGS]), type=Settings)
+    except KeyError, ValueError, zlib.error:
+        return None
+    project = meta.namespace(record)
+    if any(it.get("kind") not in _KINDS or meta.namespace(it) != project for it in objects):
+        return None
+    writers = (meta.annotations(each).get(WRITTEN_BY) for each in (record, secret or {}))
+    return Release(
+        found.number,
+        found.summary,
+        found.outcome,
+        found.reason,
+        objects=objects,
+        settings=settings,
+        writer=next(filter(None, writers), ""),
+    )
+
+
+def _packed(content: object) -> bytes:
+    return gzip.compress(msgspec.json.encode(content), mtime=0)
+
+
+def _unpacked(text: str) -> bytes:
+    return zlib.decompressobj(31).decompress(base64.b64decode(text), _UNPACKED_MAX)
+
+
+def _text(content: bytes) -> str:
+    return base64.b64encode(content).decode()
+
+
+def _digest(record: Object) -> str:
+    content = record["data"][_SUMMARY] + record["binaryData"][_MANIFESTS]
+    return _text(hashlib.sha256(content.encode()).hexdigest().encode())

@@ -1,0 +1,89 @@
+"""Rewrites findings for someone who edits a folder, and not manifests. Pure.
+
+A finding's own remedy would change the version that serves, or name a pod that is gone.
+"""
+
+import dataclasses
+import re
+from collections.abc import Collection, Sequence
+from typing import Final
+
+from podling.deploy import own_objects
+from podling.deploy.live import Live
+from podling.diagnosis.findings import Finding
+from podling.kube import kinds
+from podling.kube.objects import meta
+
+_ABOUT_OBJECTS: Final = re.compile(
+    r"kubectl -n \S+ (logs|(rollout )?\w+ (deployment|job|service|ingress|pod)\b)|\bmanifest\b"
+)
+_FAILED_PULL: Final = re.compile(r'Image "\S+" cannot be pulled')
+_PORT: Final = (
+    "Have the program listen on 0.0.0.0 and the port in $PORT",
+    "Have the program listen on 0.0.0.0 and the port that `ports` or `expose` gives it",
+)
+_MEMORY: Final = "Have it use less memory", "Raise the service's memory limit in the compose file"
+_BY_CAUSE: Final = {
+    **dict.fromkeys(("probe-port", "target-port", "protocol", "localhost"), _PORT),
+    **dict.fromkeys(("memory", "worker-memory"), _MEMORY),
+    "readiness-probe": (_PORT[0], "Correct the service's `healthcheck` or `ports`, or the program"),
+    "first-request": (
+        "Have the program answer `GET /` with a status below 500, or use a compose file with a "
+        "`healthcheck`",
+        "Have the program answer `GET /` with a status below 500, or give it a `healthcheck`",
+    ),
+    "ingress-protocol": ("Have the program serve plain HTTP",) * 2,
+    "command": ("Correct the command", "Correct the service's `command` or `entrypoint`"),
+    "exits": (
+        "Keep the program in the foreground. Only `release` may end",
+        "Keep the program in the foreground. A service may end only if another one depends on it "
+        "with `service_completed_successfully`",
+    ),
+    "image": ("Correct that", "Correct the service's `image`"),
+    "too-large": ("Correct that", "Lower the service's limits or reservations"),
+}
+"""The advice for a Procfile or a command, and that for a compose file."""
+
+
+def relevant(
+    findings: Sequence[Finding], project: str, unstarted: Collection[str]
+) -> list[Finding]:
+    """Return the namespace's findings, but none about an address whose pods have yet to start."""
+    return [
+        each
+        for each in findings
+        if each.subject.namespace == project
+        and not (each.subject.kind in ("Service", "Ingress") and each.subject.name in unstarted)
+    ]
+
+
+def for_folder(finding: Finding, live: Live, *, is_compose: bool) -> Finding:
+    """`live` has the pods that going back will remove."""
+    if finding.subject.name not in live.own(kinds.DEPLOYMENT) | live.own(kinds.JOB):
+        return finding
+    remedy = finding.remedy
+    if finding.cause in _BY_CAUSE or _ABOUT_OBJECTS.search(remedy):
+        what = _BY_CAUSE.get(finding.cause, ("Correct that",) * 2)[is_compose]
+        remedy = f"{what}{'. Then' if ', ' in what or '. ' in what else ', and'} deploy again."
+    names = {meta.name(it): meta.labels(it).get(own_objects.NAME) for it in live.all(kinds.POD)}
+
+    def without_pods(text: str) -> str:
+        return re.sub(r"[-a-z0-9]+", lambda word: names.get(word[0]) or word[0], text)
+
+    summary, *evidence = map(without_pods, (finding.summary, *finding.evidence))
+    return dataclasses.replace(finding, summary=summary, remedy=remedy, evidence=tuple(evidence))
+
+
+def without_log(finding: Finding, service: str) -> Finding:
+    """Leave out what a finding quotes of a service, since its log and `failed_pulls` follow."""
+    if finding.subject.name != service:
+        return finding
+    pulls = failed_pulls([finding], service)
+    kept = (each for each in finding.evidence if not each.startswith("log: ") and each not in pulls)
+    return dataclasses.replace(finding, evidence=tuple(kept))
+
+
+def failed_pulls(findings: Sequence[Finding], service: str) -> list[str]:
+    """Return the evidence that a service runs on a stand-in, where that is not the cause."""
+    symptoms = (each for each in findings if each.is_symptom and each.subject.name == service)
+    return [line for each in symptoms for line in each.evidence if _FAILED_PULL.match(line)]

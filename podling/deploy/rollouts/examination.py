@@ -1,0 +1,72 @@
+"""Has a project diagnosed through the API, with whatever rights the client has."""
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from podling.deploy import own_objects
+from podling.deploy.target import Target
+from podling.diagnosis.diagnose import diagnose
+from podling.diagnosis.facts import LISTED, ROUNDS, Answer, Facts, Question
+from podling.diagnosis.findings import Finding
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.client.transport import TransportError
+from podling.kube.kinds import Kind
+from podling.kube.objects import pod_state
+from podling.kube.objects.errors import ApiError, Forbidden
+from podling.kube.objects.meta import Object
+
+ANSWER_SECONDS: Final = 2.0
+
+
+class Examination:
+    def __init__(self, client: Client, project: str, target: Target) -> None:
+        self._client = client
+        self._project = project
+        self._target = target
+        self._forbidden: set[Kind] = set()
+
+    async def findings(self) -> Sequence[Finding]:
+        """Return none while the cluster does not answer."""
+        try:
+            objects = {kind: await self._listed(kind, fields) for kind, fields in LISTED.items()}
+        except ApiError, TransportError:
+            return ()
+        if self._forbidden:  # Why a pod finds no node, only the nodes and volumes can tell.
+            objects[kinds.POD] = [*filter(pod_state.node_name, objects[kinds.POD])]
+        facts = Facts(objects, self._target.now(), self._target.machines())
+        for _ in range(ROUNDS):
+            diagnosis = diagnose(facts)
+            if not facts.questions:
+                break
+            facts.answers |= await self._answers(sorted(facts.questions))
+        found = self._target.aimed(diagnosis.without_excuses()).findings
+        return [
+            it for it in found if not self._forbidden or it.subject.kind in own_objects.WORKLOADS
+        ]
+
+    async def _listed(self, kind: Kind, fields: str) -> Sequence[Object]:
+        """Other namespaces can explain a failed call or a full node, if they may be read."""
+        if kind not in self._forbidden:
+            try:
+                return (await self._client.list(kind, field_selector=fields)).items
+            except Forbidden:
+                self._forbidden.add(kind)
+        if not kind.namespaced:
+            return ()
+        return (await self._client.list(kind, self._project, field_selector=fields)).items
+
+    async def _answers(self, questions: Sequence[Question]) -> Mapping[Question, Answer]:
+        answers = await asyncio.gather(*map(self._answer, questions))
+        return dict(zip(questions, answers, strict=True))
+
+    async def _answer(self, question: Question) -> Answer:
+        try:
+            async with asyncio.timeout(ANSWER_SECONDS):
+                response = await self._client.raw("GET", question.path, accept=question.accept)
+        except ApiError as error:
+            return Answer(error.code, error.message.encode())
+        except TransportError, TimeoutError:
+            return Answer(0, b"there was no response")
+        return Answer(response.status, response.body)

@@ -1,0 +1,136 @@
+"""Notices a release that turns a site's `/` from a success into a refusal or a loop of redirects.
+
+Such a program is ready and has no errors of its own, as Django is with a wrong `ALLOWED_HOSTS`. So
+the deploy visits a pod as a browser would through the Ingress, before the release and during it.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Iterable, Mapping
+from http import HTTPStatus
+from typing import Final, NamedTuple, Self
+from urllib.parse import quote, urljoin, urlsplit
+
+from podling.deploy.live import Live
+from podling.deploy.rollouts.project_objects import ProjectObjects
+from podling.kube import kinds
+from podling.kube.objects import meta, pod_proxy, pod_state
+from podling.kube.objects.meta import Object
+
+REDIRECTS_MAX: Final = 20
+"""Browsers give up after so many."""
+LASTING_SECONDS: Final = 2.0
+"""For how long a page must stay broken, since a program may still be loading its routes."""
+REMEDY: Final = (
+    "check which hosts and proxies the program accepts, as with Django's ALLOWED_HOSTS and "
+    "SECURE_PROXY_SSL_HEADER. If the change is intended, add --accept-new-answer."
+)
+_REDIRECTS: Final = 301, 302, 303, 307, 308
+_PASSING: Final = HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS
+
+
+class Site(NamedTuple):
+    """What a service's Ingresses say about its visitors."""
+
+    hosts: tuple[str, ...]
+    port: int
+
+    @property
+    def scheme(self) -> str:
+        """A domain always has TLS, from the cluster or from a proxy in front of it."""
+        return "http" if self.hosts[0].endswith(".localhost") else "https"
+
+
+class Visit(NamedTuple):
+    """The end of a visit. One that tells nothing, such as a timeout, has neither field."""
+
+    has_succeeded: bool = False
+    fault: str = ""
+
+
+def sites(objects: Iterable[Object]) -> dict[str, Site]:
+    """Return the site of each service that has an Ingress among a deploy's objects."""
+    found: dict[str, Site] = {}
+    for ingress in sorted((it for it in objects if it["kind"] == "Ingress"), key=meta.name):
+        with contextlib.suppress(LookupError):  # A release may have adopted one that was edited.
+            rule = ingress["spec"]["rules"][0]
+            backend = rule["http"]["paths"][0]["backend"]["service"]
+            known = found.get(backend["name"], Site((), backend["port"]["number"]))
+            found[backend["name"]] = known._replace(hosts=(*known.hosts, rule["host"]))
+    return found
+
+
+async def visit(objects: ProjectObjects, pod: Object, site: Site) -> Visit:
+    """Ask a pod for `/`, and follow its redirects within the site."""
+    host, target, cookies = site.hosts[0], "/", dict[str, str]()
+    for _ in range(REDIRECTS_MAX):
+        headers = {pod_proxy.HOST: host, "X-Forwarded-Host": host, "X-Forwarded-Proto": site.scheme}
+        headers |= {"Cookie": "; ".join(cookies.values())} if cookies else {}
+        status, answered = await objects.page(pod, site.port, target, headers)
+        if status not in _REDIRECTS or "location" not in answered:
+            is_refused = 400 <= status < 500 and status not in _PASSING
+            return Visit(200 <= status < 400, f"the status {status}" if is_refused else "")
+        if cookie := answered.get("set-cookie", "").partition(";")[0]:
+            cookies[cookie.partition("=")[0]] = cookie
+        try:
+            url = urlsplit(urljoin(f"{site.scheme}://{host}{target}", answered["location"]))
+        except ValueError:
+            return Visit()
+        if url.netloc not in site.hosts or url.scheme not in ("http", site.scheme):
+            return Visit(has_succeeded=True)  # It leads elsewhere, such as to a login service.
+        host, query = url.netloc, f"?{url.query}" if url.query else ""
+        target = quote(url.path or "/", safe="/%", errors="replace") + query
+    return Visit(fault="a loop of redirects")
+
+
+class FrontPages:
+    """Watches the sites whose `/` has succeeded before an attempt."""
+
+    def __init__(self, objects: ProjectObjects, watched: Mapping[str, Site]) -> None:
+        self._objects = objects
+        self._watched = watched
+        self._passed: set[tuple[str, bool]] = set()
+        self._broken_since: dict[str, float] = {}
+
+    @classmethod
+    async def before(
+        cls, objects: ProjectObjects, live: Live, old: Iterable[Object], new: Iterable[Object]
+    ) -> Self:
+        """`old` and `new` are the objects of the release that runs, and of the one to come."""
+        had, watched = sites(old), sites(new)
+
+        async def works(name: str) -> bool:
+            pod = _ready_pod(live, name) if name in had else None
+            return pod is not None and (await visit(objects, pod, had[name])).has_succeeded
+
+        working = await asyncio.gather(*map(works, watched))
+        return cls(
+            objects, {it: watched[it] for it, ok in zip(watched, working, strict=True) if ok}
+        )
+
+    @property
+    def in_doubt(self) -> list[str]:
+        """The services whose page is broken, but has not been for long."""
+        return [*self._broken_since]
+
+    async def broken(self, live: Live, *, is_last: bool) -> tuple[str, str] | None:
+        """Return a service whose page stays broken, and a sentence about that.
+
+        A good page is visited again with `is_last`, when all services are done, because one of
+        them may be a proxy that has so far reached the old pods of another.
+        """
+        now = asyncio.get_running_loop().time
+        for name, site in self._watched.items():
+            if (name, is_last) in self._passed or not (pod := _ready_pod(live, name)):
+                continue
+            if not (fault := (await visit(self._objects, pod, site)).fault):
+                self._passed.add((name, is_last))
+                self._broken_since.pop(name, None)
+            elif now() - self._broken_since.setdefault(name, now()) >= LASTING_SECONDS:
+                return name, f"{name} answers {site.hosts[0]}/ with {fault}, but it worked before"
+        return None
+
+
+def _ready_pod(live: Live, name: str) -> Object | None:
+    deployment = live.own(kinds.DEPLOYMENT).get(name)
+    return next(filter(pod_state.is_ready, live.pods(deployment) if deployment else ()), None)

@@ -1,0 +1,151 @@
+"""A project's variables, and how each service gets its own from them. Pure.
+
+A release stores all of this, so that a variable can be changed without the folder.
+"""
+
+from collections import ChainMap
+from collections.abc import Collection, Mapping
+
+import msgspec
+
+from podling.deploy import variables
+
+
+class Recipe(msgspec.Struct, omit_defaults=True):
+    """The sources of one service's variables. Later ones win."""
+
+    defaults: dict[str, str] = {}
+    files: list[dict[str, str] | None] = []
+    """None stands for the project's own file."""
+    literals: dict[str, str] = {}
+    templates: dict[str, str | None] = {}
+    """Texts that use the project's variables. None passes on the variable of the same name."""
+    is_own_code: bool = False
+    """Whether it gets every variable of `project env`, and not only those that it names."""
+    ignored: list[str] = []
+    """The variables of `project env` that a rollback has restored while it kept this service."""
+
+    @property
+    def takes_all(self) -> bool:
+        return self.is_own_code or None in self.files
+
+    @property
+    def used(self) -> set[str]:
+        """The project's variables that its templates read."""
+        texts = (f"${name}" if text is None else text for name, text in self.templates.items())
+        return {name for text in texts for name in variables.names_in(text)}
+
+
+class Settings(msgspec.Struct, omit_defaults=True):
+    file_name: str = ".env"
+    file: dict[str, str] = {}
+    shell: dict[str, str] = {}
+    """What the recipes took from the shell of the last deploy."""
+    overrides: dict[str, str] = {}
+    """The variables of `project env`."""
+    recipes: dict[str, Recipe] = {}
+    fixed: list[str] = []
+    """The variables that decide more than other variables, such as a port or an image."""
+    is_inferred: bool = False
+    """Whether all of this was inferred from running services, so that `file` may be incomplete."""
+    builds: bool = False
+    """Whether the project's deploys have a builder make images, as `--build` has asked."""
+    domains: dict[str, str] | None = None
+    """The service of each name, if `--domain` or `--no-domain` has replaced those of the file."""
+    is_behind_proxy: bool = False
+
+    @property
+    def known(self) -> Mapping[str, str]:
+        return ChainMap(self.overrides, self.shell, self.file)
+
+    def of(self, service: str) -> tuple[dict[str, str], dict[str, str]]:
+        """Return a service's plain variables and its secret ones. Raises ValueError."""
+        recipe, known = self.recipes[service], self.known
+        secret: dict[str, str] = {}
+        for each in recipe.files:
+            secret |= self.file if each is None else each
+        plain = {name: it for name, it in recipe.defaults.items() if name not in secret}
+        plain |= recipe.literals
+        named = secret.keys() | plain.keys() | recipe.templates.keys()
+        secret = _without(secret, recipe.literals.keys() | recipe.templates.keys())
+        for name, text in recipe.templates.items():
+            if text is not None:
+                secret[name] = variables.interpolate(text, known, lambda *_: "")
+            elif name in known:
+                secret[name] = known[name]
+        overrides = _without(self.overrides, recipe.ignored)
+        given = {name: it for name, it in overrides.items() if recipe.takes_all or name in named}
+        return _without(plain, given), secret | given
+
+    def sources(self) -> dict[str, str]:
+        """Return where each variable has its value from."""
+        found = {name: "the service" for each in self.recipes for name in self.values(each)}
+        for source, names in (self.file_name, self.file), ("the shell", self.shell):
+            found |= dict.fromkeys(names, source)
+        return found | dict.fromkeys(self.overrides, "project env")
+
+    def changed(self, values: Mapping[str, str], unset: Collection[str]) -> Settings:
+        """Return the settings after a `project env`. Raises ValueError."""
+        for name in (*values, *unset):
+            if name in self.fixed:
+                raise ValueError(
+                    f"{name} decides more than variables, such as a port, a command or a value in "
+                    f"a file; change it in {self.file_name}, and deploy"
+                )
+        for name in unset:
+            if name not in self.known:
+                raise ValueError(f"{name} is set neither by `project env` nor by {self.file_name}")
+        for name in values:
+            if self.recipes and not any(self._gets(each, name) for each in self.recipes):
+                raise ValueError(
+                    f"no service would get {name}; list it under a service's `environment`, and "
+                    "deploy first"
+                )
+        return msgspec.structs.replace(
+            self,
+            file=_without(self.file, unset),
+            shell=_without(self.shell, unset),
+            overrides=_without(self.overrides, unset) | dict(values),
+            recipes={
+                name: msgspec.structs.replace(it, ignored=sorted({*it.ignored} - values.keys()))
+                for name, it in self.recipes.items()
+            },
+        )
+
+    def _gets(self, service: str, name: str) -> bool:
+        recipe = self.recipes[service]
+        sources = recipe.used, recipe.literals, recipe.templates, *filter(None, recipe.files)
+        return recipe.takes_all or any(name in each for each in sources)
+
+    def values(self, service: str) -> dict[str, str]:
+        plain, secret = self.of(service)
+        return plain | secret
+
+
+def differences(old: Settings, new: Settings) -> list[str]:
+    """Name the variables that change for the services of both, in a line for each kind."""
+    found: dict[str, set[str]] = {"added": set(), "changed": set(), "removed": set()}
+    for service in old.recipes.keys() & new.recipes.keys():
+        before, after = old.values(service), new.values(service)
+        found["added"] |= after.keys() - before.keys()
+        found["changed"] |= {name for name, it in after.items() if before.get(name, it) != it}
+        found["removed"] |= before.keys() - after.keys()
+    return [f"variables {how}: {', '.join(sorted(names))}" for how, names in found.items() if names]
+
+
+def lost(old: Settings, new: Settings) -> list[str]:
+    """Return the variables that change because something that their templates read is not set."""
+    found = set()
+    for service in old.recipes.keys() & new.recipes.keys():
+        before, after, recipe = old.values(service), new.values(service), new.recipes[service]
+        for name, text in recipe.templates.items():
+            lacks = any(each not in new.known for each in Recipe(templates={name: text}).used)
+            if lacks and name in before and before[name] != after.get(name):
+                found.add(name)
+        if None in recipe.files:
+            found |= old.of(service)[1].keys() - after.keys()
+    return sorted(found)
+
+
+def _without(values: Mapping[str, str], names: Collection[str]) -> dict[str, str]:
+    return {name: value for name, value in values.items() if name not in names}

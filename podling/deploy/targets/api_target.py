@@ -1,0 +1,166 @@
+"""The `Target` that reaches a cluster through its API."""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import cached_property
+
+import msgspec
+
+from podling.aiokit.timing.clock import system_wall_clock
+from podling.cluster import project_api
+from podling.cluster.errors import LauncherError
+from podling.cluster.project_api import About, KnownImage, Offer
+from podling.deploy import own_objects
+from podling.deploy.model import Project
+from podling.deploy.packing.packing import Destination
+from podling.deploy.targets.reached_at import ReachedAt
+from podling.deploy.targets.sites import Sites
+from podling.deploy.targets.uploads import Upload
+from podling.deploy.targets.way_in import WayIn
+from podling.diagnosis.findings import Diagnosis
+from podling.kube.client import kubeconfig
+from podling.kube.client.client import Client
+from podling.kube.client.transport import TransportError
+from podling.kube.objects.errors import ApiError, NotFound
+from podling.launcher import image_volumes
+from podling.node import real_images, user_home
+from podling.node.images import packed_names
+from podling.node.images.image_store import ImageStore
+
+
+class ApiTarget:
+    def __init__(self, way: WayIn, project: str, say: Callable[[str], None]) -> None:
+        """`project` is "" for a command that is about all of them."""
+        self._way = way
+        self._project = project
+        self._say = say
+        self._answered_last = ""
+        self._ahead = 0.0
+
+    @property
+    def description(self) -> str:
+        return self._way.description
+
+    @property
+    def namespace(self) -> str:
+        return self._way.config.namespace
+
+    @property
+    def private_paths(self) -> Sequence[str]:
+        """Some CI systems have a job keep its caches in the checkout."""
+        return [*self._way.credential_files, str(user_home.cache())]
+
+    @contextlib.asynccontextmanager
+    async def connect(self) -> AsyncIterator[Client]:
+        config = self._way.config
+        servers = sorted((config.server, *config.other_servers), key=self._answered_last.__ne__)
+        try:
+            transport = kubeconfig.transport(config, servers)
+        except kubeconfig.KubeconfigError as error:
+            raise LauncherError(str(error)) from None
+        try:
+            client = Client(transport, user_agent=own_objects.MANAGER)
+            await self._way.check(client)
+            yield client
+        except (ApiError, TransportError) as error:
+            raise LauncherError(self._way.explain(error, self._project)) from None
+        finally:
+            self._answered_last = transport.endpoint
+            await transport.close()
+
+    def volumes_of(self, image: str) -> list[str] | None:
+        return image_volumes.declared(self._image(image), image)
+
+    @contextlib.contextmanager
+    def destination(self) -> Iterator[Destination]:
+        with self._way.destination(self._project, self._about.platform) as to:
+            yield to
+
+    def upload(self, to: Destination, images: Sequence[str], seconds: float) -> None:
+        store = ImageStore(to.store)
+        files = {name: store.blob(name.partition("@")[2]) for name in images}
+        # A volume keeps its first seed, which another machine may have packed.
+        offers = [
+            Offer(it, file.stat().st_size, seconds) for it, file in files.items() if file.exists()
+        ]
+        for warning in dict.fromkeys(self._offer(store, offers) if offers else ()):
+            self._say(f"warning: {warning}")
+        self._way.uploaded(to, [each.name for each in offers])
+
+    def username(self) -> str:
+        return self._about.username
+
+    def has_acme(self) -> bool:
+        return self._about.has_acme
+
+    def trusts_proxies(self) -> bool:
+        return self._about.entrance.trusts_proxies
+
+    def salt(self) -> bytes:
+        return self._about.salt
+
+    def now(self) -> float:
+        _ = self._about
+        return system_wall_clock() + self._ahead
+
+    def machines(self) -> Mapping[str, str]:
+        return self._about.machines
+
+    def aimed(self, diagnosis: Diagnosis) -> Diagnosis:
+        return self._way.aimed(diagnosis)
+
+    def is_stand_in(self, image: str, image_id: str) -> bool:
+        if packed_names.is_packed(image) or image_id != real_images.program_id(image):
+            return False
+        with contextlib.suppress(LauncherError):  # A note must not fail a release that serves.
+            return not self._image(image).is_mapped
+        return False
+
+    async def addresses(self, client: Client, project: Project) -> list[str]:
+        if self._about.is_simulated:
+            return ["this cluster simulates its pods, so no program runs, and nothing answers"]
+        entrance = self._about.entrance
+        public = await Sites(client, entrance, self._say).lines(project)
+        return public + await ReachedAt(client, self._way, self._say).lines(project, entrance)
+
+    @cached_property
+    def _about(self) -> About:
+        about = self._describe()
+        self._ahead = about.time - system_wall_clock()
+        return about
+
+    # The three requests that only Podling serves.
+
+    def _describe(self) -> About:
+        return self._get(About)
+
+    def _image(self, name: str) -> KnownImage:
+        return self._get(KnownImage, "image", name=name)
+
+    def _offer(self, store: ImageStore, offers: Sequence[Offer]) -> list[str]:
+        async def upload() -> list[str]:
+            async with self.connect() as client:
+                uploads = (
+                    Upload(client.transport, store, self._project, it, self._say) for it in offers
+                )
+                return [warning for each in uploads for warning in await each.run()]
+
+        return asyncio.run(upload())
+
+    def _get[T](self, expected: type[T], *path: str, **query: str) -> T:
+        async def ask() -> T:
+            async with self.connect() as client:
+                try:
+                    url = project_api.path(self._project, *path)
+                    answer = await client.raw("GET", url, query=query)
+                    return msgspec.json.decode(answer.body, type=expected)
+                except NotFound, msgspec.ValidationError:
+                    raise LauncherError(
+                        f"{self.description} runs another release of Podling than this command; "
+                        "install the same one on both, and run there: podling upgrade"
+                    ) from None
+
+        with ThreadPoolExecutor(1) as pool:  # The caller may be in an event loop.
+            return pool.submit(asyncio.run, ask()).result()

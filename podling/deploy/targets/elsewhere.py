@@ -1,0 +1,115 @@
+"""The `WayIn` for the cluster that `--kubeconfig` or `--context` names."""
+
+import contextlib
+import fcntl
+import os
+import re
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import orjson
+
+from podling.cluster.errors import LauncherError
+from podling.cluster.platforms import Platform
+from podling.deploy.packing.packing import Destination
+from podling.deploy.targets.way_in import LocalSite
+from podling.diagnosis.findings import Diagnosis
+from podling.kube.client import kubeconfig
+from podling.kube.client.client import Client
+from podling.kube.client.transport import TransportError
+from podling.kube.objects.errors import ApiError, Forbidden, NotFound, Unauthorized
+from podling.node import user_home
+from podling.node.images import descriptors
+from podling.node.images.shared_store import SharedStore
+
+_KUBECTL: Final = re.compile(r"(?<=[:&|] )podling kubectl\b")
+
+
+class Elsewhere:
+    where = " on the cluster's machines"
+
+    def __init__(self, file: Path | None, context: str, environment: Mapping[str, str]) -> None:
+        """Without a `file`, the context is looked for where kubectl would. Raises LauncherError."""
+        listed = [Path(it) for it in environment.get("KUBECONFIG", "").split(os.pathsep) if it]
+        paths = [file] if file else listed or [Path("~/.kube/config").expanduser()]
+        path, self.config = _first(paths, context)
+        self.credential_files = [os.path.abspath(path)]
+        self.description = f"the cluster at {self.config.server}, from {path}"
+        self._kubectl = ["kubectl"]
+        self._kubectl += ["--kubeconfig", str(path)] if path.is_file() else []  # It may be a pipe.
+        self._kubectl += ["--context", context] if context else []
+        self._is_checked = False
+
+    async def check(self, client: Client) -> None:
+        if self._is_checked:
+            return
+        version = ""
+        with contextlib.suppress(NotFound, ValueError, LookupError, TypeError):
+            version = str(orjson.loads((await client.raw("GET", "/version")).body)["gitVersion"])
+        if "+podling-" not in version:
+            raise LauncherError(
+                f"{self.description}, is not Podling, and only Podling runs packed code; "
+                "nothing was changed"
+            )
+        self._is_checked = True
+
+    def explain(self, error: ApiError | TransportError, project: str) -> str:
+        own = self.config.namespace
+        if isinstance(error, TransportError):
+            return f"{self.description}, does not respond ({error})"
+        if isinstance(error, Unauthorized):
+            return (
+                f"{self.description}, does not accept its credentials, which may have expired or "
+                "been revoked; an administrator makes new ones with: podling kubeconfig"
+            )
+        if isinstance(error, Forbidden) and project and own not in (project, "default"):
+            return f"this kubeconfig is for the project {own}, not {project}: {error.message}"
+        return error.message
+
+    @contextlib.contextmanager
+    def destination(self, project: str, platform: Platform) -> Iterator[Destination]:
+        """The cache has the blobs of the project's last deploy. One deploy at a time uses it."""
+        folder = user_home.cache() / "uploads" / project
+        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        with (folder / ".deploying").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            yield Destination(folder, platform)
+
+    def uploaded(self, to: Destination, images: Sequence[str]) -> None:
+        store, needed = SharedStore(to.store), set[Path]()
+        for file in (store.blob(each.partition("@")[2]) for each in images):
+            manifest = descriptors.describe(file.read_bytes())
+            needed.update(store.blob(it.digest) for it in (manifest, *store.blobs_of(manifest)))
+        for file in set(to.store.glob("blobs/sha256/*")) - needed:
+            file.unlink()
+
+    def aimed(self, diagnosis: Diagnosis) -> Diagnosis:
+        kubectl = shlex.join(self._kubectl)
+        findings = (
+            replace(each, remedy=_KUBECTL.sub(lambda _: kubectl, each.remedy))
+            for each in diagnosis.findings
+        )
+        return diagnosis._replace(findings=tuple(findings))
+
+    def from_shell(self, address: str, port: int, protocol: str) -> None:
+        """Only the cluster's machines reach the address of a Service."""
+
+    def site(self, site: LocalSite) -> str:
+        """The Ingress serves such a name only within the cluster, so the way is through the API."""
+        own = site.port if site.port >= 1024 else site.port + 10000
+        forward = "-n", site.project, "port-forward", f"service/{site.service}"
+        command = shlex.join([*self._kubectl, *forward, f"{own}:{site.port}"])
+        return f"http://{site.host}:{own}, while you run: {command}"
+
+
+def _first(paths: Sequence[Path], context: str) -> tuple[Path, kubeconfig.Kubeconfig]:
+    problems = []
+    for path in paths:
+        try:
+            return path, kubeconfig.load(path, context)
+        except kubeconfig.KubeconfigError as error:
+            problems.append(str(error))
+    raise LauncherError("; ".join(problems))

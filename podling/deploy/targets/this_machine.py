@@ -1,0 +1,75 @@
+"""The `WayIn` for the cluster in a directory of this machine."""
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.platforms import Platform
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import Cluster
+from podling.deploy.packing.packing import Destination
+from podling.deploy.targets.way_in import LocalSite
+from podling.diagnosis.findings import Diagnosis
+from podling.kube.client import kubeconfig
+from podling.kube.client.client import Client
+from podling.kube.client.transport import TransportError
+from podling.kube.objects.errors import ApiError
+from podling.launcher import image_loading
+from podling.launcher.checks import applications
+from podling.launcher.machine_ports import MachinePorts
+from podling.node.images.image_store import ImageStore
+
+
+class ThisMachine:
+    credential_files = ()  # A cluster's directory is never packed.
+    where = ""
+
+    def __init__(self, layout: Layout) -> None:
+        self._layout = layout
+        self.description = f"the cluster in {layout.root}"
+
+    @cached_property
+    def _cluster(self) -> Cluster:
+        return cluster_file.load(self._layout.cluster_file)
+
+    @cached_property
+    def config(self) -> kubeconfig.Kubeconfig:
+        try:
+            _ = self._cluster
+            return kubeconfig.load(self._layout.kubeconfig)
+        except kubeconfig.KubeconfigError as error:
+            raise LauncherError(str(error)) from None
+        except LauncherError as error:
+            if self._layout.cluster_file.exists():
+                raise
+            raise LauncherError(f"{error}, or name another with --kubeconfig") from None
+
+    async def check(self, client: Client) -> None:
+        """The cluster's own certificate authority vouches for it."""
+
+    def explain(self, error: ApiError | TransportError, project: str) -> str:
+        if isinstance(error, ApiError):
+            return error.message
+        url = self._cluster.api_url
+        return f"the cluster at {url} does not respond ({error}); start it with: podling up"
+
+    @contextlib.contextmanager
+    def destination(self, project: str, platform: Platform) -> Iterator[Destination]:
+        """This is the cluster's own store, so the upload finds no blob missing."""
+        image_loading.prepare_store(self._layout)
+        with ImageStore(self._layout.image_store).importing():
+            yield Destination(self._layout.image_store, platform, self._layout)
+
+    def uploaded(self, to: Destination, images: Sequence[str]) -> None:
+        """The cluster collects its own store."""
+
+    def aimed(self, diagnosis: Diagnosis) -> Diagnosis:
+        return applications.aimed_at(self._layout, diagnosis)
+
+    def from_shell(self, address: str, port: int, protocol: str) -> tuple[str, int]:
+        return MachinePorts(self._layout, self._cluster).from_shell(address, port, protocol)
+
+    def site(self, site: LocalSite) -> str:
+        return f"http://{site.host}:{self._cluster.local_ingress_ports[0]}"

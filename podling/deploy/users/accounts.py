@@ -1,0 +1,79 @@
+"""Creates, lists and revokes the users of projects, through an administrator's client."""
+
+import contextlib
+
+from podling.cluster.errors import LauncherError
+from podling.deploy.users import rights
+from podling.deploy.users.rights import EXPIRES, ProjectUser
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.kinds import Kind
+from podling.kube.objects import meta, project_labels
+from podling.kube.objects.errors import AlreadyExists, NotFound
+from podling.kube.objects.meta import Object
+from podling.kube.objects.project_users import NAMESPACE
+
+
+async def grant(
+    client: Client, user: ProjectUser, seconds: int, *, needs_isolation: bool = True
+) -> tuple[str, str]:
+    """Return a new token and its expiry. The user's earlier tokens stay valid.
+
+    Raises LauncherError, ApiError and TransportError.
+    """
+    user.check()
+    if needs_isolation:
+        rights.check_isolation((await client.list(kinds.NODE)).items)
+    project = await _namespace(client, project_labels.namespace(user.project))
+    rights.check_namespace(project)
+    await _namespace(client, {"metadata": {"name": NAMESPACE}})
+    wanted = rights.account(user, project, needs_isolation=needs_isolation)
+    account = await _put(client, kinds.SERVICE_ACCOUNT, wanted)
+    await _put(client, kinds.ROLE, rights.role(user))
+    await _put(client, kinds.ROLE_BINDING, rights.binding(user))
+    request = {"spec": {"expirationSeconds": seconds}}
+    issued = await client.create_subresource(
+        kinds.SERVICE_ACCOUNT, user.account, "token", request, NAMESPACE
+    )
+    token, expiry = issued["status"]["token"], issued["status"]["expirationTimestamp"]
+    notes = {EXPIRES: max(expiry, meta.annotations(account).get(EXPIRES, ""))}
+    await client.patch(
+        kinds.SERVICE_ACCOUNT, user.account, {"metadata": {"annotations": notes}}, NAMESPACE
+    )
+    return token, expiry
+
+
+async def expiries(client: Client) -> dict[ProjectUser, str]:
+    """Return each user with the time at which their last token expires."""
+    accounts = (await client.list(kinds.SERVICE_ACCOUNT, NAMESPACE)).items
+    return {
+        ProjectUser.of(each): meta.annotations(each).get(EXPIRES, "")
+        for each in accounts
+        if "." in meta.name(each)
+    }
+
+
+async def revoke(client: Client, user: ProjectUser) -> None:
+    """End all tokens of a user. They name the account's UID, so none works for a later user."""
+    if user not in await expiries(client):
+        raise LauncherError(
+            f"{user.project} has no user {user.name}; see: podling kubeconfig --list"
+        )
+    await client.delete(kinds.SERVICE_ACCOUNT, user.account, NAMESPACE)
+    for kind in (kinds.ROLE_BINDING, kinds.ROLE):
+        with contextlib.suppress(NotFound):
+            await client.delete(kind, user.role, user.project)
+
+
+async def _namespace(client: Client, wanted: Object) -> Object:
+    try:
+        return await client.create(kinds.NAMESPACE, wanted)
+    except AlreadyExists:
+        return await client.get(kinds.NAMESPACE, meta.name(wanted))
+
+
+async def _put(client: Client, kind: Kind, wanted: Object) -> Object:
+    try:
+        return await client.create(kind, wanted)
+    except AlreadyExists:
+        return await client.patch(kind, meta.name(wanted), wanted, meta.namespace(wanted))

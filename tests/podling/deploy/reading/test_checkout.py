@@ -1,0 +1,77 @@
+"""Which folders are the same origin, according to real git."""
+
+import subprocess
+
+import pytest
+
+from podling.deploy.reading.checkout import Checkout
+from podling.deploy.releases import origins
+
+
+def git(folder, *words):
+    identity = "-c", "user.name=a", "-c", "user.email=a@example.com"
+    subprocess.run(["git", *identity, "-C", folder, *words], check=True, capture_output=True)
+
+
+def commit(folder, text):
+    for each in ("docker", "other"):
+        (folder / each).mkdir(parents=True, exist_ok=True)
+        (folder / each / "Procfile").write_text(text)
+    git(folder, "init")
+    git(folder, "add", ".")
+    git(folder, "commit", "-m", text)
+    return folder
+
+
+def is_same(old, new):
+    old, new = Checkout(old), Checkout(new)
+    pair = old.origin("Procfile"), new.origin("Procfile")
+    return origins.is_same_place(*pair, has_old_commit=new.has(old.commit))
+
+
+def test_clones_are_one_origin_and_other_repositories_and_subfolders_are_not(tmp_path):
+    blog, wiki = commit(tmp_path / "blog", "a"), commit(tmp_path / "wiki", "b")
+    git(tmp_path, "clone", blog, "stale")
+    git(tmp_path, "clone", "stale", "staler")
+    commit(commit(blog, "c"), "d")
+    git(tmp_path, "clone", "--depth=1", f"file://{blog}", "shallow")
+    commit(blog, "e")
+    for each in ("blog", "stale", "staler", "shallow"):
+        assert is_same(blog / "docker", tmp_path / each / "docker")
+    assert not is_same(blog / "docker", wiki / "docker")
+    assert not is_same(blog / "docker", blog / "other")
+
+
+def test_two_projects_from_one_template_are_two_origins(tmp_path):
+    template = commit(tmp_path / "template", "a")
+    for name in ("blog", "wiki"):
+        git(tmp_path, "clone", template, name)
+        git(commit(tmp_path / name, name), "remote", "set-url", "origin", f"git@example.com:{name}")
+    assert not is_same(tmp_path / "blog", tmp_path / "wiki")
+    git(tmp_path / "wiki", "fetch", tmp_path / "blog")
+    assert is_same(tmp_path / "blog", tmp_path / "wiki")
+
+
+def test_without_git_only_the_path_counts_and_changes_are_noticed_with_it(tmp_path):
+    (tmp_path / "a").mkdir()
+    assert is_same(tmp_path, tmp_path) and not is_same(tmp_path, tmp_path / "a")
+    assert not Checkout(commit(tmp_path / "a", "a")).is_modified()
+    (tmp_path / "a/docker/new").touch()
+    assert [Checkout(tmp_path / "a" / it).is_modified() for it in ("docker", "other")] == [
+        True,
+        False,
+    ]
+
+
+@pytest.mark.parametrize(
+    "url",
+    [
+        "https://example.com/ann/shop",
+        "https://ann:hu@s/h@example.com:8443/Ann/shop.git/",
+        "https://example.com/ann/shop.git?token=hush",
+        "git@example.com:ann/shop.git",
+        "ssh://git@example.com:22/ann/shop",
+    ],
+)
+def test_a_remote_has_one_name_without_credentials(url):
+    assert origins.remote_name(url) == "example.com/ann/shop"

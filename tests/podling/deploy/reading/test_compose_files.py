@@ -1,0 +1,124 @@
+"""Several compose files become one, as `docker compose config` shows it."""
+
+import pytest
+
+from podling.deploy.model import ProjectError
+from podling.deploy.reading.folder import Past
+from tests.podling.deploy.reading.folders import Read
+
+BASE = """
+services:
+  web:
+    image: a
+    command: [serve, --slow]
+    environment: [A=1, B=1]
+    ports: ["8080:80"]
+    volumes: [one:/data, one:/other]
+    cap_add: [CHOWN]
+  db: {image: b}
+volumes: {one: , two: }
+"""
+OVER = """
+services:
+  web:
+    command: [serve]
+    environment: {B: 2, C: 2}
+    ports: ["8443:443"]
+    volumes: [two:/data]
+    cap_add: !override [KILL]
+  db: !reset null
+"""
+
+
+@pytest.mark.parametrize(
+    ("files", "choices"),
+    [
+        ({"compose.override.yaml": OVER}, {}),
+        ({"prod.yaml": OVER}, {"files": ["compose.yaml", "prod.yaml"]}),
+        ({"prod.yaml": OVER, ".env": "COMPOSE_FILE=compose.yaml:prod.yaml"}, {}),
+    ],
+)
+def test_a_later_file_is_laid_over_an_earlier_one(tmp_path, files, choices):
+    read = Read(tmp_path, {"compose.yaml": BASE} | files, **choices)
+    assert list(read.services) == ["web"]
+    assert (read.web.command, read.values()) == (["serve"], {"A": "1", "B": "2", "C": "2"})
+    assert [each.number for each in read.web.ports] == [80, 443]
+    assert [each[:2] for each in read.web.claims] == [("two", "/data"), ("one", "/other")]
+    assert read.web.security == {"capabilities": {"add": ["KILL"]}}
+
+
+def test_a_chosen_file_has_no_override(tmp_path):
+    files = {"compose.yaml": BASE, "compose.override.yaml": OVER}
+    assert "db" in Read(tmp_path, files, files=["compose.yaml"]).services
+
+
+def test_paths_of_included_and_extended_files_start_beside_them(tmp_path):
+    files = {
+        "compose.yaml": "include: [db/compose.yaml]\n"
+        "services: {web: {extends: {file: lib/base.yaml, service: b}, environment: {A: own}}}",
+        "db/compose.yaml": "services: {db: {image: i, environment: [P=$PIN], env_file: db.env}}",
+        "db/.env": "PIN=hush",
+        "db/db.env": "E=1",
+        "lib/base.yaml": "services: {a: {build: ., command: run}, "
+        "b: {extends: a, environment: [A=1, B=2]}}",
+    }
+    read = Read(tmp_path, files)
+    assert read.values("db") == {"P": "hush", "E": "1"}
+    assert (read.web.build, read.values()) == (str(read.root / "lib"), {"A": "own", "B": "2"})
+
+
+@pytest.mark.parametrize("text", ["include: [compose.yaml]", "services: {a: {extends: a}}"])
+def test_a_file_that_reads_itself_is_refused(tmp_path, text):
+    with pytest.raises(ProjectError, match="reads itself"):
+        Read(tmp_path, {"compose.yaml": text})
+
+
+def test_an_own_key_beats_a_merge_wherever_it_stands(tmp_path):
+    text = "x-a: &a {image: i, command: serve}\nservices: {web: {command: work, <<: *a}}"
+    assert Read(tmp_path, {"compose.yaml": text}).web.command == ["work"]
+
+
+def test_layered_files_of_variables_see_the_newest_value(tmp_path):
+    files = {
+        "compose.yaml": "services: {web: {image: i, env_file: [a, b], "
+        "environment: {DB: $COMPOSE_PROJECT_NAME}}}",
+        "a": "HOST=base\nUSER=ann",
+        "b": "HOST=live\nURL=$USER@$HOST/$DB",
+    }
+    assert Read(tmp_path, files).values()["URL"] == "ann@live/shop"
+
+
+@pytest.mark.parametrize(
+    ("how", "names"),
+    [
+        ({}, ["web"]),
+        ({"profiles": ["b"]}, ["web", "tool"]),
+        ({"shell": {"COMPOSE_PROFILES": "x,a"}}, ["web", "tool"]),
+    ],
+)
+def test_a_service_with_profiles_runs_only_in_one_of_them(tmp_path, how, names):
+    text = "services: {web: {image: i}, tool: {image: i, profiles: [a, b]}}"
+    assert list(Read(tmp_path, {"compose.yaml": text}, **how).services) == names
+
+
+def test_a_deployed_server_stays_until_other_profiles_are_chosen(tmp_path):
+    text = "services: {web: {image: i}, admin: {image: i, profiles: [a], ports: [80]}, "
+    files = {"compose.yaml": text + "seed: {image: i, profiles: [a]}}"}
+    past = Past(Read(tmp_path, files, profiles=["a"]).project.settings)
+    assert list(Read(tmp_path, files, past).services) == ["web", "admin"]
+    assert list(Read(tmp_path, files, past, profiles=["none"]).services) == ["web"]
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ("", "the file names no service"),
+        ("services: {a: {image: a, profiles: [web, db]}}", "with --profile .* among: db, web"),
+        ("services:\n\tweb: {image: a}", "line 2 is indented with a tab"),
+        ("services:\n  web:\n    image:\N{NO-BREAK SPACE}a\n    init: true", "no-break space"),
+    ],
+)
+def test_the_refusal_of_a_file_names_its_cause(tmp_path, text, cause):
+    with pytest.raises(ProjectError, match=cause) as refusal:
+        Read(tmp_path, {"compose.yaml": text})
+    assert len(refusal.value.args) == 1

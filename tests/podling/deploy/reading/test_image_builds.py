@@ -1,0 +1,69 @@
+"""What a compose file's `build` means with --build."""
+
+import pytest
+
+from podling.deploy.model import ProjectError
+from podling.deploy.reading.folder import Past
+from tests.podling.deploy.reading.folders import Read
+
+GO = """
+FROM golang AS compiler
+COPY . .
+RUN go build -o /server
+FROM base AS web
+COPY --from=compiler /server /server
+COPY . /srv
+VOLUME /uploads
+ENV A=b
+CMD ["/server"]
+"""
+
+
+def read(tmp_path, service="build: .", dockerfile=GO, **options):
+    files = {"compose.yaml": f"services: {{web: {{{service}}}}}", "Dockerfile": dockerfile}
+    return Read(tmp_path, files, **options)
+
+
+@pytest.mark.parametrize(
+    "dockerfile", [GO, "FROM nginx\nRUN a", "FROM a\nRUN b", "FROM a AS b\n" * 300]
+)
+def test_each_refusal_to_pack_names_the_option_that_builds(tmp_path, dockerfile):
+    with pytest.raises(ProjectError, match="With --build, Docker, Podman or buildah builds it"):
+        read(tmp_path, dockerfile=dockerfile)
+    assert read(tmp_path, dockerfile=dockerfile, build=True).web.built
+
+
+def test_the_image_decides_how_it_runs_and_gets_the_projects_variables(tmp_path):
+    found = read(tmp_path, "build: ., command: [-v]", build=True)
+    container = found.container()
+    assert container["args"] == ["-v"]
+    assert not container.keys() & {"command", "env", "workingDir"}
+    assert found.project.settings.changed({"B": "c"}, ()).values("web") == {"B": "c"}
+
+
+def test_it_is_remembered_until_it_is_turned_off(tmp_path):
+    python = "FROM python\nCMD python"
+    past = Past(read(tmp_path, dockerfile=python, build=True).project.settings)
+    assert read(tmp_path, dockerfile=python, past=past).web.built
+    past = Past(read(tmp_path, dockerfile=python, past=past, build=False).project.settings)
+    assert read(tmp_path, dockerfile=python, past=past).web.build
+
+
+def test_the_volumes_of_the_dockerfile_and_of_its_base_are_kept(tmp_path):
+    past = Past(volumes_of={"base": ["/data"]}.get)
+    claims = read(tmp_path, past=past, build=True).web.claims
+    assert [each.target for each in claims] == ["/data", "/uploads"]
+    assert [each.target for each in read(tmp_path, build=True).web.claims] == ["/uploads"]
+
+
+def test_the_sources_do_not_hide_what_was_built_from_them(tmp_path):
+    web = read(tmp_path, "build: ., volumes: ['.:/srv', /srv/node_modules]", build=True).web
+    assert web.targets == ["/uploads"]
+    assert read(tmp_path, "build: ., volumes: ['.:/other']", build=True).web.packed_mounts
+
+
+def test_what_cannot_be_passed_to_a_builder_is_refused(tmp_path):
+    with pytest.raises(ProjectError, match="ssh"):
+        read(tmp_path, "build: {ssh: [default]}", build=True)
+    with pytest.raises(ProjectError, match="--build needs a compose file"):
+        Read(tmp_path / "other", {"Procfile": "web: a"}, build=True)

@@ -1,0 +1,49 @@
+"""Going back to a project that ran without a record restores it as it was."""
+
+from podling.deploy.live import key
+from podling.deploy.model import Port, Service
+from podling.deploy.releases import adoption
+from podling.deploy.settings import Recipe
+from podling.kube import kinds
+from podling.node.images import packed_names
+from tests.podling.deploy.simulated_projects import DATA
+from tests.podling.deploy.stored_projects import Stored
+
+CODE = packed_names.of_built("shop", f"sha256:{'1' * 64}")
+
+
+def own(name, **fields):
+    recipe = Recipe(files=[{"COMMON": "a", "OWN": name}], literals={"PRICE": "$(1)"})
+    return Service(name, CODE, recipe=recipe, **fields)
+
+
+def adopted():
+    """Return a release, and what its objects make of it without its record."""
+    shop = Stored()
+    draft = shop.draft(
+        Service("db", "postgres", recipe=Recipe(files=[{"COMMON": "a"}]), claims=DATA),
+        own("migrate", is_job=True, claims=DATA),
+        own("web", ports=[Port(80, is_published=True)], replicas=2),
+    )
+    shop.add(*draft.secrets, *draft.release.objects)
+    return draft.release, adoption.adopted(shop.live, 1)
+
+
+def test_the_manifests_are_those_that_were_deployed():
+    deployed, found = ({key(it): it for it in each.objects} for each in adopted())
+    for kind, name in deployed:
+        if kind != kinds.NETWORK_POLICY:
+            assert found[kind, name]["spec"] == deployed[kind, name]["spec"]
+
+
+def test_each_service_keeps_its_variables_and_only_own_code_gets_new_ones():
+    deployed, found = (each.settings for each in adopted())
+    assert [*map(found.of, deployed.recipes)] == [*map(deployed.of, deployed.recipes)]
+    assert (found.file, found.is_inferred) == ({"COMMON": "a"}, True)
+    changed = found.changed({"NEW": "b"}, ["COMMON"])
+    assert changed.values("db") == {"COMMON": "a"}
+    assert changed.values("web") == {"NEW": "b", "OWN": "web", "PRICE": "$(1)"}
+
+
+def test_migrations_follow_the_images_and_precede_the_code():
+    assert adopted()[1].summary.needs == {"db": [], "migrate": ["db"], "web": ["migrate"]}

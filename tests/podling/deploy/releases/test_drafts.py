@@ -1,0 +1,74 @@
+"""What a release takes over from earlier ones."""
+
+from collections import Counter
+
+import pytest
+
+from podling.controlplane.controllers.apps import trials
+from podling.deploy.live import key
+from podling.deploy.model import Project, Service
+from podling.deploy.releases.release import Summary
+from podling.deploy.settings import Recipe, Settings
+from podling.kube import kinds
+from podling.kube.objects.project_users import WRITTEN_BY
+from tests.podling.deploy.simulated_projects import DATA, service
+from tests.podling.deploy.stored_projects import Stored
+
+
+def deploy(shop, version, writer=""):
+    """Each kind of variable has the version, and so has the database's image."""
+    recipe = Recipe({"DEFAULT": version}, [None], {"LITERAL": version}, {"PASSWORD": "${PIN}"})
+    db = Service("db", f"postgres:{version}", recipe=recipe, claims=DATA)
+    app = service("app", version)
+    settings = Settings(file={"PIN": version}, recipes={"app": app.recipe, "db": recipe})
+    project = Project("shop", [app, db], settings)
+    release = shop.record(shop.drafts.deploy(project, {}, Summary("")))
+    record = shop.objects[kinds.CONFIG_MAP, trials.record_name(release.number)]
+    record["metadata"]["annotations"] = {WRITTEN_BY: writer}
+    return release
+
+
+def test_a_kept_database_has_its_variables_although_the_project_s_go_back():
+    shop = Stored()
+    first, _ = deploy(shop, "15"), deploy(shop, "16")
+    current = shop.record(shop.drafts.env({"LITERAL": "overridden"}, ()))
+    back = shop.record(shop.drafts.rollback(1, ()))
+    assert back.workloads == {"app": first.workloads["app"], "db": current.workloads["db"]}
+    assert Counter(map(key, back.objects)) == Counter(map(key, first.objects))
+    assert back.settings.file == {"PIN": "15"}
+    assert back.settings.of("db") == current.settings.of("db")
+    assert shop.drafts.env({}, ()).release.workloads["db"] == current.workloads["db"]
+
+
+def test_a_variable_that_a_rollback_brings_back_reaches_a_kept_database_only_if_it_is_set_again():
+    shop = Stored()
+    deploy(shop, "15")
+    goal = shop.record(shop.drafts.env({"PASSWORD": "old"}, ()))
+    deploy(shop, "16")
+    current = shop.record(shop.drafts.env({"PASSWORD": "new"}, ()))
+    shop.record(shop.drafts.rollback(goal.number, ()))
+
+    unrelated = shop.record(shop.drafts.env({"OTHER": "1"}, ()))
+    assert unrelated.workloads["db"] == current.workloads["db"]
+    again = shop.drafts.env({"PASSWORD": "old"}, ()).release
+    assert again.settings.values("db")["PASSWORD"] == "old"
+
+
+def test_a_release_that_is_made_from_a_user_s_stays_within_that_user_s_limits():
+    shop = Stored()
+    deploy(shop, "15", writer="ann")
+    drafts = shop.drafts.env({"PIN": "0"}, ()), shop.drafts.down(), shop.draft(service("web"))
+    assert [each.release.writer for each in drafts] == ["ann", "ann", ""]
+
+
+@pytest.mark.parametrize(
+    ("goal", "current", "downgraded", "expected"),
+    [("ann", "", [], "ann"), ("", "ben", [], "ben"), ("", "ben", ["db"], "")],
+)
+def test_a_rollback_has_the_limits_of_a_user_who_has_chosen_any_of_it(
+    goal, current, downgraded, expected
+):
+    shop = Stored()
+    deploy(shop, "15", goal)
+    deploy(shop, "16", current)
+    assert shop.drafts.rollback(None, downgraded).release.writer == expected

@@ -1,0 +1,30 @@
+"""What the old version answers to `GET /` decides what the new one may answer."""
+
+import pytest
+
+from podling.deploy.rollouts.watch import DeployFailed
+from podling.kube.objects.first_request import FirstRequest
+from tests.podling.deploy.rollouts.running_services import running, served_shop
+from tests.podling.deploy.simulated_projects import service
+from tests.virtual_time import in_virtual_time
+
+
+@pytest.mark.parametrize(
+    ("status", "is_ready", "expected"),
+    [
+        (404, True, (True, ())),
+        (503, True, (True, (503,))),
+        (0, True, (False, ())),
+        (503, False, (False, ())),
+    ],
+)
+@in_virtual_time
+async def test_only_a_ready_pod_s_answer_shows_that_its_port_speaks_http_and_may_be_an_error(
+    status, is_ready, expected
+):
+    async with served_shop(running(ready=is_ready), status=status) as shop:
+        with pytest.raises(DeployFailed, match="did not become ready"):
+            await shop.deploy(service("web", port=8000), timeout=0.1)
+        tried = (await shop.history()).releases[-1].workloads["web"]
+    request = FirstRequest.of(tried["spec"]["template"])
+    assert (request.is_http, request.statuses) == expected

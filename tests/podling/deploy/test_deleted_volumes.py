@@ -1,0 +1,191 @@
+"""A project's volume outlasts the deletion of its claim, on a simulated cluster."""
+
+import asyncio
+
+import pytest
+
+from podling.admin.uploads.routes import ProjectRoutes
+from podling.aiokit.concurrency.on_demand import Lazy
+from podling.cluster.layout import Layout
+from podling.deploy.deleted_volumes import DeletedVolumes
+from podling.deploy.live import CLAIM
+from podling.deploy.model import ProjectError
+from podling.deploy.users import accounts
+from podling.kube import kinds
+from podling.kube.objects import meta, project_code, volume_retention
+from podling.kube.objects.errors import BadRequest, NotFound
+from podling.tools.simulate.cluster.scenarios import specs
+from tests.controlplane.controllers.simulated import simulated
+from tests.podling.deploy.simulated_projects import DATA, Shop, service
+from tests.podling.deploy.users.granted import CI, NAME, signed_in
+
+VOLUME = kinds.PERSISTENT_VOLUME
+with_disks = simulated(has_disks=True)
+
+
+class Site(Shop):
+    """The project `shop` with a database, and the project's user who deploys it."""
+
+    @classmethod
+    async def deployed(cls, user, folder):
+        core = user.client.transport.core
+        routes = ProjectRoutes(Layout(folder), core)
+        core.hooks.paths.attach({project_code.CONTROL: Lazy(lambda: routes.handle)})
+        site = await cls.granted(user)
+        await site.deploy(service("db", claims=DATA), service("web"))
+        return site
+
+    @classmethod
+    async def granted(cls, user):
+        token, _ = await accounts.grant(user.client, CI, 30 * 86400)
+        return cls(user, await signed_in(user.client.transport, token), NAME)
+
+    @property
+    def deleted(self):
+        return DeletedVolumes(self.client, "shop", self.said.append)
+
+    async def volume(self):
+        return (await self.listed(CLAIM))["data"]["spec"]["volumeName"]
+
+    def volumes(self):
+        return {meta.name(each): each for each in self.user.state.of(VOLUME)}
+
+    async def lose_the_claim(self):
+        volume = await self.volume()
+        await self.client.delete(CLAIM, "data", "shop")
+        for pod in self.user.state.of(kinds.POD, "db-"):
+            await self.client.delete(kinds.POD, meta.name(pod), "shop")
+        await self.until_set_aside(volume)
+        return volume
+
+    async def until_set_aside(self, volume):
+        await self.user.until(
+            "set aside", lambda: volume_retention.of(self.volumes()[volume]).until
+        )
+
+    async def until_served_from(self, volume):
+        assert await self.volume() == volume
+        await self.user.until("the database runs", lambda: self.user.ready("db-"))
+        assert volume_retention.of(self.volumes()[volume]).until is None
+
+
+@pytest.mark.ci
+@with_disks
+async def test_no_release_stops_the_last_user_of_a_deleted_claim(user, tmp_path):
+    site = await Site.deployed(user, tmp_path)
+    volume, database = await site.volume(), site.pods("db")
+    annotations = {"podling.io/copy-interval": "5m"}
+    await user.client.patch(CLAIM, "data", {"metadata": {"annotations": annotations}}, "shop")
+    await site.client.delete(CLAIM, "data", "shop")
+
+    for change in (
+        lambda: site.deploy(service("db", "2", claims=DATA), service("web")),
+        lambda: site.deploy(service("db", claims=DATA, replicas=0), service("web")),
+        lambda: site.deploy(service("web")),
+        lambda: site.env(A="b"),
+        site.down,
+    ):
+        with pytest.raises(ProjectError, match="podling volume undelete shop/data"):
+            await change()
+    await site.deploy(service("db", claims=DATA), service("web", "2"))
+    assert site.pods("db") == database
+    with pytest.raises(BadRequest, match="goes when its pods have stopped"):
+        await site.deleted.discard("data", "")
+
+    others = site.pods("web")
+    await site.deleted.undelete("data", "", 60)
+    await site.until_served_from(volume)
+    assert site.pods("web") == others
+    assert annotations.items() <= meta.annotations((await site.listed(CLAIM))["data"]).items()
+    await site.deploy(service("db", "2", claims=DATA), service("web"))
+    await site.until_served_from(volume)
+
+
+@pytest.mark.ci
+@with_disks
+async def test_a_deploy_says_that_it_starts_empty_and_undeleting_swaps_the_volumes(user, tmp_path):
+    site = await Site.deployed(user, tmp_path)
+    first = await site.lose_the_claim()
+    await site.deploy(service("db", "2", claims=DATA))
+    second = await site.volume()
+    assert second != first
+    assert any("starts empty" in each and "undelete shop/data" in each for each in site.said)
+
+    await site.deleted.undelete("data", "", 60)
+    await site.until_served_from(first)
+    await site.until_set_aside(second)  # The claim of that name is now another one.
+    await site.lose_the_claim()
+    with pytest.raises(ProjectError, match=f"--volume: {second} until .*, {first} until"):
+        await site.deleted.discard("data", "")
+    await site.deleted.discard("data", second)
+    await user.until("it is erased", lambda: [*site.volumes()] == [first])
+    with pytest.raises(
+        ProjectError, match="shop has no deleted volume 'other'; it has these: data"
+    ):
+        await site.deleted.undelete("other", "", 60)
+
+
+@with_disks
+async def test_a_volume_is_erased_after_a_week(user, tmp_path):
+    site = await Site.deployed(user, tmp_path)
+    volume = await site.lose_the_claim()
+    await site.down()
+    until = volume_retention.of(site.volumes()[volume]).until
+    assert until - user.clock() == pytest.approx(7 * 86400, abs=60)
+    await user.client.delete(VOLUME, volume)
+
+    soon = volume_retention.Retention(format=1, until=user.clock() + 100)
+    stored = await user.client.get(VOLUME, volume)
+    await user.client.update(VOLUME, volume_retention.recorded(stored, soon))
+    await asyncio.sleep(90)
+    assert volume in site.volumes()
+    await user.until("it is erased", lambda: not site.volumes())
+
+
+@pytest.mark.ci
+@with_disks
+async def test_only_an_administrator_brings_back_the_volume_of_a_deleted_namespace(user, tmp_path):
+    site = await Site.deployed(user, tmp_path)
+    volume = await site.volume()
+    await user.client.delete(VOLUME, volume)
+    await user.delete(kinds.NAMESPACE, "shop")
+    await site.until_set_aside(volume)
+
+    later = await Site.granted(user)
+    with pytest.raises(ProjectError, match="use an administrator's kubeconfig"):
+        await later.deleted.undelete("data", volume, 60)
+    for action in ("undelete", "discard"):
+        with pytest.raises(NotFound):
+            await later.client.raw("POST", f"/podling/v1/projects/shop/volumes/{volume}/{action}")
+    await user.delete(kinds.NAMESPACE, "shop")
+
+    admin = Site(user)
+    await admin.deleted.undelete("data", "", 60)
+    await admin.deploy(service("db", claims=DATA))
+    await admin.until_served_from(volume)
+
+
+@with_disks
+async def test_taking_down_with_volumes_erases_only_the_present_ones(user, tmp_path):
+    site = await Site.deployed(user, tmp_path)
+    first = await site.lose_the_claim()
+    await site.deploy(service("db", "2", claims=DATA))
+    with pytest.raises(BadRequest, match="still has the volume"):
+        path = f"/podling/v1/projects/shop/volumes/{await site.volume()}/discard"
+        await site.client.raw("POST", path)
+
+    await site.down(with_volumes=True)
+
+    await user.until("it is erased", lambda: [*site.volumes()] == [first])
+    assert any("podling volume discard shop/data" in each for each in site.said)
+
+
+@with_disks
+async def test_the_volume_of_another_claim_is_erased_at_once(user):
+    await user.create(CLAIM, "data", specs.claim())
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    await user.create(kinds.POD, "db", specs.template("db", volumes=volumes)["spec"])
+    await user.until("the pod runs", lambda: user.ready("db"))
+    await user.delete(kinds.POD, "db")
+    await user.delete(CLAIM, "data")
+    await user.until("it is erased", lambda: not user.state.of(VOLUME))

@@ -1,0 +1,153 @@
+"""The rights of a project's user, and how they end."""
+
+import re
+from pathlib import Path
+
+import orjson
+import pytest
+
+from podling.cluster.errors import LauncherError
+from podling.controlplane.apiserver.admission.plugins.project_users import ProjectWrites
+from podling.deploy import own_objects
+from podling.deploy.users import accounts, rights
+from podling.deploy.users.rights import ProjectUser
+from podling.kube import kinds
+from podling.kube.objects import meta, project_code, project_labels, project_users
+from podling.kube.objects.errors import Forbidden, Invalid, Unauthorized
+from podling.node import container_notes
+from podling.node.kubelet.registration.node_object import ISOLATION_LABEL
+from tests.controlplane.apiserver.admission.project_limits.made import deployment, template_of
+from tests.podling.deploy.users.granted import CI, HOUR, granted, signed_in
+
+
+async def may(client, verb, resource, namespace="shop", group=""):
+    resource, _, part = resource.partition("/")
+    asked = {"verb": verb, "group": group, "resource": resource, "subresource": part}
+    review = {"spec": {"resourceAttributes": asked | {"namespace": namespace}}}
+    path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
+    answer = await client.raw("POST", path, body=orjson.dumps(review))
+    return orjson.loads(answer.body)["status"]["allowed"]
+
+
+@pytest.mark.ci
+async def test_a_user_has_rights_only_in_the_project_and_cannot_get_more():
+    async with granted() as it:
+        stored = await it.ci.get(kinds.NAMESPACE, "shop")
+        assert own_objects.is_own(stored, "shop")
+        account = await it.admin.get(kinds.SERVICE_ACCOUNT, "shop.ci", project_users.NAMESPACE)
+        assert [each["uid"] for each in meta.owner_references(account)] == [meta.uid(stored)]
+        for verb in project_code.VERBS:
+            assert await may(it.ci, verb, project_code.RESOURCE, group=project_code.GROUP)
+            assert not await may(it.ci, verb, project_code.RESOURCE, "blog", project_code.GROUP)
+        assert await may(it.ci, "get", "pods/log") and await may(it.ci, "create", "pods/exec")
+        assert await may(it.ci, "create", "pods/portforward")
+        for namespace in ("", "default", "kube-system", project_users.NAMESPACE):
+            assert not await may(it.ci, "list", "secrets", namespace)
+        with pytest.raises(Forbidden):
+            await it.ci.patch(kinds.NAMESPACE, "shop", {"metadata": {"labels": {"a": "b"}}})
+        for group, resources in {
+            "": "pods pods/ephemeralcontainers pods/status services/status "
+            "services/proxy endpoints serviceaccounts serviceaccounts/token resourcequotas",
+            "apps": "replicasets statefulsets daemonsets",
+            "discovery.k8s.io": "endpointslices",
+            "rbac.authorization.k8s.io": "roles rolebindings",
+        }.items():
+            for resource in resources.split():
+                for verb in ("create", "patch"):
+                    assert not await may(it.ci, verb, resource, group=group), resource
+
+
+def test_admission_judges_each_kind_that_a_user_writes_unless_it_stays_in_the_namespace():
+    rules = rights.role(CI)["rules"]
+    written = {name for each in rules if "patch" in each["verbs"] for name in each["resources"]}
+    harmless = {"leases", "networkpolicies", "poddisruptionbudgets"}
+    assert written - harmless == {each.plural for each in ProjectWrites.applies_to}
+
+
+def test_the_layers_that_cannot_import_each_other_agree_on_names():
+    assert rights.ISOLATION == ISOLATION_LABEL
+    assert container_notes.CONFINED == project_users.CONFINED
+    assert container_notes.WHERE_POSSIBLE == project_users.WHERE_POSSIBLE
+
+
+@pytest.mark.ci
+async def test_each_token_expires_at_its_own_time():
+    async with granted() as it:
+        first = it.token
+        longest, expiry = await it.grant(seconds=3 * HOUR), it.expiry
+        await it.grant(seconds=2 * HOUR)
+        assert await accounts.expiries(it.admin) == {CI: expiry} == {CI: "2027-01-15T11:00:00Z"}
+        it.now += HOUR - 1
+        await signed_in(it.server, first)
+        it.now += 1
+        with pytest.raises(Unauthorized):
+            await signed_in(it.server, first)
+        await signed_in(it.server, longest)
+
+
+@pytest.mark.ci
+async def test_revoking_ends_all_tokens_of_one_user_for_good():
+    async with granted() as it:
+        jane = ProjectUser("shop", "jane")
+        ended, kept = [it.token, await it.grant()], await it.grant(jane)
+        await accounts.revoke(it.admin, CI)
+        assert [*await accounts.expiries(it.admin)] == [jane]
+        for kind in (kinds.ROLE, kinds.ROLE_BINDING):
+            assert [*map(meta.name, (await it.admin.list(kind, "shop")).items)] == [jane.role]
+        with pytest.raises(LauncherError, match="shop has no user ci"):
+            await accounts.revoke(it.admin, CI)
+        await it.grant()
+        await it.server.core.access.catch_up()
+        for token in ended:
+            with pytest.raises(Unauthorized):
+                await signed_in(it.server, token)
+        await (await signed_in(it.server, kept)).list(kinds.POD, "shop")
+
+
+@pytest.mark.ci
+async def test_a_user_of_format_1_is_listed_and_limited():
+    async with granted() as it:
+        stored = orjson.loads((Path(__file__).parent / "user_version_1.json").read_bytes())
+        for each in stored:
+            await it.admin.create(own_objects.kind_of(each), each)
+        old = ProjectUser("shop", "old")
+        assert (await accounts.expiries(it.admin))[old] == "2027-04-08T16:19:16Z"
+        issued = await it.admin.create_subresource(
+            kinds.SERVICE_ACCOUNT, "shop.old", "token", {"spec": {}}, "podling-users"
+        )
+        client = await signed_in(it.server, issued["status"]["token"])
+        with pytest.raises(Invalid):
+            await client.create(kinds.DEPLOYMENT, deployment(hostPID=True))
+        made = await client.create(kinds.DEPLOYMENT, deployment())
+        assert meta.annotations(template_of(made))["podling.io/confined"] == "where-possible"
+        await accounts.revoke(it.admin, old)
+        assert len((await it.admin.list(kinds.ROLE_BINDING, "shop")).items) == 1
+
+
+@pytest.mark.ci
+async def test_nothing_is_made_for_a_namespace_that_is_no_project_s_or_without_isolation():
+    async with granted() as it:
+        await it.admin.create(kinds.NAMESPACE, {"metadata": {"name": "vault"}})
+        await it.admin.create(kinds.NAMESPACE, project_labels.namespace("old"))
+        await it.admin.delete(kinds.NAMESPACE, "old")
+        for project, name, problem in [
+            *((each, "ci", "belongs to the cluster") for each in ("default", "kube-system")),
+            (project_users.NAMESPACE, "ci", "belongs to the cluster"),
+            ("vault", "ci", "was not made by `podling deploy`"),
+            ("old", "ci", "is being deleted"),
+            ("a.b", "ci", "--project must be"),
+            ("blog", "C:I", "--user must be"),
+        ]:
+            with pytest.raises(LauncherError, match=re.escape(problem)):
+                await it.grant(ProjectUser(project, name))
+        for name, level in (("a", "sandboxed"), ("b", "process")):
+            node = {"metadata": {"name": name, "labels": {ISOLATION_LABEL: level}}}
+            await it.admin.create(kinds.NODE, node)
+        with pytest.raises(LauncherError, match="pods on b have no namespaces"):
+            await it.grant(ProjectUser("blog", "ci"))
+        assert [*await accounts.expiries(it.admin)] == [CI]
+
+        await it.grant(needs_isolation=False)
+        await it.server.core.access.catch_up()
+        made = await it.ci.create(kinds.DEPLOYMENT, deployment())
+        assert meta.annotations(template_of(made))[project_users.CONFINED] == "where-possible"

@@ -1,1 +1,0 @@
-"""Tests of `podling.tools.deploy` that need no cluster. The others are in tests/e2e."""
