@@ -14,7 +14,6 @@ from typing import BinaryIO
 import click
 
 import podling
-from podling.admin.kind import clusters, configuration
 from podling.aiokit.system import architectures, os_errors
 from podling.cli.shared.launching import advise_on_proxy
 from podling.cli.shared.options import duration
@@ -28,6 +27,7 @@ from podling.cluster.state import cluster_file
 from podling.kube.encoding import yaml_writer
 from podling.kube.objects.errors import ApiError
 from podling.launcher.checks import machine_limits
+from podling.tools.kind import clusters, configuration
 
 VERSION = "0.33.0"
 """The release of kind whose commands these are."""

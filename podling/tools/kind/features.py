@@ -2,8 +2,8 @@
 
 import re
 
-from podling.admin.kind.plan import Plan, boolean, text
 from podling.kube import version_table, versions
+from podling.tools.kind.plan import Plan, boolean, text
 
 GRADUATED = """
     APISelfSubjectReview BlockVolume BoundServiceAccountTokenVolume ConfigurableFSGroupPolicy

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-from podling.admin.kind.plan import Node, Plan, documents, expect, text
+from podling.tools.kind.plan import Node, Plan, documents, expect, text
 
 Leaves = dict[tuple[str, ...], Any]
 """The values that are not maps, by their paths. A kubeadm path begins with the kind."""

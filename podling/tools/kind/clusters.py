@@ -6,8 +6,6 @@ import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from podling.admin.kind import advice, mounts, specs
-from podling.admin.kind.plan import Plan
 from podling.aiokit.files import user_paths
 from podling.aiokit.system import ids
 from podling.cluster import real_nodes
@@ -25,6 +23,8 @@ from podling.kube.objects.errors import ApiError
 from podling.launcher.local_cluster import LocalCluster
 from podling.node import user_home
 from podling.node.runtime.shim.isolation.credentials import KIND_CLUSTERS
+from podling.tools.kind import advice, mounts, specs
+from podling.tools.kind.plan import Plan
 
 HOME_VARIABLE = "PODLING_KIND_DIR"
 CLASSES = "/apis/storage.k8s.io/v1/storageclasses"

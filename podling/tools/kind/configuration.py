@@ -4,8 +4,14 @@ import re
 from collections import Counter
 from typing import Any
 
-from podling.admin.kind import containerd, features, kubeadm, mounts, patches
-from podling.admin.kind.plan import (
+from podling.cluster.config import host_names, settings, subnets
+from podling.cluster.config.published_ports import LOCALHOST, Published
+from podling.cluster.errors import LauncherError
+from podling.kube.encoding import config_files
+from podling.kube.objects import names
+from podling.kube.versions import NEWEST, OLDEST
+from podling.tools.kind import containerd, features, kubeadm, mounts, patches
+from podling.tools.kind.plan import (
     CONTROL_PLANE,
     ROLE,
     SUBNETS,
@@ -18,12 +24,6 @@ from podling.admin.kind.plan import (
     number,
     text,
 )
-from podling.cluster.config import host_names, settings, subnets
-from podling.cluster.config.published_ports import LOCALHOST, Published
-from podling.cluster.errors import LauncherError
-from podling.kube.encoding import config_files
-from podling.kube.objects import names
-from podling.kube.versions import NEWEST, OLDEST
 
 API_VERSION = "kind.x-k8s.io/v1alpha4"
 DEFAULT_NAME = "kind"

@@ -5,7 +5,6 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from podling.admin.kind.plan import SUBNETS, Plan
 from podling.aiokit.sockets import addresses
 from podling.aiokit.system import ids
 from podling.cluster import cluster_spec, reconfiguration
@@ -16,6 +15,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.network import recent_networks
 from podling.node import rootless
 from podling.node.network import preflight
+from podling.tools.kind.plan import SUBNETS, Plan
 from podling.traffic.ports.low_ports import listening_port
 
 DOCKER_BRIDGE = "172.17.0.1"

@@ -4,14 +4,14 @@ import socket
 
 import pytest
 
-from podling.admin.kind import clusters, configuration, specs
-from podling.admin.kind.plan import ROLE
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.config import published_ports
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity import user_kubeconfig
 from podling.kube import kinds
 from podling.kube.objects import meta, volumes
+from podling.tools.kind import clusters, configuration, specs
+from podling.tools.kind.plan import ROLE
 from tests.podling.cluster.served import node
 
 HEAD = f"kind: Cluster\napiVersion: {configuration.API_VERSION}\n"

@@ -4,8 +4,8 @@ import re
 import tomllib
 from typing import Any
 
-from podling.admin.kind import patches
-from podling.admin.kind.plan import Plan, expect, text
+from podling.tools.kind import patches
+from podling.tools.kind.plan import Plan, expect, text
 
 KEY = "containerdConfigPatches"
 TUNING = re.compile(

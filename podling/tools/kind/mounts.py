@@ -5,11 +5,11 @@ import re
 from pathlib import Path
 from typing import Any
 
-from podling.admin.kind import containerd
-from podling.admin.kind.plan import Node, Plan, boolean, text
 from podling.cluster.config import extra_mounts
 from podling.node import host_paths
 from podling.node.host_paths import Mount
+from podling.tools.kind import containerd
+from podling.tools.kind.plan import Node, Plan, boolean, text
 
 STATIC_PODS = Path("/etc/kubernetes/manifests")
 REFUSED = (

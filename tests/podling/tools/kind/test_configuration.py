@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from podling.admin.kind import advice, configuration, specs
-from podling.admin.kind.plan import ROLE
 from podling.cluster.errors import LauncherError
+from podling.tools.kind import advice, configuration, specs
+from podling.tools.kind.plan import ROLE
 
 LABELS = """
 kind: InitConfiguration

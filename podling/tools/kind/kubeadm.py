@@ -3,12 +3,12 @@
 from pathlib import Path
 from typing import Any
 
-from podling.admin.kind import ineffective
-from podling.admin.kind.patches import Leaves
-from podling.admin.kind.plan import Node, Plan, boolean, expect, number, text
 from podling.cluster.config import user_flags
 from podling.node import host_paths
 from podling.node.host_paths import Mount
+from podling.tools.kind import ineffective
+from podling.tools.kind.patches import Leaves
+from podling.tools.kind.plan import Node, Plan, boolean, expect, number, text
 
 CLUSTER = "ClusterConfiguration"
 PODS_MAX = 1000
