@@ -32,7 +32,7 @@ PERIPHERY = (
     "kube",
     "node/images",
     "node/runtime",
-    "podling/admin",
+    "podling/operate",
     "podling/cluster",
     "podling/launcher",
 )
@@ -54,7 +54,7 @@ COMMAND_TESTS = (
     "tests/e2e/test_images.py",
     "tests/e2e/test_secrets.py",
 )
-"""The tests that reach the launcher, `podling/cluster` and `podling/admin` through commands."""
+"""The tests that reach the launcher, `podling/cluster` and `podling/operate` through commands."""
 ALL_LINES = range(sys.maxsize)
 
 
@@ -114,7 +114,7 @@ def find_tests(mutants: list[Mutant]) -> list[str]:
     for folder, simulated in SIMULATIONS.items():
         if any(f"controlplane/{each}" in packages for each in simulated):
             folders.append(folder)
-    if not packages.isdisjoint({"podling/admin", "podling/cluster", "podling/launcher"}):
+    if not packages.isdisjoint({"podling/operate", "podling/cluster", "podling/launcher"}):
         folders += COMMAND_TESTS
     modules = {each.source.module_name.rpartition(".") for each in mutants}
     imports = re.compile(

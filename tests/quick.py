@@ -21,7 +21,7 @@ LEFT_OUT = """
     controlplane/store/etcd controlplane/wal kube/cel/test_program.py kube/client
     kube/test_real_api_server.py kube/test_stopped_server.py kube/cel/test_admission.py node
     podling/cluster/identity/test_user_kubeconfig.py
-    podling/deploy/packing/test_ignored_files.py podling/admin/volumes
+    podling/deploy/packing/test_ignored_files.py podling/operate/volumes
     podling/deploy/packing/test_project_changes.py podling/cli/testing/test_conformance.py
     podling/cli/test_help.py podling/cluster/identity/test_docker_logins.py
     podling/programs/node podling/programs/store podling/launcher podling/programs/adapters

@@ -7,15 +7,15 @@ import socket
 import sys
 from pathlib import Path
 
-from podling.admin.alerts import delivery
-from podling.admin.alerts.records import Records
-from podling.admin.alerts.watcher import Post, Watcher
 from podling.cli.running.status import examine
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.forking import fork_client
+from podling.operate.alerts import delivery
+from podling.operate.alerts.records import Records
+from podling.operate.alerts.watcher import Post, Watcher
 
 
 def main(layout: Layout) -> None:

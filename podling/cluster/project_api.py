@@ -5,7 +5,7 @@
     POST images                                   an Offer, answered by a Receipt
     PUT  blobs/DIGEST?size=BYTES&offset=BYTES     a part of a blob that a Receipt has asked for
     DELETE images                                 removes the images that nothing names
-    ...  volumes                                  see `admin.uploads.retained_volumes`
+    ...  volumes                                  see `operate.uploads.retained_volumes`
 
 A client repeats its offer until nothing is missing. No state lies in a connection, so a cut upload
 continues, also at another replica. `kube.objects.project_code` names the rights.

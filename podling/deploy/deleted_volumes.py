@@ -6,7 +6,6 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from podling.admin.uploads.retained_volumes import RetainedVolume
 from podling.cluster import project_api
 from podling.deploy.live import CLAIM, Live, key
 from podling.deploy.model import ProjectError
@@ -18,6 +17,7 @@ from podling.kube.client.client import Client
 from podling.kube.objects import meta, pod_state, timestamps, volumes
 from podling.kube.objects.errors import Forbidden, NotFound
 from podling.kube.objects.meta import Object
+from podling.operate.uploads.retained_volumes import RetainedVolume
 
 
 class DeletedVolumes:

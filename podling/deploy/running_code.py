@@ -2,13 +2,13 @@
 
 from collections.abc import Collection, Sequence
 
-from podling.admin.images import collection
 from podling.cluster.clients.admin_client import AdminClient
 from podling.deploy.own_objects import INSTANCE, MANAGED_BY, MANAGER
 from podling.diagnosis.workloads import ONE_OFF
 from podling.kube import kinds
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
+from podling.operate.images import collection
 
 TIMEOUT = 10.0
 

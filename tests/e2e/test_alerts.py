@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from podling.admin.alerts.records import Records, Settings, Webhook
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.layout import Layout
 from podling.launcher.forking import alert_process, process_lock
+from podling.operate.alerts.records import Records, Settings, Webhook
 from tests.e2e.shell import Shell
 from tests.inbox import SECRET, Inbox
 from tests.waiting import eventually

@@ -11,8 +11,6 @@ import msgspec
 import pytest
 
 from podling import __version__
-from podling.admin.machines import joining
-from podling.admin.machines.tokens import Token
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.identity import certificates, credentials, tls
@@ -22,6 +20,8 @@ from podling.cluster.machines.roster import MachineError
 from podling.cluster.network.addresses import AGENT_PORT, API_PORT
 from podling.cluster.waiting import Deadline
 from podling.controlplane.store.machine import commands
+from podling.operate.machines import joining
+from podling.operate.machines.tokens import Token
 from tests.machines.lan import Lan, Machine, join_line
 from tests.machines.removal import wait_until_locked_out
 from tests.waiting import eventually

@@ -12,7 +12,7 @@ pytestmark = pytest.mark.ci_root
 
 RUNTIME = f"/run/user/{ROOTLESS}"
 FINDING = """
-from podling.admin import doctor
+from podling.operate import doctor
 from podling.launcher.checks import machine_limits, setup_commands
 from podling.node.runtime.cgroups import delegation
 abilities = machine_limits.Abilities({"mount_namespace": "user"} | delegation.offer("a"), True)

@@ -16,14 +16,14 @@ from pathlib import Path
 
 import pytest
 
-from podling.admin.volumes.copies import turns
-from podling.admin.volumes.copies.store import Store
 from podling.aiokit.timing import durations
+from podling.operate.volumes.copies import turns
+from podling.operate.volumes.copies.store import Store
 from tests.machines.claims import CLAIM
 from tests.machines.database import HAS_PROGRAMS, POSTGRES, PSQL, stateful_set
 from tests.machines.lan import USER, kill, until
 from tests.machines.placements import history, machine_of, places
-from tests.podling.admin.volumes import databases
+from tests.podling.operate.volumes import databases
 from tests.waiting import eventually, wait_for
 
 pytestmark = [

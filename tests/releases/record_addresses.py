@@ -7,11 +7,11 @@ import random
 import sys
 from pathlib import Path
 
-from podling.admin.backups import relocation
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
 from podling.launcher import new_addresses
 from podling.launcher.machine_ports import MachinePorts
+from podling.operate.backups import relocation
 
 if __name__ == "__main__":
     layout, pod = Layout(Path(sys.argv[1])), sys.argv[2]

@@ -5,7 +5,6 @@ from pathlib import Path
 
 import pytest
 
-from podling.admin.images import catalogue
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
@@ -19,6 +18,7 @@ from podling.node.images.overlay import Overlay
 from podling.node.images.shared_store import COPY, ENTERED, OFFERED, SharedStore
 from podling.node.runtime.packed_label import Label
 from podling.node.substitute_log import SubstituteLog
+from podling.operate.images import catalogue
 from podling.tools.explore.planning import continuation
 from podling.traffic.ports.moved_ports import MovedPorts
 from tests.releases import RELEASES, unpack

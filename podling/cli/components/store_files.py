@@ -13,8 +13,6 @@ from typing import Any
 
 import click
 
-from podling.admin.backups import snapshot_download
-from podling.admin.backups.snapshot_download import Endpoint
 from podling.aiokit.files import output_files
 from podling.cli.shared import tables
 from podling.cli.shared.value_types import Timeout, UserPath
@@ -34,6 +32,8 @@ from podling.controlplane.store.offline.restore import RestoreRequest
 from podling.controlplane.store.offline.saved_snapshot import SnapshotStatus
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
+from podling.operate.backups import snapshot_download
+from podling.operate.backups.snapshot_download import Endpoint
 
 DIRECTORY = UserPath(file_okay=False, path_type=Path)
 FILE = UserPath(dir_okay=False, path_type=Path)

@@ -2,14 +2,14 @@
 
 import click
 
-from podling.admin.backups import hold
-from podling.admin.backups.hold import Hold
 from podling.aiokit.system import os_errors
 from podling.cli.operating import alert, backup
 from podling.cli.shared.options import directory
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
+from podling.operate.backups import hold
+from podling.operate.backups.hold import Hold
 
 NOTHING = "nothing is on hold on this machine"
 

@@ -9,10 +9,6 @@ from http import HTTPStatus
 import click
 from msgspec.structs import replace
 
-from podling.admin.alerts import delivery, messages
-from podling.admin.alerts.notifier import Account
-from podling.admin.alerts.records import Records, Settings, Webhook
-from podling.admin.backups import hold
 from podling.aiokit.system import ids
 from podling.cli.shared.options import directory
 from podling.cli.shared.tables import aligned
@@ -21,6 +17,10 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
 from podling.kube.objects.errors import ApiError
+from podling.operate.alerts import delivery, messages
+from podling.operate.alerts.notifier import Account
+from podling.operate.alerts.records import Records, Settings, Webhook
+from podling.operate.backups import hold
 
 NONE = "there is no webhook; add one with: podling alert add URL"
 

@@ -11,22 +11,6 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
-from podling.admin.backups import (
-    archive,
-    destinations,
-    hold,
-    last_backups,
-    mounts,
-    passphrases,
-    restic_variables,
-    schedule,
-)
-from podling.admin.backups.contents import Contents
-from podling.admin.backups.restic import INCOMPLETE_FILE, Repository
-from podling.admin.backups.schedule import Schedule
-from podling.admin.images import expected_images
-from podling.admin.images.catalogue import CatalogueError
-from podling.admin.machines.administration import Administration
 from podling.aiokit.files import durable_files, output_files
 from podling.aiokit.system import os_errors
 from podling.aiokit.timing.clock import system_wall_clock
@@ -49,6 +33,22 @@ from podling.launcher.checks import missing_volumes
 from podling.node.images import packed_names
 from podling.node.images.image_store import ImageStore
 from podling.node.runtime.shim.isolation import backup_places
+from podling.operate.backups import (
+    archive,
+    destinations,
+    hold,
+    last_backups,
+    mounts,
+    passphrases,
+    restic_variables,
+    schedule,
+)
+from podling.operate.backups.contents import Contents
+from podling.operate.backups.restic import INCOMPLETE_FILE, Repository
+from podling.operate.backups.schedule import Schedule
+from podling.operate.images import expected_images
+from podling.operate.images.catalogue import CatalogueError
+from podling.operate.machines.administration import Administration
 
 
 @click.command()

@@ -2,7 +2,6 @@
 
 import click
 
-from podling.admin.encryption.rotation import Keys
 from podling.aiokit.system import ids
 from podling.cli.shared.options import directory
 from podling.cli.shared.progress import say
@@ -12,6 +11,7 @@ from podling.cluster.identity import secret_keys
 from podling.cluster.layout import Layout
 from podling.controlplane.apiserver.encryption import configuration
 from podling.controlplane.apiserver.encryption.configuration import PLAIN, TYPES, Key, Kms, Provider
+from podling.operate.encryption.rotation import Keys
 
 STATUS_SECONDS = 5.0
 

@@ -4,11 +4,6 @@ from ipaddress import IPv4Address
 
 import click
 
-from podling.admin.machines import joining, kubelets
-from podling.admin.machines.administration import REQUEST_SECONDS, Administration
-from podling.admin.machines.tokens import Token
-from podling.admin.placements.leaving import Leaving
-from podling.admin.placements.records import Records
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cli.shared.launching import announce, local_cluster
 from podling.cli.shared.options import directory, duration
@@ -20,6 +15,11 @@ from podling.cluster.layout import Layout
 from podling.cluster.machines import membership, roster
 from podling.cluster.waiting import Deadline
 from podling.kube.objects import timestamps
+from podling.operate.machines import joining, kubelets
+from podling.operate.machines.administration import REQUEST_SECONDS, Administration
+from podling.operate.machines.tokens import Token
+from podling.operate.placements.leaving import Leaving
+from podling.operate.placements.records import Records
 
 
 @click.command()

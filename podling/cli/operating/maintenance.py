@@ -11,9 +11,6 @@ from pathlib import Path
 import click
 
 from podling import __version__
-from podling.admin import newly_enforced
-from podling.admin.backups import restic_variables, schedule
-from podling.admin.machines import diagnosis, upgrades
 from podling.aiokit.files import durable_files
 from podling.cli.shared.launching import announcing_enforcement, local_cluster
 from podling.cli.shared.options import directory
@@ -30,6 +27,9 @@ from podling.launcher import keeper, other_hosts, outdated, shutdown_time, super
 from podling.launcher.forking.process_lock import AlreadyRunning
 from podling.launcher.local_cluster import LocalCluster
 from podling.node.runtime.shim import protocol
+from podling.operate import newly_enforced
+from podling.operate.backups import restic_variables, schedule
+from podling.operate.machines import diagnosis, upgrades
 
 SYSTEMD_RUNS = Path("/run/systemd/system")
 """This directory exists if the machine was booted with systemd (sd_booted(3))."""

@@ -8,9 +8,6 @@ from pathlib import Path
 
 import click
 
-from podling.admin.backups import replacement
-from podling.admin.placements import listing, moves, recoveries
-from podling.admin.placements.records import Records, VolumeError
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cli.operating import deleted_volumes
 from podling.cli.operating.backup import passphrase_to_restore
@@ -28,6 +25,9 @@ from podling.diagnosis.local_volumes import Volume
 from podling.diagnosis.volume_safety import seconds
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.volume_placement import Request, State
+from podling.operate.backups import replacement
+from podling.operate.placements import listing, moves, recoveries
+from podling.operate.placements.records import Records, VolumeError
 
 FILE = UserPath(exists=True, dir_okay=False, path_type=Path)
 

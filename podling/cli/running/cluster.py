@@ -8,7 +8,6 @@ from typing import Any
 
 import click
 
-from podling.admin.machines.administration import Administration
 from podling.aiokit.system import ids
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cli.shared.launching import announce, announcing_enforcement, local_cluster
@@ -32,6 +31,7 @@ from podling.cluster.waiting import Deadline
 from podling.launcher import new_addresses, outdated
 from podling.launcher.forking import running_code
 from podling.node.isolation_levels import LEVELS
+from podling.operate.machines.administration import Administration
 
 FILE = UserPath(exists=True, dir_okay=False, path_type=Path)
 UNENCRYPTED = (
@@ -230,7 +230,7 @@ def _forget_substitutes(layout: Layout, spec: ClusterSpec) -> None:
 def _check_isolation(level: str | None, layout: Layout, spec: ClusterSpec) -> None:
     if level:
         real_nodes.require("--require-isolation")
-        from podling.admin import required_isolation
+        from podling.operate import required_isolation
 
         required_isolation.check(level, layout, spec)
 
@@ -241,7 +241,7 @@ def _relocate(layout: Layout, timeout: float) -> None:
     with launcher.one_at_a_time(Deadline(timeout, say)):
         new_addresses.adopt(layout, say)
         if not launcher.running() and addresses.is_taken(launcher.load()):
-            from podling.admin.backups import relocation
+            from podling.operate.backups import relocation
 
             relocation.relocate(layout, ids.system_rng(), say)
 
@@ -277,8 +277,8 @@ def _prepare_existing(context: click.Context, layout: Layout, given: dict[str, A
 
 
 def _check_other_machines(layout: Layout) -> None:
-    from podling.admin.machines import upgrades
     from podling.cluster.machines import machine_reports
+    from podling.operate.machines import upgrades
 
     try:
         reports = machine_reports.collect(layout)

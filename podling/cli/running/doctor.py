@@ -5,11 +5,11 @@ import json
 
 import click
 
-from podling.admin.doctor import examine
 from podling.aiokit.system import ids
 from podling.cli.shared.options import directory, output_format
 from podling.cluster.layout import Layout
 from podling.node.images import references
+from podling.operate.doctor import examine
 
 
 def _checked_image(_context: click.Context, _option: click.Parameter, name: str) -> str:

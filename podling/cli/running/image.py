@@ -13,7 +13,6 @@ from pathlib import Path
 
 import click
 
-from podling.admin.images import sharing
 from podling.aiokit.files.file_trees import remove_tree
 from podling.aiokit.system import os_errors
 from podling.cli.running import image_mapping
@@ -35,6 +34,7 @@ from podling.node.images.pulling import Puller
 from podling.node.images.references import InvalidReference, Reference
 from podling.node.images.registry import RegistryError
 from podling.node.images.shared_store import COPY, SharedStore
+from podling.operate.images import sharing
 
 SCANNERS = {"trivy": ("rootfs", "{}"), "grype": ("dir:{}",)}
 """The supported scanners, with the arguments that make each scan the directory `{}`."""

@@ -6,7 +6,6 @@ import shlex
 import click
 import yaml
 
-from podling.admin.machines.administration import check_administers
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cli.shared.options import directory
 from podling.cli.shared.value_types import WholeDuration
@@ -14,6 +13,7 @@ from podling.cluster.identity import credentials, kubeconfigs, user_kubeconfig
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.state import cluster_file
+from podling.operate.machines.administration import check_administers
 
 DAYS = 90
 

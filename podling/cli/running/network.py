@@ -4,12 +4,12 @@ import json
 
 import click
 
-from podling.admin import network_explain
 from podling.cli.shared.options import directory, output_format
 from podling.cli.shared.progress import say
 from podling.cluster.config import optional_parts
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
+from podling.operate import network_explain
 
 
 @click.group()

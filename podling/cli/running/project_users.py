@@ -7,7 +7,6 @@ import click
 import yaml
 
 from podling import __version__
-from podling.admin.machines import diagnosis, upgrades
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cli.shared import tables
 from podling.cluster.errors import LauncherError
@@ -22,6 +21,7 @@ from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
 from podling.kube.objects import timestamps
 from podling.kube.objects.errors import ApiError
+from podling.operate.machines import diagnosis, upgrades
 
 
 def grant(

@@ -8,11 +8,6 @@ from typing import Any, NamedTuple
 import click
 
 import podling
-from podling.admin.alerts import examination
-from podling.admin.backups import hold, schedule
-from podling.admin.machines import diagnosis
-from podling.admin.machines.diagnosis import MachineState
-from podling.admin.placements import survey
 from podling.aiokit.timing import durations
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cli.shared import findings
@@ -60,6 +55,11 @@ from podling.launcher.status import (
     unobserved,
     without_pids,
 )
+from podling.operate.alerts import examination
+from podling.operate.backups import hold, schedule
+from podling.operate.machines import diagnosis
+from podling.operate.machines.diagnosis import MachineState
+from podling.operate.placements import survey
 from podling.traffic.ports.full_ports import FullPorts
 
 ALL_AS_TEXT = "all"

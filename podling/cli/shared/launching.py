@@ -7,7 +7,6 @@ from collections.abc import Iterator
 
 import click
 
-from podling.admin import newly_enforced
 from podling.aiokit.system import ids
 from podling.aiokit.web import http_proxies
 from podling.cli.shared.progress import say
@@ -24,6 +23,7 @@ from podling.cluster.waiting import Deadline
 from podling.launcher import outdated
 from podling.launcher.checks import machine_limits
 from podling.launcher.local_cluster import LocalCluster
+from podling.operate import newly_enforced
 
 
 def local_cluster(layout: Layout) -> LocalCluster:

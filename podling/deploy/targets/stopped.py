@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Sequence
 
-from podling.admin.uploads.depot import Depot
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.layout import Layout
 from podling.cluster.project_api import About, KnownImage, Offer
@@ -10,6 +9,7 @@ from podling.deploy.model import ProjectError
 from podling.deploy.targets.api_target import ApiTarget
 from podling.deploy.targets.this_machine import ThisMachine
 from podling.node.images.image_store import ImageStore
+from podling.operate.uploads.depot import Depot
 
 
 class StoppedTarget(ApiTarget):

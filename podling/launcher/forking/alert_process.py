@@ -1,4 +1,4 @@
-"""Starts and ends the process that sends a machine's alerts (`podling.admin.alerts`).
+"""Starts and ends the process that sends a machine's alerts (`podling.operate.alerts`).
 
 A replica asks for it, but it is the fork server's child. So it has the machine's network, and
 outlives the replicas, whose end it must report. Faults and `podling status` do not know it.

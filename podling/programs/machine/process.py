@@ -1,19 +1,10 @@
-"""The machine agent process of a multi-machine cluster (`podling.admin.agent`)."""
+"""The machine agent process of a multi-machine cluster (`podling.operate.agent`)."""
 
 import contextlib
 import socket
 
 import grpc.aio
 
-from podling.admin.agent import agent_client
-from podling.admin.agent.agent_server import AgentServer
-from podling.admin.agent.forwarder import Forwarder
-from podling.admin.agent.lifecycle import Lifecycle
-from podling.admin.agent.registrar import Registrar
-from podling.admin.agent.replica_monitor import ReplicaMonitor
-from podling.admin.agent.reporter import Reporter
-from podling.admin.agent.store_members import CHANNEL_OPTIONS, StoreMembers
-from podling.admin.images.keeper import ImageKeeper
 from podling.aiokit.concurrency import components
 from podling.aiokit.concurrency.components import Component, Shutdown
 from podling.aiokit.timing.clock import system_wall_clock
@@ -24,6 +15,15 @@ from podling.cluster.network import addresses
 from podling.cluster.state.cluster_file import AGENT, Cluster
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
+from podling.operate.agent import agent_client
+from podling.operate.agent.agent_server import AgentServer
+from podling.operate.agent.forwarder import Forwarder
+from podling.operate.agent.lifecycle import Lifecycle
+from podling.operate.agent.registrar import Registrar
+from podling.operate.agent.replica_monitor import ReplicaMonitor
+from podling.operate.agent.reporter import Reporter
+from podling.operate.agent.store_members import CHANNEL_OPTIONS, StoreMembers
+from podling.operate.images.keeper import ImageKeeper
 
 REQUEST_SECONDS = 10.0
 

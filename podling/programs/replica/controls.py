@@ -43,6 +43,6 @@ def install(layout: Layout, cluster: Cluster, name: str, core: ApiCore) -> list[
 
 def projects(layout: Layout, core: ApiCore) -> Control:
     """Load the control through which `podling deploy` uploads code."""
-    from podling.admin.uploads.routes import ProjectRoutes
+    from podling.operate.uploads.routes import ProjectRoutes
 
     return ProjectRoutes(layout, core).handle

@@ -1,6 +1,5 @@
 """Tells the controllers whether the processes of a node are dead, on whichever machine it is."""
 
-from podling.admin.agent import agent_client
 from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.machines import roster
 from podling.cluster.machines.roster import Machine
@@ -8,6 +7,7 @@ from podling.cluster.state import cluster_file
 from podling.controlplane.controllers.fencing import Liveness
 from podling.launcher import dead_nodes
 from podling.launcher.forking import process_lock
+from podling.operate.agent import agent_client
 
 TIMEOUT = 2.0
 

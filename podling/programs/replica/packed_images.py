@@ -50,10 +50,10 @@ class PackedImages:
         return False
 
     async def _collect(self, *, may_remove: bool) -> None:
-        from podling.admin.images import collection, stored_catalogue
         from podling.kube.client.client import Client
         from podling.kube.client.http_transport import HttpTransport
         from podling.node.images.shared_store import SharedStore
+        from podling.operate.images import collection, stored_catalogue
 
         transport = HttpTransport([self._cluster.api_url], tls.client_context(self._layout, ADMIN))
         client, clock = Client(transport, user_agent="podling-machine"), system_wall_clock

@@ -8,7 +8,6 @@ from functools import partial
 from prometheus_client import CollectorRegistry, ProcessCollector
 
 from podling import __version__
-from podling.admin.agent.remote_volumes import RemoteVolumes
 from podling.aiokit.concurrency import components
 from podling.aiokit.concurrency.components import Component, Shutdown
 from podling.aiokit.monitoring.collector import ScheduledCollector
@@ -39,6 +38,7 @@ from podling.controlplane.apiserver.watch_cache.stale_check import StaleCheck
 from podling.controls.clock import wiring as clock_wiring
 from podling.controls.fault_watch import FaultWatch
 from podling.launcher.forking import process_lock
+from podling.operate.agent.remote_volumes import RemoteVolumes
 from podling.programs.adapters.local_cloud_provider import ThisMachine
 from podling.programs.adapters.storage_socket.storage_client import StorageClient
 from podling.programs.replica import (

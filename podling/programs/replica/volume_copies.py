@@ -1,11 +1,11 @@
 """Connects the controller of volumes' copies to the machines' agents and to the scheduler."""
 
-from podling.admin.agent.remote_disks import RemoteDisks
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.state.cluster_file import Cluster
 from podling.controlplane.controllers.storage.copies.caches import CopyConfig
 from podling.controlplane.scheduler import trial_placement
+from podling.operate.agent.remote_disks import RemoteDisks
 
 
 class VolumeCopies:

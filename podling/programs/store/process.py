@@ -14,7 +14,6 @@ from typing import Any
 
 from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
 
-from podling.admin.backups.schedule import ScheduledBackups
 from podling.aiokit.concurrency import components
 from podling.aiokit.concurrency.components import Component, Shutdown
 from podling.aiokit.monitoring.collector import ScheduledCollector
@@ -51,6 +50,7 @@ from podling.controlplane.store.store_server import StoreServer, StoreServerConf
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
 from podling.controls.fault_watch import FaultWatch
+from podling.operate.backups.schedule import ScheduledBackups
 from podling.programs.adapters.storage_socket.storage_server import Service, StorageServer
 from podling.programs.store import repair
 from podling.programs.store.embedded_storage import EmbeddedStorage

@@ -3,12 +3,12 @@
 import logging
 from collections.abc import Sequence
 
-from podling.admin.backups.stopped_stores import has_older_log
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import Cluster, ReplicaEntry
 from podling.controlplane.raft.quorum import majority
 from podling.controlplane.replica.config import RepairConfig
+from podling.operate.backups.stopped_stores import has_older_log
 
 log = logging.getLogger(__name__)
 

@@ -6,7 +6,6 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from podling.admin.backups import inheritance
 from podling.cli.main import main
 from podling.cluster import reconfiguration
 from podling.cluster.cluster_spec import ClusterSpec
@@ -15,6 +14,7 @@ from podling.cluster.machines import membership
 from podling.cluster.machines.roster import Machine
 from podling.cluster.state import cluster_file
 from podling.kube.versions import Version
+from podling.operate.backups import inheritance
 from tests.podling.cluster.state.sample import CLUSTER
 
 FIXTURE = Path(__file__).parents[2] / "releases/formats/cluster-1-kubernetes-version.yaml"

@@ -4,7 +4,6 @@ import asyncio
 
 import pytest
 
-from podling.admin.uploads.routes import ProjectRoutes
 from podling.aiokit.concurrency.on_demand import Lazy
 from podling.cluster.layout import Layout
 from podling.deploy.deleted_volumes import DeletedVolumes
@@ -14,6 +13,7 @@ from podling.deploy.users import accounts
 from podling.kube import kinds
 from podling.kube.objects import meta, project_code, volume_retention
 from podling.kube.objects.errors import BadRequest, NotFound
+from podling.operate.uploads.routes import ProjectRoutes
 from podling.tools.simulate.cluster.scenarios import specs
 from tests.controlplane.controllers.simulated import simulated
 from tests.podling.deploy.simulated_projects import DATA, Shop, service

@@ -11,8 +11,6 @@ from urllib.parse import quote
 import grpc.aio
 import pytest
 
-from podling.admin.backups import snapshot_download
-from podling.admin.backups.snapshot_download import Endpoint
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.identity.certificates import Authority, Subject
 from podling.controlplane.apiserver.storage.etcd_endpoints import EtcdConfig, EtcdEndpoints
@@ -21,6 +19,8 @@ from podling.controlplane.store.etcd import unix_socket
 from podling.controlplane.store.etcd.grpc_listener import GrpcListener, ListenerConfig
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate
 from podling.controlplane.wal.disk import OsDisk
+from podling.operate.backups import snapshot_download
+from podling.operate.backups.snapshot_download import Endpoint
 from tests.controlplane.store.etcd.clients import Client
 from tests.controlplane.store.etcd.etcdctl import etcdctl, needs_etcdctl
 from tests.controlplane.store.members import CLUSTER, PATIENCE, Members

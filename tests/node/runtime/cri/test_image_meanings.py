@@ -18,7 +18,7 @@ from tests import abilities
 from tests.node.images.made_images import image, layer
 from tests.node.images.registry import serving
 from tests.node.runtime.installed import install
-from tests.podling.admin.images.stores import put
+from tests.podling.operate.images.stores import put
 
 pytestmark = pytest.mark.also_as_root
 

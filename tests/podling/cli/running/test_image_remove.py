@@ -9,9 +9,9 @@ from podling.deploy.model import Service
 from podling.kube import kinds
 from podling.node.images.shared_store import SharedStore
 from tests import manifests as examples
-from tests.podling.admin.images.stores import WEB, put
 from tests.podling.cluster.fixtures import home, served
 from tests.podling.deploy import made_projects
+from tests.podling.operate.images.stores import WEB, put
 
 __all__ = ["home", "served"]
 

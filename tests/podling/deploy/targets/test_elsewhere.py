@@ -18,8 +18,8 @@ from podling.kube.client import kubeconfig
 from podling.node.images.image_store import ImageStore
 from podling.node.images.shared_store import SharedStore
 from tests.e2e.shell import Shell
-from tests.podling.admin.uploads.made_uploads import Laptop
 from tests.podling.deploy.packing.made_projects import write
+from tests.podling.operate.uploads.made_uploads import Laptop
 
 pytestmark = [pytest.mark.e2e, pytest.mark.ci]
 

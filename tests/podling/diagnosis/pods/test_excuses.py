@@ -2,8 +2,8 @@
 
 import pytest
 
-from podling.admin.alerts.examination import summarize
 from podling.diagnosis.problems import Trouble
+from podling.operate.alerts.examination import summarize
 from tests.podling.diagnosis.cluster_picture import diagnosed
 from tests.podling.diagnosis.network.shop import app, service
 from tests.podling.diagnosis.pods.pod_picture import (

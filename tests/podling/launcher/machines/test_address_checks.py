@@ -2,9 +2,9 @@
 
 import pytest
 
-from podling.admin.agent import address_checks
 from podling.cluster.machines.roster import Machine, MachineError
 from podling.cluster.state.cluster_file import Cluster
+from podling.operate.agent import address_checks
 
 CLUSTER = Cluster(1, 1, "10.44.0.0/16", "127.9.0.1", 6443, "10.44.0.10", "machines", (), ())
 

@@ -1,11 +1,11 @@
 """The leading replica collects packed images."""
 
-from podling.admin.images import settling
 from podling.kube import kinds
 from podling.node.images.shared_store import SharedStore
+from podling.operate.images import settling
 from podling.programs.replica import packed_images
-from tests.podling.admin.images.stores import WEB, put
 from tests.podling.cluster.fixtures import home, served
+from tests.podling.operate.images.stores import WEB, put
 from tests.waiting import until
 
 __all__ = ["home", "served"]

@@ -5,9 +5,6 @@ from collections.abc import AsyncGenerator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from podling.admin.machines import diagnosis
-from podling.admin.placements import survey
-from podling.admin.placements.records import Records
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.clients.api_client import ProbeError
 from podling.cluster.errors import LauncherError
@@ -18,6 +15,9 @@ from podling.kube import kinds
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
+from podling.operate.machines import diagnosis
+from podling.operate.placements import survey
+from podling.operate.placements.records import Records
 from podling.tools.ui import probing
 from podling.tools.ui.endpoints import Parameters
 from podling.tools.ui.session import Session

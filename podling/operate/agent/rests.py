@@ -1,0 +1,64 @@
+"""Answers `POST /v1/rest`, with which a machine that is stopping asks for complete copies.
+
+A machine that is only a node may not write the records of volumes, so a replica's agent does it.
+"""
+
+from collections.abc import Sequence, Set
+
+import msgspec
+
+from podling.cluster.identity.credentials import MACHINE_UID
+from podling.cluster.machines.machine_messages import Rest
+from podling.cluster.machines.roster import MachineError
+from podling.diagnosis import local_volumes
+from podling.diagnosis.local_volumes import Volume
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.objects import meta, volume_placement
+from podling.kube.objects.errors import Conflict, NotFound
+from podling.kube.objects.volume_placement import Request, State
+from podling.operate.agent.reporter import Reporter
+
+
+async def answer(reporter: Reporter, groups: Set[str], body: bytes) -> Rest:
+    """Act on the volumes of the machine whose certificate has these groups, and on no others."""
+    if reporter.client is None:
+        raise MachineError("this machine is only a node: ask one with a replica")
+    for machine in reporter.monitor.roster.machines:
+        if MACHINE_UID + machine.uid in groups:
+            asked = msgspec.json.decode(body, type=Rest).asked
+            return await advance(reporter.client, machine.node_name, asked)
+    raise PermissionError("this machine is not in the cluster's roster")
+
+
+async def advance(client: Client, node: str, asked: Sequence[str]) -> Rest:
+    """Request the complete copies that were not `asked` for yet, and report on all."""
+    stored = {meta.name(each): each for each in (await client.list(kinds.PERSISTENT_VOLUME)).items}
+    own = [each for each in local_volumes.among(stored.values()) if each.owner == node]
+    requested, pending, failed = list(asked), list[str](), dict[str, str]()
+    for group in local_volumes.groups(own):
+        wanted = [each for each in group if each.record and each.record.is_copied]
+        failed |= {str(each): why for each in wanted if (why := _obstacle(each))}
+        lacking = [e for e in wanted if str(e) not in failed and e.state is not State.COMPLETE]
+        if not lacking:
+            continue
+        if any(each.request or each.target for each in group):  # A move is left to end first.
+            pending += map(str, lacking)
+        elif former := next((each for each in group if each.name in asked), None):
+            why = former.record.failure if former.record else ""
+            failed |= dict.fromkeys(map(str, lacking), why or "the request was withdrawn")
+        else:
+            pending += map(str, lacking)
+            volume = volume_placement.requested(stored[lacking[0].name], Request.REST)
+            try:
+                await client.update(kinds.PERSISTENT_VOLUME, volume)
+            except Conflict, NotFound:  # The caller asks again.
+                continue
+            requested.append(lacking[0].name)
+    return Rest(tuple(requested), tuple(pending), failed)
+
+
+def _obstacle(volume: Volume) -> str:
+    if volume.state is State.UNFIT:
+        return "its directory does not have its data"
+    return "" if volume.holder or volume.target else "it has no copy"

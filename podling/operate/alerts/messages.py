@@ -1,0 +1,60 @@
+"""The JSON of a message. Slack and Mattermost show its `text`, and ignore the other fields."""
+
+import re
+from collections.abc import Iterator, Set
+from typing import Final
+
+from podling.diagnosis.problems import Trouble
+from podling.kube.objects import meta
+from podling.operate.alerts.notifier import News
+
+VERSION: Final = 1
+LINES_MAX: Final = 10
+ENTRIES_MAX: Final = 100
+WORD_MAX: Final = 150
+_UNSAFE: Final = re.compile(r"[^A-Za-z0-9./:-]")
+
+
+def of(news: News, sender: str) -> dict[str, object]:
+    """`sender` is the name of the machine. A trouble that came and went is in both lists."""
+    both = news.firing & news.resolved
+    lines = [
+        *(["The cluster was restored, so earlier messages no longer apply."] * news.is_restored),
+        *_lines("Wrong", news.firing - both),
+        *_lines("Was wrong, and is right again", both),
+        *_lines("Right again", news.resolved - both),
+        *(["For the details and remedies, run `podling status`."] * bool(news.firing - both)),
+    ]
+    return _message(lines, news, sender, is_test=False)
+
+
+def trial(sender: str) -> dict[str, object]:
+    return _message(["This is a test of its alerts."], News(), sender, is_test=True)
+
+
+def _message(lines: list[str], news: News, sender: str, *, is_test: bool) -> dict[str, object]:
+    return {
+        "text": "\n".join([f"Podling on `{_plain(sender)}`:", *lines]),
+        "version": VERSION,
+        "sender": sender,
+        "firing": [each._asdict() for each in sorted(news.firing)[:ENTRIES_MAX]],
+        "resolved": [each._asdict() for each in sorted(news.resolved)[:ENTRIES_MAX]],
+        "omitted": sum(max(0, len(each) - ENTRIES_MAX) for each in (news.firing, news.resolved)),
+        "restored": news.is_restored,
+        "test": is_test,
+    }
+
+
+def _lines(title: str, troubles: Set[Trouble]) -> Iterator[str]:
+    # Those of machines have no namespace and come first, since they may explain the others.
+    for each in sorted(troubles, key=lambda one: (one.namespace, one))[:LINES_MAX]:
+        words = each.kind, meta.join_key(each.namespace, each.name)
+        place = " ".join(map(_plain, filter(None, words)))
+        yield f"{title}: `{_plain(each.cause)}` of `{place}`"
+    if len(troubles) > LINES_MAX:
+        yield f"{title}: {len(troubles) - LINES_MAX} more"
+
+
+def _plain(word: str) -> str:
+    """Leave nothing that could mention somebody or end the code span, in which no link is made."""
+    return _UNSAFE.sub("?", word[:WORD_MAX])

@@ -1,0 +1,165 @@
+"""The stored formats of alerts, all in version 1, and the places that keep them.
+
+The webhooks are in a Secret, and the cluster's ledger is in a ConfigMap of the same name. Each
+machine also has a file with a copy of the webhooks, and a ledger for the times without a quorum.
+"""
+
+import base64
+import contextlib
+from collections.abc import Callable
+from http import HTTPStatus
+from typing import Annotated, Final, Literal
+from urllib.parse import urlsplit
+
+import msgspec
+from msgspec import Meta, Struct
+
+from podling.cluster.clients.admin_client import AdminClient
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import ALERTS, Layout
+from podling.cluster.private_files import write_private
+from podling.kube import kinds
+from podling.kube.kinds import Kind
+from podling.kube.objects import meta
+from podling.kube.objects.errors import ApiError
+from podling.kube.objects.meta import Object
+from podling.operate.alerts.notifier import Ledger
+
+NAMESPACE, SECRET = ALERTS
+KEY: Final = "alerts.json"
+ASK_SECONDS: Final = 10.0
+
+
+class Unreadable(LauncherError):
+    """A record is damaged, or has a newer format. The message does not quote it."""
+
+
+class Webhook(Struct, frozen=True):
+    name: str
+    url: str
+    is_heartbeat: bool = False
+
+    @property
+    def site(self) -> str:
+        """The URL for display. Any part but the host may be the secret."""
+        parts = urlsplit(self.url)
+        return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}/..."
+
+    def __repr__(self) -> str:
+        return f"{self.name} ({self.site})"
+
+
+class Settings(Struct, frozen=True):
+    version: Literal[1] = 1
+    webhooks: tuple[Webhook, ...] = ()
+    patience: Annotated[float, Meta(ge=1)] = 60.0
+    """The seconds for which something must be wrong, or right again. All periods follow from it."""
+
+
+class Shared(Struct, frozen=True):
+    version: Literal[1] = 1
+    cluster_id: str = ""
+    """A restore changes the cluster's, which shows that this ledger is an old one."""
+    ledger: Ledger = Ledger()
+
+
+class Remembered(Struct, frozen=True):
+    version: Literal[1] = 1
+    settings: Settings = Settings()
+    ledger: Ledger = Ledger()
+
+
+def decode[T](text: str | bytes, form: type[T], what: str) -> T:
+    try:
+        return msgspec.json.decode(text, type=form)
+    except msgspec.DecodeError:
+        raise Unreadable(f"{what} is damaged, or from a newer Podling") from None
+
+
+def recall(layout: Layout) -> Remembered:
+    """Return this machine's file, or an empty record, which the API's next answer replaces."""
+    with contextlib.suppress(OSError, Unreadable):
+        return decode(layout.alerts.read_bytes(), Remembered, str(layout.alerts))
+    return Remembered()
+
+
+def remember(layout: Layout, record: Remembered) -> None:
+    write_private(layout.alerts, _encode(record), durable=True)
+
+
+class Records:
+    """The records in the API. Each comes with its resourceVersion, which is empty if it is absent.
+
+    The methods block. They raise ApiError, also if a record has changed since it was read, and
+    Unreachable.
+    """
+
+    def __init__(self, client: Callable[[], AdminClient]) -> None:
+        """`client` is called for each request, since its certificate is renewed now and then."""
+        self._client = client
+
+    def settings(self) -> tuple[Settings, str]:
+        """Also raises Unreadable."""
+        if (secret := self._get(kinds.SECRET, SECRET)) is None:
+            return Settings(), ""
+        text = base64.b64decode((secret.get("data") or {}).get(KEY, ""))
+        what = f"the Secret {NAMESPACE}/{SECRET}, which you may delete to start again,"
+        return decode(text, Settings, what), meta.resource_version(secret)
+
+    def save_settings(self, settings: Settings, version: str) -> None:
+        """The last webhook takes the Secret with it, so that the processes end."""
+        if settings.webhooks:
+            self._put(kinds.SECRET, base64.b64encode(_encode(settings)).decode(), version)
+            return
+        options = {"preconditions": {"resourceVersion": version}}
+        self._client().request("DELETE", kinds.SECRET.path(NAMESPACE, SECRET), options)
+
+    def shared(self) -> tuple[Shared, str]:
+        """A damaged ledger counts as empty, since a repeated message is better than none."""
+        if (found := self._get(kinds.CONFIG_MAP, SECRET)) is None:
+            return Shared(), ""
+        version = meta.resource_version(found)
+        with contextlib.suppress(Unreadable):
+            return decode((found.get("data") or {}).get(KEY, ""), Shared, "the ledger"), version
+        return Shared(), version
+
+    def save_shared(self, shared: Shared, version: str) -> str:
+        return self._put(kinds.CONFIG_MAP, _encode(shared).decode(), version)
+
+    def forget_shared(self) -> None:
+        with contextlib.suppress(ApiError):
+            path = kinds.CONFIG_MAP.path(NAMESPACE, SECRET)
+            self._client().request("DELETE", path, timeout=ASK_SECONDS)
+
+    def leader(self) -> str:
+        """Return the name of the replica that runs the controllers."""
+        lease = self._get(kinds.LEASE, "kube-controller-manager") or {}
+        return str((lease.get("spec") or {}).get("holderIdentity") or "")
+
+    def _get(self, kind: Kind, name: str) -> Object | None:
+        try:
+            found: Object = self._client().request(
+                "GET", kind.path(NAMESPACE, name), timeout=ASK_SECONDS
+            )
+        except ApiError as error:
+            if error.code == HTTPStatus.NOT_FOUND:
+                return None
+            raise
+        return found
+
+    def _put(self, kind: Kind, text: str, version: str) -> str:
+        body = {
+            "apiVersion": "v1",
+            "kind": kind.kind,
+            "metadata": {"name": SECRET, "resourceVersion": version},
+            "data": {KEY: text},
+        }
+        method, name = ("PUT", SECRET) if version else ("POST", "")
+        saved = self._client().request(
+            method, kind.path(NAMESPACE, name), body, timeout=ASK_SECONDS
+        )
+        return meta.resource_version(saved)
+
+
+def _encode(record: Struct) -> bytes:
+    return msgspec.json.encode(record)

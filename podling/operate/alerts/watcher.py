@@ -1,0 +1,175 @@
+"""Examines the cluster again and again, and makes the calls that its notifiers ask for.
+
+Every machine with a replica runs one watcher. That of the controllers' leader speaks for the
+cluster, and keeps its ledger in the API for the next one. Each of them reports a lost quorum by
+itself, and later its return. A call that succeeded just before a crash may be repeated.
+"""
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Set
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import Final
+
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.diagnosis.problems import NO_QUORUM
+from podling.kube.objects.errors import ApiError
+from podling.operate.alerts import messages, records
+from podling.operate.alerts.examination import BLIND, Examination
+from podling.operate.alerts.notifier import Notifier
+from podling.operate.alerts.records import Records, Remembered, Shared
+
+log = logging.getLogger(__name__)
+
+ROUNDS: Final = 4
+"""How many examinations there are, at most, within the time that a trouble must last."""
+
+
+@dataclass(frozen=True, slots=True)
+class Post:
+    """Where a watcher stands."""
+
+    sender: str
+    cluster_id: str
+    replicas: Set[str] | None
+    """The replicas of this machine, or None if the cluster has no other machine."""
+
+
+class Watcher:
+    """It has a process to itself, so it may block. `call` is that of `delivery`."""
+
+    def __init__(
+        self,
+        layout: Layout,
+        post: Post,
+        api: Records,
+        examine: Callable[[], Examination],
+        call: Callable[[str, object], Awaitable[str]],
+    ) -> None:
+        self._layout = layout
+        self._post = post
+        self._api = api
+        self._examine = examine
+        self._call = call
+        self._remembered = records.recall(layout)
+        self._settings = self._remembered.settings
+        self._own = Notifier(self._remembered.ledger, self._settings.patience)
+        self._shared: Notifier | None = None
+        self._stored = Shared(), ""
+        self._next_beat = 0.0
+
+    async def run(self, is_wanted: Callable[[], bool]) -> None:
+        """Return when the last webhook is gone, or this process is no longer wanted."""
+        while is_wanted():
+            if not await self.look():
+                return
+            await asyncio.sleep(self._settings.patience / ROUNDS)
+
+    async def look(self) -> bool:
+        """Do one round, and return whether there are still webhooks."""
+        try:
+            self._settings, _ = self._api.settings()
+            if not self._settings.webhooks:
+                self._api.forget_shared()
+                self._layout.alerts.unlink(missing_ok=True)
+                return False
+            self._remember()
+            shared, own = self._lead(), Examination()
+        except (LauncherError, ApiError, OSError) as error:
+            log.warning("cannot read the records of alerts: %s", error)
+            shared, own = None, self._without_api()
+        await self._report(self._own, own, self._remember)
+        if shared is not None:
+            found = self._examined()
+            found = BLIND if NO_QUORUM in found.troubles else found
+            if await self._report(shared, found, self._store):
+                await self._beat(shared)
+        return True
+
+    def _lead(self) -> Notifier | None:
+        """Return the cluster's notifier if it is this machine's turn."""
+        if self._post.replicas is not None and self._api.leader() not in self._post.replicas:
+            self._shared = None
+            return None
+        stored, version = self._api.shared()
+        if self._shared is None or version != self._stored[1]:
+            is_old = stored.cluster_id != self._post.cluster_id
+            ledger = stored.ledger.restored() if is_old else stored.ledger
+            self._shared = Notifier(ledger, self._settings.patience)
+            self._stored = stored, version
+        return self._shared
+
+    def _without_api(self) -> Examination:
+        if NO_QUORUM in self._examined().troubles:
+            return Examination(frozenset({NO_QUORUM}))
+        if self._post.replicas is None:
+            return BLIND
+        # The leader's watcher reports what is the matter with this machine.
+        return Examination(hidden=frozenset({NO_QUORUM[1:]}))
+
+    def _examined(self) -> Examination:
+        try:
+            return self._examine()
+        except Exception:  # Whatever has broken the checks, somebody must hear of it.
+            log.exception("the checks have failed")
+            return BLIND
+
+    async def _report(
+        self, notifier: Notifier, found: Examination, save: Callable[[], bool]
+    ) -> bool:
+        """Return False if another watcher has taken over."""
+        clock, webhooks = asyncio.get_running_loop().time, self._settings.webhooks
+        notifier.patience = self._settings.patience
+        notifier.observe(found, [each.name for each in webhooks], clock())
+        if not save():
+            return False
+        due = notifier.due(clock())
+
+        async def send(webhook: records.Webhook) -> None:
+            message = messages.of(due[webhook.name], self._post.sender)
+            if why := await self._call(webhook.url, message):
+                log.warning("cannot alert %r: %s", webhook, why)
+                notifier.failed(webhook.name, why, clock())
+            else:
+                notifier.sent(webhook.name, clock())
+            save()
+
+        await asyncio.gather(*(send(w) for w in webhooks if w.name in due and not w.is_heartbeat))
+        return True
+
+    async def _beat(self, notifier: Notifier) -> None:
+        now, patience = asyncio.get_running_loop().time(), self._settings.patience
+        if not notifier.is_well or now < self._next_beat:
+            return
+        beating = [each for each in self._settings.webhooks if each.is_heartbeat]
+        failures = await asyncio.gather(*(self._call(each.url, None) for each in beating))
+        for webhook, why in zip(beating, failures, strict=True):
+            notifier.note(webhook.name, why)
+        # The last round within the period calls, since the one after it would be late.
+        self._next_beat = now if any(failures) else now + patience - patience / ROUNDS
+        self._store()
+
+    def _remember(self) -> bool:
+        """A full disk must not hold back the message about it."""
+        record = Remembered(settings=self._settings, ledger=self._own.ledger)
+        try:
+            if record != self._remembered:
+                records.remember(self._layout, record)
+                self._remembered = record
+        except OSError as error:
+            log.warning("cannot write %s: %s", self._layout.alerts, error)
+        return True
+
+    def _store(self) -> bool:
+        """Return False if another watcher has written. Other failures hold back no message."""
+        assert self._shared is not None
+        record = Shared(cluster_id=self._post.cluster_id, ledger=self._shared.ledger)
+        try:
+            if record != self._stored[0]:
+                self._stored = record, self._api.save_shared(record, self._stored[1])
+        except (LauncherError, ApiError, OSError) as error:
+            log.warning("cannot store what was sent: %s", error)
+            return not (isinstance(error, ApiError) and error.code == HTTPStatus.CONFLICT)
+        return True

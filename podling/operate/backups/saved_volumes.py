@@ -1,0 +1,155 @@
+"""Finds the volumes that a snapshot names, and collects their records from all machines."""
+
+import contextlib
+import http.client
+import subprocess
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import Final
+
+import msgspec
+
+from podling.aiokit.system import os_errors
+from podling.aiokit.text import terminal_text
+from podling.cluster.identity import tls
+from podling.cluster.layout import ADMIN, Layout
+from podling.cluster.machines import roster
+from podling.cluster.machines.roster import Machine
+from podling.cluster.network.addresses import AGENT_PORT
+from podling.cluster.state.cluster_file import Cluster
+from podling.controlplane.apiserver.storage import encoded, interface
+from podling.controlplane.store.key_values import KeyValue
+from podling.kube import kinds
+from podling.kube.objects import meta, own_volumes, volume_retention
+from podling.operate.volumes import records, sender_command
+from podling.operate.volumes.records import Begin, End, Failed, Record, Working
+
+VOLUMES: Final = b"/registry/persistentvolumes/"
+CLAIMS: Final = b"/registry/persistentvolumeclaims/"
+CONNECT_SECONDS, SILENCE_SECONDS = 5.0, 60.0
+
+
+@dataclass(frozen=True, slots=True)
+class Volume:
+    folder: str
+    name: str
+    """The claim as NAMESPACE/NAME, or the PersistentVolume's own name if it is not bound."""
+    pause: float = own_volumes.PAUSE
+    """The longest pause that its claim allows."""
+
+    @property
+    def node(self) -> str:
+        """The node of a local volume, or "" for a shared one."""
+        driver, node, *_ = self.folder.split("/")
+        return node if driver == own_volumes.LOCAL else ""
+
+
+def find(stored: Sequence[KeyValue], failed: dict[str, str]) -> list[Volume]:
+    """Return Podling's own volumes in a snapshot. Those that cannot be read go into `failed`."""
+    claims = {each.key: each for each in stored if each.key.startswith(CLAIMS)}
+    found = {}
+    for record in (each for each in stored if each.key.startswith(VOLUMES)):
+        name = record.key.removeprefix(VOLUMES).decode(errors="replace")
+        try:
+            volume = encoded.load(kinds.PERSISTENT_VOLUME, interface.KeyValue(*record))
+        except encoded.Undecodable:
+            failed[name] = "its PersistentVolume is encrypted or damaged"
+            continue
+        if volume_retention.is_due(volume):
+            continue
+        spec = volume["spec"]
+        if (claim := spec.get("claimRef")) and not volume_retention.is_released(volume):
+            name = meta.join_key(claim.get("namespace", ""), claim.get("name", ""))
+        with contextlib.suppress(KeyError, ValueError):  # It is not one of Podling's own.
+            folder = own_volumes.folder(spec["csi"])
+            found[folder] = Volume(folder, name, _pause(claims.get(CLAIMS + name.encode())))
+    return list(found.values())
+
+
+def _pause(record: KeyValue | None) -> float:
+    with contextlib.suppress(encoded.Undecodable):
+        if record is not None:
+            claim = encoded.load(kinds.PERSISTENT_VOLUME_CLAIM, interface.KeyValue(*record))
+            return own_volumes.longest_pause(claim)
+    return own_volumes.PAUSE
+
+
+def collect(
+    layout: Layout, cluster: Cluster, volumes: Iterable[Volume], failed: dict[str, str]
+) -> Generator[Record]:
+    """Yield the records of the volumes. Why one is not complete goes into `failed`, by its name."""
+    machines = {m.node_name: m for m in roster.load(layout).machines} if cluster.machine else {}
+    own = {"", *(node.name for node in cluster.nodes)}
+    shares: dict[str, dict[str, Volume]] = {}
+    for volume in volumes:
+        is_here = not cluster.machine or volume.node in own
+        shares.setdefault("" if is_here else volume.node, {})[volume.folder] = volume
+    for node, lacking in shares.items():
+        limits = {folder: each.pause for folder, each in lacking.items()}
+        why = "its capture was interrupted"
+        try:
+            if node and node not in machines:
+                raise OSError(f"no machine of the cluster has the node {node}")
+            with (
+                _remote(layout, machines[node], limits) if node else _local(layout, limits) as read
+            ):
+                yield from _checked(records.decode(read), lacking, failed)
+        except (OSError, ValueError, http.client.HTTPException) as error:
+            why = os_errors.describe(error)
+            why = f"machine {machines[node].name}: {why}" if node in machines else why
+        failed |= {each.name: why for each in lacking.values()}
+
+
+def _checked(
+    stream: Iterator[Record], lacking: dict[str, Volume], failed: dict[str, str]
+) -> Iterator[Record]:
+    """Pass on only the volumes that a machine was asked for, and take them out of `lacking`."""
+    current = ""
+    for record in stream:
+        if isinstance(record, Failed):
+            if volume := lacking.pop(record.folder, None):
+                failed[volume.name] = terminal_text.printable(record.reason[:500])
+        elif not isinstance(record, Working):
+            current = record.folder if isinstance(record, Begin) else current
+            if current not in lacking:
+                raise ValueError("it sent a volume that it was not asked for")
+            yield record
+            if isinstance(record, End):
+                del lacking[current]
+
+
+@contextlib.contextmanager
+def _local(layout: Layout, limits: Mapping[str, float]) -> Iterator[Callable[[int], bytes]]:
+    pipe = subprocess.PIPE
+    command = sender_command(layout.root)
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, start_new_session=True) as process:
+        assert process.stdin is not None and process.stdout is not None
+        try:
+            with process.stdin:
+                process.stdin.write(msgspec.json.encode(limits))
+            yield process.stdout.read
+        finally:
+            process.terminate()
+
+
+@contextlib.contextmanager
+def _remote(
+    layout: Layout, machine: Machine, limits: Mapping[str, float]
+) -> Iterator[Callable[[int], bytes]]:
+    connection = http.client.HTTPSConnection(
+        machine.address,
+        AGENT_PORT,
+        timeout=CONNECT_SECONDS,
+        context=tls.client_context(layout, ADMIN),
+    )
+    with contextlib.closing(connection):
+        connection.connect()
+        connection.sock.settimeout(SILENCE_SECONDS)
+        connection.request("POST", "/v1/captures", msgspec.json.encode(limits))
+        with connection.getresponse() as response:
+            if response.status == HTTPStatus.NOT_FOUND:
+                raise OSError("its release of Podling cannot save volumes, so upgrade it")
+            if response.status != HTTPStatus.OK:
+                raise OSError(f"its agent refuses with status {response.status}")
+            yield response.read

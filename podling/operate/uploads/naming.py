@@ -1,0 +1,88 @@
+"""Checks the uploaded blobs of an image, unpacks it, and names it in this machine's store.
+
+That takes a process of its own, since it would keep an API server from answering for seconds.
+"""
+
+import shutil
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+import msgspec
+
+from podling.aiokit.files import durable_files
+from podling.aiokit.system import os_errors
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.user_ids import user_namespace
+from podling.node.images import layers, references
+from podling.node.images.descriptors import Descriptor, InvalidImage
+from podling.node.images.image_store import ImageStore
+from podling.operate.uploads.staging import Staging
+
+
+@dataclass(frozen=True, slots=True)
+class Task:
+    root: str
+    project: str
+    name: str
+    manifest: Descriptor
+    uploaded: list[Descriptor]
+    """These count only as the project has sent them, even if the store has them for another."""
+
+
+class Outcome(msgspec.Struct):
+    is_named: bool = False
+    """If it is not, and there is no problem, some blobs must be sent again."""
+    problem: str = ""
+
+
+def run(task: Task) -> Outcome:
+    """This blocks."""
+    done = subprocess.run(
+        [sys.executable, "-P", "-m", __name__],
+        input=msgspec.json.encode(task),
+        capture_output=True,
+        check=False,
+    )
+    if done.returncode:
+        said = done.stderr.decode(errors="replace").strip().rpartition("\n")[2]
+        return Outcome(problem=f"unpacking it ended with status {done.returncode}: {said}")
+    return msgspec.json.decode(done.stdout, type=Outcome)
+
+
+def _name(task: Task) -> Outcome:
+    layout = Layout(Path(task.root))
+    store = ImageStore(layout.image_store)
+    staging = Staging(store, task.project)
+    try:
+        user_namespace.enter(layout)
+        with store.fetching():
+            if [it for it in task.uploaded if not _take(store, staging.file(it), it)]:
+                return Outcome()
+            if task.uploaded:
+                durable_files.sync_file_system(store.folder)
+            staging.forget(task.manifest, task.uploaded)
+            store.name(references.parse(task.name), task.manifest, pinned=True)
+    except (OSError, ValueError, LauncherError) as error:
+        return Outcome(problem=os_errors.describe(error))
+    return Outcome(is_named=True)
+
+
+def _take(store: ImageStore, path: Path, blob: Descriptor) -> bool:
+    """Copy a blob into the store, since its sender could still write to the file itself."""
+    layers.check_room(store.folder, blob.size)
+    is_in_use = store.has_blob(blob.digest)  # A power cut must not damage another image.
+    try:
+        with path.open("rb") as file, store.new_blob(blob.digest, durable=is_in_use) as copy:
+            shutil.copyfileobj(file, copy)
+    except FileNotFoundError, InvalidImage:
+        path.unlink(missing_ok=True)
+        return False
+    return True
+
+
+if __name__ == "__main__":
+    given = msgspec.json.decode(sys.stdin.buffer.read(), type=Task)
+    sys.stdout.buffer.write(msgspec.json.encode(_name(given)))

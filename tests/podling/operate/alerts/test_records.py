@@ -1,0 +1,21 @@
+"""The stored formats keep their meaning."""
+
+import json
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from podling.operate.alerts import records
+from podling.operate.alerts.records import Remembered, Settings, Shared
+from tests import releases
+
+STORED = json.loads((Path(releases.__file__).parent / "formats/alerts-1.json").read_text())
+
+
+@pytest.mark.parametrize("form", [Settings, Shared, Remembered])
+def test_format_1_is_read_whole_and_a_newer_one_is_refused(form):
+    stored = STORED[form.__name__.lower()]
+    assert json.loads(msgspec.json.encode(records.decode(json.dumps(stored), form, ""))) == stored
+    with pytest.raises(records.Unreadable, match="newer"):
+        records.decode(json.dumps(stored | {"version": 2}), form, "it")
