@@ -30,7 +30,7 @@ from benchmarks.measuring import cpu_seconds
 from podling.controlplane.controllers.storage.copies.disks import Arrival
 from podling.node.runtime.shim import process_table
 from tests.contract.disks import A, B, at, order
-from tests.podling.operate.agent.disk_rig import AgentRig, prepare
+from tests.podling.operate.volumes.agent.disk_rig import AgentRig, prepare
 
 PAGE, PAGES, FILES = 8 << 10, 1000, 100_000
 PAUSE = 5.0

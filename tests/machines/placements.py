@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from podling.kube.objects import volume_placement
 from podling.kube.objects.volume_placement import Placement, State
-from podling.operate.volumes.copies import store
+from podling.operate.volumes.replication import store
 from tests.machines import volume_disks
 from tests.machines.lan import kill, until
 from tests.waiting import eventually

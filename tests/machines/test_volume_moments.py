@@ -17,8 +17,8 @@ from pathlib import Path
 import pytest
 
 from podling.aiokit.timing import durations
-from podling.operate.volumes.copies import turns
-from podling.operate.volumes.copies.store import Store
+from podling.operate.volumes.replication import turns
+from podling.operate.volumes.replication.store import Store
 from tests.machines.claims import CLAIM
 from tests.machines.database import HAS_PROGRAMS, POSTGRES, PSQL, stateful_set
 from tests.machines.lan import USER, kill, until

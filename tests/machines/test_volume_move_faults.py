@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from podling.operate.volumes.copies import store
+from podling.operate.volumes.replication import store
 from tests.machines import volume_disks
 from tests.machines.database import HAS_PROGRAMS, start_database
 from tests.machines.lan import USER, until

@@ -37,7 +37,6 @@ from podling.operate.backups import (
     archive,
     destinations,
     hold,
-    last_backups,
     mounts,
     passphrases,
     restic_variables,
@@ -49,6 +48,7 @@ from podling.operate.backups.schedule import Schedule
 from podling.operate.images import expected_images
 from podling.operate.images.catalogue import CatalogueError
 from podling.operate.machines.administration import Administration
+from podling.operate.volumes import last_backups
 
 
 @click.command()

@@ -18,8 +18,8 @@ from podling.kube.objects import timestamps
 from podling.operate.machines import joining, kubelets
 from podling.operate.machines.administration import REQUEST_SECONDS, Administration
 from podling.operate.machines.tokens import Token
-from podling.operate.placements.leaving import Leaving
-from podling.operate.placements.records import Records
+from podling.operate.volumes.commands.leaving import Leaving
+from podling.operate.volumes.commands.records import Records
 
 
 @click.command()

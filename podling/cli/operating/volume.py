@@ -26,8 +26,8 @@ from podling.diagnosis.volume_safety import seconds
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.volume_placement import Request, State
 from podling.operate.backups import replacement
-from podling.operate.placements import listing, moves, recoveries
-from podling.operate.placements.records import Records, VolumeError
+from podling.operate.volumes.commands import listing, moves, recoveries
+from podling.operate.volumes.commands.records import Records, VolumeError
 
 FILE = UserPath(exists=True, dir_okay=False, path_type=Path)
 

@@ -59,7 +59,7 @@ from podling.operate.alerts import examination
 from podling.operate.backups import hold, schedule
 from podling.operate.machines import diagnosis
 from podling.operate.machines.diagnosis import MachineState
-from podling.operate.placements import survey
+from podling.operate.volumes.commands import survey
 from podling.traffic.ports.full_ports import FullPorts
 
 ALL_AS_TEXT = "all"

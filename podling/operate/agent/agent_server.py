@@ -25,11 +25,12 @@ from podling.controlplane.controllers.storage.volume_folders import VolumeFolder
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
 from podling.launcher import dead_nodes
-from podling.operate.agent import capture_stream, rests
-from podling.operate.agent.disk_routes import DEADLINE, DiskRoutes
+from podling.operate.agent import rests
 from podling.operate.agent.registrar import Registrar
 from podling.operate.agent.reporter import Reporter
 from podling.operate.encryption.key_file import KeyFile
+from podling.operate.volumes.agent import capture_stream
+from podling.operate.volumes.agent.disk_routes import DEADLINE, DiskRoutes
 
 BODY_MAX = 64 * 1024
 IDLE_SECONDS = 30.0

@@ -18,8 +18,8 @@ from podling.cluster.machines.roster import Machine
 from podling.cluster.private_files import write_private
 from podling.cluster.state.cluster_file import AGENT, Cluster
 from podling.launcher import supervision
-from podling.operate.agent import agent_client
 from podling.operate.agent.replica_monitor import ReplicaMonitor
+from podling.operate.machines import agent_client
 
 log = logging.getLogger(__name__)
 

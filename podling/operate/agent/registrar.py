@@ -37,10 +37,10 @@ from podling.kube.objects import meta
 from podling.kube.objects.errors import AlreadyExists, ApiError, Conflict, NotFound
 from podling.kube.objects.meta import Object
 from podling.node.network.firewall import VXLAN_PORT
-from podling.operate.agent import address_checks, agent_client
+from podling.operate.agent import address_checks
 from podling.operate.agent.replica_monitor import ReplicaMonitor
 from podling.operate.agent.store_members import StoreMembers
-from podling.operate.machines import tokens, upgrades
+from podling.operate.machines import agent_client, tokens, upgrades
 from podling.operate.machines.tokens import Grant, Token
 
 log = logging.getLogger(__name__)

@@ -18,7 +18,7 @@ from podling.cluster.machines.roster import Machine, Roster
 from podling.cluster.network.addresses import API_PORT
 from podling.kube.replicas.choice import Pace, Server
 from podling.kube.replicas.finder import ReplicaFinder
-from podling.operate.agent import agent_client
+from podling.operate.machines import agent_client
 
 log = logging.getLogger(__name__)
 

@@ -31,11 +31,11 @@ from podling.launcher.forking import process_lock
 from podling.launcher.status import STATE_PATH
 from podling.node.network.firewall import VXLAN_PORT
 from podling.node.runtime.shim import protocol
-from podling.operate.agent import agent_client, path_probe
+from podling.operate.agent import path_probe
 from podling.operate.agent.replica_monitor import ReplicaMonitor
 from podling.operate.agent.store_members import StoreMembers
 from podling.operate.backups import hold, schedule
-from podling.operate.machines import tunnel_probe
+from podling.operate.machines import agent_client, tunnel_probe
 from podling.traffic.ports.full_ports import FullPorts
 
 LINK_SECONDS = 2.0

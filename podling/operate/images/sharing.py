@@ -90,7 +90,7 @@ async def _wait(
     seconds: float,
     one_is_enough: bool,
 ) -> list[str]:
-    from podling.operate.agent import agent_client  # A single machine needs no HTTP client.
+    from podling.operate.machines import agent_client  # A single machine needs no HTTP client.
 
     me, *others = everyone
     deadline = asyncio.get_running_loop().time() + seconds
@@ -112,7 +112,7 @@ async def _confirm(
     session: aiohttp.ClientSession, machine: Machine, images: Mapping[str, str], deadline: float
 ) -> str:
     """Wait until a machine has all images on its disk. Returns why it does not, or ""."""
-    from podling.operate.agent import agent_client
+    from podling.operate.machines import agent_client
 
     waiting, is_first = dict(images), True
     while waiting:
@@ -139,7 +139,7 @@ async def _confirm(
 
 
 async def _withdraw(layout: Layout, me: Machine, images: Mapping[str, str]) -> str:
-    from podling.operate.agent import agent_client
+    from podling.operate.machines import agent_client
 
     async with agent_client.session(layout, ADMIN) as session:
         try:

@@ -15,7 +15,6 @@ from podling.cluster.network import addresses
 from podling.cluster.state.cluster_file import AGENT, Cluster
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
-from podling.operate.agent import agent_client
 from podling.operate.agent.agent_server import AgentServer
 from podling.operate.agent.forwarder import Forwarder
 from podling.operate.agent.lifecycle import Lifecycle
@@ -24,6 +23,7 @@ from podling.operate.agent.replica_monitor import ReplicaMonitor
 from podling.operate.agent.reporter import Reporter
 from podling.operate.agent.store_members import CHANNEL_OPTIONS, StoreMembers
 from podling.operate.images.keeper import ImageKeeper
+from podling.operate.machines import agent_client
 
 REQUEST_SECONDS = 10.0
 

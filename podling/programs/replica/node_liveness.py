@@ -7,7 +7,7 @@ from podling.cluster.state import cluster_file
 from podling.controlplane.controllers.fencing import Liveness
 from podling.launcher import dead_nodes
 from podling.launcher.forking import process_lock
-from podling.operate.agent import agent_client
+from podling.operate.machines import agent_client
 
 TIMEOUT = 2.0
 

@@ -38,7 +38,7 @@ from podling.controlplane.apiserver.watch_cache.stale_check import StaleCheck
 from podling.controls.clock import wiring as clock_wiring
 from podling.controls.fault_watch import FaultWatch
 from podling.launcher.forking import process_lock
-from podling.operate.agent.remote_volumes import RemoteVolumes
+from podling.operate.volumes.agent.remote_volumes import RemoteVolumes
 from podling.programs.adapters.local_cloud_provider import ThisMachine
 from podling.programs.adapters.storage_socket.storage_client import StorageClient
 from podling.programs.replica import (

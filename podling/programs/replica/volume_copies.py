@@ -5,7 +5,7 @@ from podling.cluster.machines import roster
 from podling.cluster.state.cluster_file import Cluster
 from podling.controlplane.controllers.storage.copies.caches import CopyConfig
 from podling.controlplane.scheduler import trial_placement
-from podling.operate.agent.remote_disks import RemoteDisks
+from podling.operate.volumes.agent.remote_disks import RemoteDisks
 
 
 class VolumeCopies:

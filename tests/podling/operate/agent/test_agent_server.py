@@ -17,10 +17,10 @@ from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import AGENT, MachineEntry
 from podling.controlplane.controllers.fencing import Liveness
 from podling.launcher.forking import process_lock
-from podling.operate.agent import agent_client
 from podling.operate.agent.agent_server import AgentServer
 from podling.operate.agent.replica_monitor import ReplicaMonitor
 from podling.operate.agent.reporter import Reporter
+from podling.operate.machines import agent_client
 from podling.programs.replica import node_liveness
 from tests.podling.cluster.state.sample import CLUSTER
 

@@ -6,9 +6,9 @@ from dataclasses import replace
 from podling.cluster.identity import certificates, credentials
 from podling.cluster.machines import roster
 from podling.cluster.state.cluster_file import AGENT
-from podling.operate.agent import agent_client
 from podling.operate.agent.lifecycle import Lifecycle
 from podling.operate.agent.replica_monitor import ReplicaMonitor
+from podling.operate.machines import agent_client
 from podling.tools.simulate.api_server import report_death
 from tests.podling.cluster.served import in_turn, machines
 from tests.waiting import until

@@ -19,11 +19,11 @@ from podling.cluster.network.addresses import AGENT_PORT, API_PORT, GRPC_PORT
 from podling.cluster.state.cluster_file import AGENT
 from podling.kube.objects import own_volumes
 from podling.launcher.forking import process_lock
-from podling.operate.agent import agent_client
 from podling.operate.agent.agent_server import AgentServer
-from podling.operate.agent.remote_volumes import RemoteVolumes
 from podling.operate.agent.replica_monitor import ReplicaMonitor
 from podling.operate.agent.reporter import Reporter
+from podling.operate.machines import agent_client
+from podling.operate.volumes.agent.remote_volumes import RemoteVolumes
 from podling.tools.simulate.api_server import report_death
 from tests.podling.cluster.served import (
     Server,

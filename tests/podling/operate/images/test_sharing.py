@@ -26,13 +26,13 @@ from podling.node.images import layers, packed_names, references
 from podling.node.images.image_policy import ImagePolicy, Rule, key_id
 from podling.node.images.origins import Origin
 from podling.node.images.shared_store import SharedStore
-from podling.operate.agent import agent_client
 from podling.operate.agent.agent_server import AgentServer
 from podling.operate.agent.replica_monitor import ReplicaMonitor
 from podling.operate.agent.reporter import Reporter
 from podling.operate.images import sharing, stored_catalogue
 from podling.operate.images.keeper import ImageKeeper
 from podling.operate.images.transfer import Transfer
+from podling.operate.machines import agent_client
 from tests.node.images import signing
 from tests.podling.cluster.state.sample import CLUSTER
 from tests.podling.operate.images.stores import WEB, put

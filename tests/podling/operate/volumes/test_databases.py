@@ -12,7 +12,6 @@ import pytest
 from podling.cluster.layout import Layout
 from podling.operate.volumes.capture import Capture
 from tests.contract.disks import A, at
-from tests.podling.operate.volumes.copies.pair import Pair, arrived
 from tests.podling.operate.volumes.databases import (
     COPIES,
     MAPPING,
@@ -27,6 +26,7 @@ from tests.podling.operate.volumes.databases import (
     redis,
 )
 from tests.podling.operate.volumes.families import Family, restored
+from tests.podling.operate.volumes.replication.pair import Pair, arrived
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.release, pytest.mark.timeout(900)]

@@ -16,8 +16,8 @@ from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.operate.machines import diagnosis
-from podling.operate.placements import survey
-from podling.operate.placements.records import Records
+from podling.operate.volumes.commands import survey
+from podling.operate.volumes.commands.records import Records
 from podling.tools.ui import probing
 from podling.tools.ui.endpoints import Parameters
 from podling.tools.ui.session import Session

@@ -1,0 +1,1 @@
+"""What the machine agent does with volumes, and the clients that ask it to."""

@@ -1,0 +1,102 @@
+"""Takes care of the volumes of a machine that is being removed."""
+
+import contextlib
+from collections.abc import Iterator, Sequence
+
+from podling.cluster.errors import LauncherError
+from podling.cluster.machines.roster import Machine
+from podling.diagnosis import volume_safety
+from podling.diagnosis.local_volumes import Volume, machine_of
+from podling.kube import kinds
+from podling.kube.objects.errors import ApiError, NotFound
+from podling.kube.objects.volume_placement import Request, State
+from podling.operate.volumes.commands.records import Records, VolumeError
+
+START_SECONDS = 60.0
+"""How long to wait for a volume to start from its complete copy."""
+
+
+class Leaving:
+    """Its methods raise LauncherError and ApiError."""
+
+    def __init__(self, records: Records, machine: Machine) -> None:
+        self._records = records
+        self._machine = machine
+        self._left: Sequence[Volume] = ()
+
+    @contextlib.contextmanager
+    def emptied(self, *, leaves_volumes: bool) -> Iterator[None]:
+        """Move the volumes off a machine that is up. Remove the machine in this block."""
+        self._left = self._volumes()
+        may_move = self._left and not (leaves_volumes or self._records.cluster.strict)
+        if not (may_move and self._records.is_up(self._machine)):
+            yield
+            return
+        with self._cordoned():
+            try:
+                while left := self._volumes():
+                    self._evacuate(left[0])
+            except VolumeError as error:
+                name = self._machine.name
+                raise VolumeError(
+                    f"{name} was not removed, because a volume cannot leave it: {error}. To remove "
+                    f"it with its volumes, run: podling machine remove {name} --leave-volumes"
+                ) from None
+            self._left = ()
+            yield
+
+    def aftermath(self) -> Iterator[str]:
+        """After the removal, wait for the volumes with complete copies, and say where each is."""
+        node, now = self._machine.node_name, {each.name: each for each in self._left}
+        complete = {name for name, each in now.items() if each.state is State.COMPLETE}
+
+        def have_started(found: dict[str, Volume]) -> bool:
+            now.update((name, found[name]) for name in now.keys() & found.keys())
+            return all(now[name].owner != node for name in complete)
+
+        self._records.step = "starting them from their complete copies"
+        with contextlib.suppress(LauncherError):  # The removal has succeeded all the same.
+            if complete:
+                self._records.wait(have_started, START_SECONDS)
+        for volume in now.values():
+            if volume.owner != node:
+                yield f"{volume} is now on {machine_of(volume.owner)}, and has lost nothing"
+        if not (staying := [each for each in now.values() if each.owner == node]):
+            yield "no volumes stay on its disk"
+            return
+        yield "these volumes stay on its disk, and their pods wait:"
+        yield from (f"  {each}: {volume_safety.after_removal(each)}" for each in staying)
+
+    def _volumes(self) -> list[Volume]:
+        return [each for each in self._records.volumes() if each.owner == self._machine.node_name]
+
+    def _evacuate(self, volume: Volume) -> None:
+        records = self._records
+        records.say(f"moving {volume} off {self._machine.name}")
+        records.ask(volume := records.recorded(volume), Request.EVACUATE)
+        for each in records.outcome(volume):
+            records.say(f"moved {each} to {each.owner}")
+
+    @contextlib.contextmanager
+    def _cordoned(self) -> Iterator[None]:
+        """Keep new volumes off the node. A failure ends the cordon, unless it is the user's."""
+        api, path = self._records.api, kinds.NODE.path(name=self._machine.node_name)
+
+        def cordon(value: bool | None) -> None:
+            patch = {"spec": {"unschedulable": value}}
+            api.request("PATCH", path, patch, content_type="application/merge-patch+json")
+
+        is_ours = False
+        with contextlib.suppress(NotFound):
+            if is_ours := not api.request("GET", path)["spec"].get("unschedulable"):
+                cordon(True)
+        try:
+            yield
+        except BaseException:
+            try:
+                if is_ours:
+                    with contextlib.suppress(NotFound):
+                        cordon(None)
+            except LauncherError, ApiError:
+                self._records.say(f"warning: {self._machine.node_name} is still cordoned")
+            raise

@@ -1,0 +1,106 @@
+"""The facts that `podling volume list` shows."""
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from podling.cluster.user_ids import user_namespace
+from podling.diagnosis.local_volumes import Volume, machine_of
+from podling.kube.objects import timestamps
+from podling.kube.objects.volume_placement import State
+from podling.operate.volumes import last_backups
+from podling.operate.volumes.commands.records import Records
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    claim: str
+    volume: str
+    node: str
+    """It is empty for a shared volume."""
+    machine: str
+    """It is also empty in a cluster on one machine."""
+    size: int | None
+    """The bytes on this disk now, or else at the moment of its copy."""
+    state: str
+    moving_to: str
+    gets_copies: bool
+    copy_machine: str
+    copy_age_seconds: float | None
+    """The most seconds of writes that the copy lacks."""
+    is_copy_complete: bool
+    problem: str
+    last_backup: str | None
+    """The time of the last backup that this machine made with the volume."""
+    deleted_claim: str
+    """The claim that it had, if that was deleted. `claim` is then empty."""
+    set_aside_until: str | None
+    """The time at which a project's deleted volume is erased."""
+
+
+def rows(records: Records, now: float) -> list[Row]:
+    """Raises LauncherError and ApiError."""
+    layout, volumes = records.layout, records.volumes()
+    own = {"", *(node.name for node in records.cluster.nodes)}
+    here = [e.folder for e in volumes if not e.holder and (e.owner in own or not e.record)]
+    sizes = user_namespace.call(layout, partial(measure, layout.volumes, here)) if here else {}
+    backups, members = last_backups.load(layout), records.members()
+
+    def row(volume: Volume) -> Row:
+        record, saved = volume.record, backups.get(last_backups.key(volume.folder))
+        has_copy = volume.holder in members  # The record learns of a removal a little later.
+        until = volume.set_aside_until
+        return Row(
+            claim=volume.claim,
+            volume=volume.name,
+            node=volume.owner,
+            machine=machine_of(volume.owner) if records.cluster.machine else "",
+            size=record.size if record and volume.holder else sizes.get(volume.folder),
+            state=volume.state or "",
+            moving_to=volume.target,
+            gets_copies=bool(record and record.is_copied),
+            copy_machine=machine_of(volume.holder) if has_copy else "",
+            copy_age_seconds=volume.copy_age(now) if has_copy else None,
+            is_copy_complete=has_copy and volume.state is State.COMPLETE,
+            problem=record.problem if record else "",
+            last_backup=None if saved is None else timestamps.format_time(saved),
+            deleted_claim=volume.deleted_claim,
+            set_aside_until=None if until is None else timestamps.format_time(until),
+        )
+
+    return list(map(row, volumes))
+
+
+def measure(root: Path, folders: Sequence[str]) -> dict[str, int]:
+    """Return the bytes that each directory takes, unless it is missing or cannot be read."""
+    sizes = {each: _size(root / each) for each in folders if (root / each).is_dir()}
+    return {folder: size for folder, size in sizes.items() if size is not None}
+
+
+def _size(folder: Path) -> int | None:
+    size, linked, pending = 0, set[int](), [str(folder)]
+    while pending:
+        try:
+            with os.scandir(pending.pop()) as entries:
+                listed = list(entries)
+        except FileNotFoundError, NotADirectoryError:  # A pod has just removed it.
+            continue
+        except OSError:
+            return None
+        for entry in listed:
+            try:
+                status = entry.stat(follow_symlinks=False)
+            except FileNotFoundError:
+                continue
+            except OSError:
+                return None
+            if entry.is_dir(follow_symlinks=False):
+                pending.append(entry.path)
+            elif status.st_ino in linked:
+                continue
+            elif status.st_nlink > 1:
+                linked.add(status.st_ino)
+            size += status.st_blocks * 512
+    return size

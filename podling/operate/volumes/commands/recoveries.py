@@ -1,0 +1,81 @@
+"""Starts volumes from their copies. Its functions raise LauncherError and ApiError."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from podling.diagnosis import local_volumes, volume_safety
+from podling.diagnosis.local_volumes import Volume, machine_of
+from podling.kube.objects import timestamps
+from podling.kube.objects.volume_placement import State
+from podling.operate.volumes.commands.records import Records, VolumeError
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    asked: Sequence[Volume]
+    """One volume for each set of those that are used together."""
+    covered: Sequence[Volume]
+    """All volumes of these sets, and with `--all`, the lost ones that have no copy."""
+    gone: Sequence[str]
+    """Their machines that have left the cluster, and so must be off."""
+
+    def describe(self, now: float) -> Iterator[str]:
+        """Yield what the recovery costs each volume."""
+        for volume in self.covered:
+            age, holder = volume.copy_age(now), machine_of(volume.holder)
+            if age is None or volume.record is None:
+                yield f"{volume} has no copy, and is not recovered; see: podling status"
+            elif volume.state is State.COMPLETE:
+                yield f"{volume} loses nothing, because its copy on {holder} is complete"
+            else:
+                yield (
+                    f"{volume} loses up to {volume_safety.seconds(age)} of writes: all since "
+                    f"{timestamps.format_time(volume.record.moment)}, the moment of its copy on "
+                    f"{holder}"
+                )
+
+
+def plan(records: Records, claim: str | None) -> Plan:
+    """Plan the recovery of a claim's volume, or with None, of all that need one."""
+    members = records.members()
+
+    def is_lost(volume: Volume) -> bool:
+        return volume.owner not in members or volume.state is State.UNFIT
+
+    known = [each for each in records.volumes() if each.owner]
+    if claim is None:
+        if not any(each.record for each in known) and (why := records.why_none()):
+            raise VolumeError(why)
+        if not (lost := list(filter(is_lost, known))):
+            for owner, volume in {each.owner: each for each in known}.items():
+                if not records.is_up(members[owner]):
+                    raise _still_a_member(volume, is_up=False)
+    else:
+        lost = [volume := records.find(claim)]
+        if not is_lost(volume):
+            raise _still_a_member(volume, is_up=records.is_up(members[volume.owner]))
+    wanted = {each.name for each in lost if each.holder}
+    if lost and not wanted:
+        is_gone = lost[0].owner not in members
+        remedy = volume_safety.after_removal if is_gone else volume_safety.without_data
+        raise VolumeError(f"{lost[0]} cannot be recovered. {remedy(lost[0])}")
+    asked, covered = [], {each.name: each for each in lost}
+    for group in local_volumes.groups(known):
+        if first := next((each for each in group if each.name in wanted), None):
+            asked.append(first)
+            covered |= {each.name: each for each in group}
+    gone = sorted({machine_of(each.owner) for each in asked if each.owner not in members})
+    return Plan(asked, sorted(covered.values(), key=str), gone)
+
+
+def _still_a_member(volume: Volume, *, is_up: bool) -> VolumeError:
+    machine = machine_of(volume.owner)
+    if is_up:
+        return VolumeError(
+            f"{volume} is on {machine}, which is up. To bring it to another machine without loss: "
+            f"podling volume move {volume} NODE"
+        )
+    return VolumeError(
+        f"{volume} is on {machine}, which is still a member and may come back with newer data. If "
+        f"it is lost, first run: podling machine remove {machine}"
+    )

@@ -1,0 +1,151 @@
+"""The process that sends the changes of this machine's volumes to the holders of their copies.
+
+It answers each line of its input, a `Dispatch`, with a line that has a `Reply`. It is a process of
+its own for the reasons in `operate.volumes.sending`, and ends at once when its input does.
+"""
+
+import contextlib
+import gc
+import os
+import queue
+import sys
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import msgspec
+
+from podling.aiokit.files import file_trees
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.controlplane.controllers.storage.copies.disks import Copied, Held, Source
+from podling.kube.objects.volume_placement import Mark
+from podling.node.runtime.official_images.written_volumes import WrittenVolumes
+from podling.operate.volumes import sending
+from podling.operate.volumes.capture import Writers
+from podling.operate.volumes.replication import directories, index, messages, outlet, turns
+from podling.operate.volumes.replication.changes import Commit, Finish, Start
+from podling.operate.volumes.replication.difference import Difference
+from podling.operate.volumes.replication.index import Index
+from podling.operate.volumes.replication.messages import Base, Dispatch, Reply
+from podling.operate.volumes.replication.outlet import Outlet
+
+type Connect = Callable[[], contextlib.AbstractContextManager[Callable[[bytes], None]]]
+
+
+def send(layout: Layout, dispatch: Dispatch, connect: Connect, writers: Writers) -> Copied:
+    """Send one moment of an order's volumes. Raises OSError, and ValueError for a bad order."""
+    began = time.clock_gettime(time.CLOCK_MONOTONIC)
+    order, ticket = dispatch.order, dispatch.ticket
+    messages.checked_name(ticket.token)
+    with turns.taken(layout, "directories", messages.names_in(order)):
+        marks, found = directories.admit(layout, order.sources), {}
+        for source, mark in zip(order.sources, marks, strict=True):
+            if known := _index(layout, source, mark, ticket.bases.get(source.folder)):
+                found[source.folder] = known
+        with (
+            connect() as send_bytes,
+            contextlib.closing(Outlet(send_bytes, layout.volumes, writers)) as out,
+        ):
+            copied, moment = _transfer(layout, dispatch, found, out)
+    return msgspec.structs.replace(copied, delay=moment - began)
+
+
+def _index(layout: Layout, source: Source, mark: Mark, base: Base | None) -> Index | None:
+    """Return the index of the holder's copy, if there is one, and remove the others."""
+    if base is None or base.held.identity != source.identity:
+        index.keep_only(layout, source.folder)
+        return None
+    if base.held.version > mark.version:
+        raise OSError("its directory is older than its copy")
+    index.keep_only(layout, source.folder, base.token and messages.checked_name(base.token))
+    return index.load(layout, source.folder, base.token) if base.token else None
+
+
+def _transfer(
+    layout: Layout, dispatch: Dispatch, found: dict[str, Index], out: Outlet
+) -> tuple[Copied, float]:
+    order, bases = dispatch.order, dispatch.ticket.bases
+    paths = {each.folder: layout.volumes / each.folder for each in order.sources}
+    indexes = {folder: found.get(folder) or Index() for folder in paths}
+    for position, (folder, path) in enumerate(paths.items()):
+        is_known = folder in found
+        out.write(Start(position, bases[folder].token) if is_known else _first(position, path))
+    out.flush()
+    changed, difference = set(), Difference(paths, indexes, out.write, out, order.pause)
+    with contextlib.closing(difference):
+        if not (is_idle := difference.is_idle()):
+            difference.take()
+        for source in order.sources:
+            folder, old = source.folder, indexes[source.folder]
+            new, has_sent = (old, False) if is_idle else difference.describe(folder)
+            written_by = tuple(WrittenVolumes(layout.volumes).within(paths[folder]))
+            indexes[folder] = new = msgspec.structs.replace(new, written_by=written_by)
+            is_same = not has_sent and written_by == old.written_by
+            if not (is_same and _is_current(bases[folder].held, source, order.cluster)):
+                changed.add(folder)
+            if folder in changed or new != old:
+                token = dispatch.ticket.token if folder in changed else bases[folder].token
+                # A volume must be able to leave a full disk, and then needs no index.
+                with contextlib.suppress(OSError) if source.closed else contextlib.nullcontext():
+                    index.save(layout, folder, token, new)
+    marks, versions = directories.admit(layout, order.sources, changed), {}
+    for position, (folder, mark) in enumerate(zip(paths, marks, strict=True)):
+        versions[folder] = mark.version if folder in changed else bases[folder].held.version
+        out.write(Finish(position, versions[folder], indexes[folder].written_by))
+    out.write(Commit())
+    out.flush()
+    sizes = {name: sum(f.size - f.skipped for f in each.files) for name, each in indexes.items()}
+    return Copied(versions, sizes, 0.0), difference.moment
+
+
+def _is_current(held: Held, source: Source, cluster: int) -> bool:
+    """Whether an unchanged copy can keep its version, which must not be behind the record's."""
+    return held.cluster == cluster and held.version >= source.version
+
+
+def _first(position: int, path: Path) -> Start:
+    """Announce a whole volume with its size, so that a holder without room refuses at once."""
+    sizes = {}
+    with contextlib.suppress(OSError):  # Its pods are changing it.
+        for parent, name, _ in file_trees.walk(path):
+            status = os.lstat(name, dir_fd=parent)
+            sizes[status.st_ino] = min(status.st_size, status.st_blocks * 512)
+    return Start(position, "", sum(sizes.values()))
+
+
+def _answer(layout: Layout, line: bytes) -> Reply[Copied] | Reply[None]:
+    try:
+        dispatch = msgspec.json.decode(line, type=Dispatch)
+        order = dispatch.order
+        holder = roster.load(layout).named(order.holder.removeprefix("node-"))
+        writers = sending.PodWriters(layout, [each.folder for each in order.sources], order.pause)
+        token = dispatch.ticket.token
+        return Reply(
+            send(layout, dispatch, lambda: outlet.connected(layout, holder, token), writers)
+        )
+    except (OSError, ValueError, LauncherError) as error:
+        return messages.refusal(error)
+
+
+def _main() -> None:
+    layout, lines = Layout(Path(sys.argv[1])), queue.SimpleQueue[bytes]()
+
+    def read() -> None:
+        with open(0, "rb", closefd=False) as given:
+            for line in given:
+                lines.put(line)
+        os._exit(0)
+
+    gc.set_threshold(100_000)  # A listing has many objects and no cycles.
+    sending.prepare_process()
+    threading.Thread(target=read, daemon=True).start()
+    while True:
+        sys.stdout.buffer.write(msgspec.json.encode(_answer(layout, lines.get())) + b"\n")
+        sys.stdout.buffer.flush()
+
+
+if __name__ == "__main__":
+    _main()

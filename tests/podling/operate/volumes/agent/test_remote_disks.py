@@ -1,0 +1,222 @@
+"""Copies of volumes between real agents."""
+
+import asyncio
+import contextlib
+import os
+import shutil
+import socket
+import ssl
+import sys
+
+import msgspec
+import pytest
+from aiohttp import web
+
+from podling.aiokit.concurrency.tasks import TaskSet
+from podling.aiokit.web.web_server import WebServer
+from podling.cluster.identity.credentials import KUBELET_CLIENT
+from podling.cluster.layout import ADMIN
+from podling.cluster.machines import roster
+from podling.cluster.network.addresses import AGENT_PORT
+from podling.cluster.state.cluster_file import AGENT
+from podling.controlplane.controllers.storage.copies.disks import (
+    Arrival,
+    DiskError,
+    HolderError,
+    InUse,
+)
+from podling.node.runtime.shim import process_table
+from podling.operate.machines import agent_client
+from podling.operate.volumes import records
+from podling.operate.volumes.agent import remote_disks
+from podling.operate.volumes.replication import turns
+from podling.operate.volumes.replication.changes import Resize, Start
+from podling.operate.volumes.replication.messages import Reply, Ticket
+from tests.contract.disks import A, B, C, DisksContract, adopted, at, copied, copies, order
+from tests.podling.operate.volumes.agent import disk_rig
+from tests.podling.operate.volumes.agent.disk_rig import MACHINES
+from tests.podling.operate.volumes.families import running
+from tests.waiting import until
+
+pytestmark = pytest.mark.ci
+HOLDER = f"https://{MACHINES[1].address}:{AGENT_PORT}/v1"
+
+
+@pytest.fixture(scope="module")
+def prepared(tmp_path_factory):
+    disk_rig.prepare(top := tmp_path_factory.mktemp("machines"))
+    return top
+
+
+@pytest.fixture
+async def rig(prepared, tmp_path):
+    async with disk_rig.AgentRig(shutil.copytree(prepared, tmp_path / "machines")) as rig:
+        yield rig
+
+
+class TestRemoteDisks(DisksContract):
+    pass
+
+
+def senders(rig):
+    root = str(rig.layouts[A].root).encode()
+    found = []
+    for pid in process_table.descendants(os.getpid()):
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/cmdline", "rb") as command:
+            found += [pid] if root in command.read() else []
+    return found
+
+
+@contextlib.asynccontextmanager
+async def announced(rig):
+    """Yield the address at which the holder waits for changes, and its response."""
+    async with (
+        agent_client.session(rig.layouts[C], ADMIN) as session,
+        session.post(f"{HOLDER}/disk/receive", data=msgspec.json.encode(order())) as response,
+    ):
+        ticket = (await reply(response, Ticket)).result
+        yield f"{HOLDER}/copies/{ticket.token}", response
+
+
+async def reply(response, answer):
+    while (line := await response.content.readline()) == b"\n":
+        pass
+    return msgspec.json.decode(line, type=Reply[answer])
+
+
+async def status(rig, node, identity, method, url, data=b""):
+    async with (
+        agent_client.session(rig.layouts[node], identity) as session,
+        session.request(method, url, data=data) as response,
+    ):
+        return response.status
+
+
+async def test_a_running_pod_is_paused_by_one_process_that_ends_with_its_agent(rig):
+    await adopted(rig)
+    script = "import itertools, os\nfor n in itertools.count(): os.utime('file'); n or print()"
+    with (
+        running(sys.executable, "-uc", script, cwd=rig.path(at(A))) as process,
+        rig.pod(at(A), process.pid),
+    ):
+        first = await copied(rig)
+        [sender] = senders(rig)
+        assert await copied(rig) > first
+        assert senders(rig) == [sender]
+        assert process_table.stat(process.pid).state != "T"
+        rig.layouts[A].lock(A).unlink()  # Its process counts even without the node process.
+        with pytest.raises(InUse):
+            await copied(rig, closed=1)
+    await rig.stop(A)
+    assert not senders(rig)
+
+
+async def test_an_order_that_is_given_up_ends_on_both_machines(rig):
+    await adopted(rig)
+    with turns.taken(rig.layouts[A], "directories", ["v"]):
+        async with TaskSet("test") as tasks:
+            tasks.spawn(copied(rig), name="copy")
+            await until(lambda: senders(rig))
+        await until(lambda: not senders(rig))
+    await rig.disks.arrive(B, Arrival(at(B), "id", await copied(rig)))
+
+
+async def test_only_the_administrator_gives_orders_and_only_the_announced_owner_sends(rig):
+    for identity in (AGENT, KUBELET_CLIENT):
+        assert await status(rig, A, identity, "POST", f"{HOLDER}/disk/receive") == 403
+    assert await status(rig, A, AGENT, "POST", f"{HOLDER}/disk") == 403
+    assert await status(rig, A, AGENT, "PUT", f"{HOLDER}/copies/unannounced") == 403
+    async with announced(rig) as (url, _):
+        assert await status(rig, C, AGENT, "PUT", url) == 403
+        assert await status(rig, A, "node-1", "PUT", url) == 403
+        assert [await status(rig, A, AGENT, "PUT", url) for _ in range(2)] == [200, 403]
+
+
+async def test_a_transfer_that_is_cut_leaves_the_earlier_copy_and_nothing_else(rig):
+    await adopted(rig)
+    version, staged = await copied(rig), rig.layouts[B].volumes / ".copies.1/v/next"
+
+    async def beginning():
+        yield records.encode(Start(0, "")) + records.encode(Resize(0, 1, 5))
+        await asyncio.Event().wait()
+
+    async with announced(rig) as (url, response):
+        async with TaskSet("test") as tasks:
+            tasks.spawn(status(rig, A, AGENT, "PUT", url, beginning()), name="send")
+            await until(staged.exists)
+        assert "cut off" in (await reply(response, object)).message
+    assert ((await copies(rig))["v"].version, staged.exists()) == (version, False)
+
+
+async def test_a_holder_that_the_owner_cannot_reach_is_blamed(rig):
+    await adopted(rig)
+    a, b, c = MACHINES
+    moved = roster.Machine(b.name, c.address, b.uid)  # That machine expects no changes.
+    roster.save(roster.Roster(1, (a, moved)), rig.layouts[A])
+    with pytest.raises(HolderError, match="cannot send to machine b"):
+        await copied(rig)
+
+
+async def test_a_holder_that_refuses_in_the_middle_of_a_transfer_says_why(rig):
+    await adopted(rig, "x" * (32 << 20))
+    await copied(rig)
+    (rig.layouts[B].volumes / ".copies.1/v/items").write_text("damaged")
+    rig.write(at(A), "y" * (32 << 20))
+    with pytest.raises(HolderError, match="machine b: its copy is damaged"):
+        await copied(rig)
+
+
+async def test_paths_outside_the_volumes_are_refused(rig):
+    for folder in ("local.podling.io/../../pki", "local.podling.io/node-a/..", "/"):
+        with pytest.raises(DiskError, match="not"):
+            await rig.disks.look(A, [folder])
+        with pytest.raises(DiskError, match="not"):
+            await rig.disks.adopt(A, folder, "id")
+
+
+async def test_a_look_has_room_for_many_volumes(rig):
+    folders = [at(A, f"pvc-{number:036}") for number in range(1500)]
+    assert list((await rig.disks.look(A, folders)).owned) == folders
+
+
+async def test_a_silent_machine_fails_a_look_and_keeps_no_other_from_adopting(rig, monkeypatch):
+    await rig.stop(B)
+    with socket.create_server((MACHINES[1].address, AGENT_PORT)):
+        monkeypatch.setattr(remote_disks, "LOOK_SECONDS", 0.2)
+        with pytest.raises(DiskError, match="machine b does not answer"):
+            await rig.disks.look(B)
+        await adopted(rig)
+
+
+@contextlib.asynccontextmanager
+async def instead_of_holder(rig, *routes):
+    await rig.stop(B)
+    (application := web.Application()).add_routes(routes)
+    layout, server = rig.layouts[B], WebServer(web.AppRunner(application, shutdown_timeout=0.1))
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context.load_cert_chain(layout.certificate(AGENT), layout.key(AGENT))
+    await server.start(MACHINES[1].address, AGENT_PORT, context)
+    try:
+        yield
+    finally:
+        await server.stop()
+
+
+async def test_an_order_fails_once_its_machine_is_silent(rig, monkeypatch):
+    async def fall_silent(request):
+        await (response := web.StreamResponse()).prepare(request)
+        await response.write(b"\n")
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(remote_disks, "SILENCE_SECONDS", 0.2)
+    async with instead_of_holder(rig, web.post("/v1/disk/receive", fall_silent)):
+        with pytest.raises(HolderError, match="machine b does not answer"):
+            await copied(rig)
+
+
+async def test_nothing_is_adopted_while_a_replica_has_the_last_release(rig):
+    async with instead_of_holder(rig):
+        with pytest.raises(DiskError, match=r"machine b: its release .* upgrade it"):
+            await adopted(rig)
+        with pytest.raises(HolderError, match="upgrade it"):
+            await copied(rig)

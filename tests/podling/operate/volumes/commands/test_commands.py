@@ -1,0 +1,167 @@
+"""`podling volume list`, `move` and `recover`."""
+
+import json
+import os
+import re
+
+import pytest
+
+from podling.aiokit.timing.clock import system_wall_clock
+from podling.diagnosis.local_volumes import Volume
+from podling.kube import kinds
+from podling.kube.objects.volume_placement import Request, State
+from podling.operate.volumes import last_backups
+from podling.operate.volumes.commands import listing
+from podling.operate.volumes.commands.records import Records
+from tests.podling.cluster.served import in_turn
+from tests.podling.diagnosis.placed_volumes import changed, volume
+
+LIST = f"GET {kinds.PERSISTENT_VOLUME.path()}"
+
+
+def test_the_list_has_each_volumes_place_copy_and_last_backup(stage):
+    stage.add(
+        volume(size=2_000_000, moment=system_wall_clock() - 7200),
+        volume("off", holder="", is_copied=False),
+        volume("resting", state=State.COMPLETE, target="node-a"),
+        volume("shared", ""),
+    )
+    last_backups.note(stage.served.layout, ["local.podling.io/node-c/pv-data"], 0)
+    said = stage.run("volume list")
+    data, off, resting, shared = (re.split(r"  +", line) for line in said.splitlines()[1:5])
+    assert data.pop(4).startswith("2h")
+    assert data == ["shop/data", "b", "2.0 MB", "a", "1970-01-01T00:00:00Z"]
+    assert off == ["shop/off", "b", "?", "off", "-", "-"]
+    assert resting[1::3] == ["b (moving to node-a)", "complete"] and shared[1] == "shared"
+    assert "only the backups that this machine has made" in said
+    first, *_ = json.loads(stage.run("volume list -o json"))["volumes"]
+    assert first["copy_age_seconds"] >= 7200 and first["volume"] == "pv-data"
+
+
+def test_one_machine_lists_its_volumes_with_their_sizes_and_moves_none(stage):
+    stage.served.change(machine=None)
+    stage.add(volume(node="node-1", recorded=False))
+    (folder := stage.served.layout.volumes / "local.podling.io/node-1/pv-data").mkdir(parents=True)
+    (folder / "file").write_bytes(os.urandom(100_000))
+    assert re.search(r"shop/data +node-1 +1\d\d kB +- +- +-\n.*no copies", stage.run("volume list"))
+    for command in "move shop/data node-2", "recover shop/data", "recover --all":
+        assert "only between machines" in stage.run(f"volume {command}", 1)
+
+
+def test_a_size_follows_no_link_and_counts_a_file_once(tmp_path):
+    (tmp_path / "v/below").mkdir(parents=True)
+    (tmp_path / "v/below/file").write_bytes(os.urandom(100_000))
+    (tmp_path / "v/again").hardlink_to(tmp_path / "v/below/file")
+    (tmp_path / "v/loop").symlink_to(tmp_path / "v")
+    ((name, size),) = listing.measure(tmp_path, ["v", "missing"]).items()
+    assert name == "v" and 100_000 <= size < 200_000
+
+
+@pytest.mark.parametrize("place", ["c", "node-c"])
+def test_a_move_asks_once_and_names_all_that_have_moved(stage, place):
+    stage.add(volume(together=("pv-logs",)), volume("logs"), volume("other"))
+    said = stage.run(f"volume move shop/data {place}")
+    assert said == "moved shop/data to node-c\nmoved shop/logs to node-c\n"
+    assert "already" in stage.run(f"volume move shop/data {place}")
+    assert stage.requests == [("pv-data", Request.MOVE, "node-c")]
+
+
+def test_a_move_that_fails_gives_the_cause(stage):
+    stage.add(volume())
+    stage.failure = "the pod db has no controller"
+    assert f"stays on node-b: {stage.failure}" in stage.run("volume move shop/data a", 1)
+
+
+def test_a_request_is_written_again_after_a_conflict(stage):
+    stage.add(volume())
+    path = f"PUT {kinds.PERSISTENT_VOLUME.path(name='pv-data')}"
+    stage.served.front.answers[path] = in_turn((409, {"reason": "Conflict"}), None)
+    records = Records(stage.served.layout, print)
+    records.ask(records.find("shop/data"), Request.MOVE, "node-a")
+    assert records.find("pv-data").request is Request.MOVE
+
+
+def test_a_request_that_a_new_record_has_dropped_is_repeated(stage):
+    def renew(_):
+        stage.served.front.answers[path] = carry_out
+        stage.replace(volume(identity="restored"))
+        return 200, {}
+
+    stage.add(volume())
+    path = f"PUT {kinds.PERSISTENT_VOLUME.path(name='pv-data')}"
+    carry_out, stage.served.front.answers[path] = stage.served.front.answers[path], renew
+    assert stage.run("volume move shop/data a") == "moved shop/data to node-a\n"
+
+
+def test_a_wait_outlasts_an_outage_of_the_api(stage):
+    moving = changed(volume(), request=Request.MOVE, state=State.CLOSED)
+    lists = [(200, {"items": [each]}) for each in (moving, volume(node="node-a"))]
+    stage.served.front.answers[LIST] = in_turn(lists[0], (503, b"no quorum"), *lists)
+    (moved,) = Records(stage.served.layout, print).outcome(Volume.of(moving))
+    assert moved.owner == "node-a"
+
+
+@pytest.mark.parametrize(
+    ("stored", "arguments", "words"),
+    [
+        (volume(), "data a", "such as shop/data"),
+        (volume(), "shop/dat a", "did you mean shop/data?"),
+        (volume(), "shop/data d", "the nodes are: node-a, node-b, node-c"),
+        (volume(node=""), "shop/data a", "is a shared volume"),
+        (volume(node="node-d"), "shop/data a", "podling volume recover shop/data"),
+        (volume(state=State.UNFIT), "shop/data a", "podling volume recover shop/data"),
+        (volume(request=Request.REST), "shop/data a", "podling machine remove b"),
+        (volume(target="node-c"), "shop/data a", "is moving already"),
+    ],
+)
+def test_a_move_that_cannot_work_is_not_requested(stage, stored, arguments, words):
+    stage.add(stored)
+    assert words in stage.run(f"volume move {arguments}", 1) and not stage.requests
+
+
+@pytest.mark.parametrize(
+    ("settings", "words"),
+    [({"strict": True}, "a strict cluster"), ({"replicas": ()}, "only a node; run that on")],
+)
+def test_other_kinds_of_clusters_and_machines_say_why_they_move_nothing(stage, settings, words):
+    stage.add(volume(recorded=False))
+    stage.served.change(**settings)
+    assert words in stage.run("volume move shop/data a", 1)
+
+
+def test_a_claim_without_a_volume_of_podlings_is_told_from_an_unknown_one(stage):
+    for name, spec in ("waiting", {}), ("foreign", {"volumeName": "csi"}):
+        claim = {"metadata": {"name": name, "namespace": "default"}, "spec": spec}
+        stage.served.api.add(kinds.PERSISTENT_VOLUME_CLAIM, claim)
+    assert "has no volume yet" in stage.run("volume recover default/waiting", 1)
+    assert "one of Podling's own" in stage.run("volume recover default/foreign", 1)
+
+
+def test_a_recovery_says_what_is_lost_and_needs_the_users_word(stage):
+    stage.keep_machines("ac")
+    stage.add(
+        volume(moment=system_wall_clock() - 3600, together=("pv-logs", "pv-cache")),
+        volume("logs", state=State.COMPLETE),
+        volume("cache", holder=""),
+        volume("well", "node-c"),
+    )
+    said = stage.run("volume recover shop/data", 1)
+    assert "shop/data loses up to 1h" in said and "shop/logs loses nothing" in said
+    assert "shop/cache has no copy" in said
+    assert "Is b turned off?" in said and "--yes" in said and not stage.requests
+    said = stage.run("volume recover --all --yes")
+    assert said.endswith("recovered shop/data on node-a\nrecovered shop/logs on node-a\n")
+    assert stage.requests == [("pv-data", Request.RECOVER, "")]
+    assert "It has no copy" in stage.run("volume recover shop/cache --yes", 1)
+
+
+def test_a_members_volume_is_recovered_only_if_its_data_is_missing(stage):
+    stage.add(volume())
+    for claim in "shop/data", "--all":
+        assert "first run: podling machine remove b" in stage.run(f"volume recover {claim}", 1)
+    stage.start_b()
+    assert "podling volume move shop/data" in stage.run("volume recover shop/data --yes", 1)
+    assert "no volume needs" in stage.run("volume recover --all") and not stage.requests
+    stage.replace(volume(state=State.UNFIT))
+    assert "recovered shop/data on node-a" in stage.run("volume recover shop/data --yes")
+    assert "either" in stage.run("volume recover", 2)

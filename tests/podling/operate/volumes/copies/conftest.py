@@ -1,8 +1,0 @@
-import pytest
-
-from tests.podling.operate.volumes.copies.pair import Pair
-
-
-@pytest.fixture
-def pair(tmp_path):
-    return Pair(tmp_path / "a", tmp_path / "b")

@@ -1,0 +1,52 @@
+"""Which directories get a mark, may be sent, and may be removed."""
+
+import subprocess
+
+import pytest
+
+from podling.kube.objects.volume_placement import Mark
+from podling.node.volume_marks import VolumeMarks
+from podling.operate.volumes.replication import directories
+from tests import abilities
+from tests.contract.disks import A, at
+from tests.node.runtime import threads
+from tests.podling.operate.volumes.replication.pair import Pair
+
+
+def test_a_missing_directory_is_not_adopted(pair):
+    with pytest.raises(OSError, match="missing"):
+        directories.adopt(pair.owner, at(A, "lost"), "id")
+    assert VolumeMarks(pair.owner.volumes).folders() == [at(A)]
+
+
+def test_a_directory_that_is_emptied_after_its_adoption_is_not_sent(pair):
+    (pair.volume / "file").touch()
+    directories.adopt(pair.owner, at(A), "other")
+    (pair.volume / "file").unlink()
+    with pytest.raises(OSError, match="emptied"):
+        pair.copy(identity="other")
+
+
+def test_restored_files_do_not_replace_the_copy_of_the_volume_that_they_have_replaced(pair):
+    (pair.volume / "file").write_text("one")
+    version = pair.copy()
+    (pair.volume / "file").write_text("restored")
+    VolumeMarks(pair.owner.volumes).write(at(A), Mark("", version))
+    with pytest.raises(OSError, match="was restored"):
+        pair.copy()
+    assert (pair.arrive() / "file").read_text() == "one"
+
+
+@pytest.mark.ci
+@abilities.needs(abilities.MOUNT)
+def test_a_disk_that_is_mounted_as_the_directory_is_not_emptied(tmp_path):
+    def check():
+        pair = Pair(tmp_path / "a", tmp_path / "b")
+        subprocess.run(["mount", "-ttmpfs", "none", pair.volume], check=True)
+        (pair.volume / "file").write_text("one")
+        with pytest.raises(OSError, match="mount point"):
+            directories.drop(pair.owner, at(A), Mark("id"), keeps=False)
+        assert (pair.volume / "file").read_text() == "one"
+        assert VolumeMarks(pair.owner.volumes).read(at(A)) == Mark("id")
+
+    threads.in_thread(check, threads.MOUNTS)

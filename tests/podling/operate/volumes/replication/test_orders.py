@@ -1,0 +1,60 @@
+"""The contract of `Disks`, carried out in this process and without agents."""
+
+import contextlib
+
+import pytest
+
+from podling.operate.volumes.replication import arriving, directories, messages
+from tests.contract.disks import NODES, DisksContract
+from tests.podling.operate.volumes.agent.disk_rig import Directories
+from tests.podling.operate.volumes.families import Family
+from tests.podling.operate.volumes.replication.pair import machine, transfer
+
+
+@contextlib.contextmanager
+def refusing():
+    try:
+        yield
+    except (OSError, ValueError) as error:
+        raise messages.refusal(error).error() from error
+
+
+class DirectRig(Directories):
+    """A `Rig` that is its own `Disks`."""
+
+    def __init__(self, top):
+        self.layouts = {node: machine(top / node) for node in NODES}
+        self.disks = self
+
+    def members(self):
+        return NODES
+
+    async def look(self, node, folders=None):
+        return directories.look(self.layouts[node], node, folders)
+
+    async def adopt(self, node, folder, identity):
+        with refusing():
+            directories.adopt(self.layouts[node], folder, identity)
+
+    async def copy(self, order):
+        with refusing():
+            return transfer(self.layouts[order.owner], self.layouts[order.holder], order, Family())
+
+    async def arrive(self, node, arrival):
+        with refusing():
+            return arriving.arrive(self.layouts[node], arrival)
+
+    async def drop_copy(self, node, name, held, *, keeps):
+        arriving.drop(self.layouts[node], name, held, keeps=keeps)
+
+    async def drop_directory(self, node, folder, mark, *, keeps):
+        directories.drop(self.layouts[node], folder, mark, keeps=keeps)
+
+
+@pytest.fixture
+def rig(tmp_path):
+    return DirectRig(tmp_path)
+
+
+class TestDirectOrders(DisksContract):
+    test_a_failure_says_whether_the_holder_is_at_fault = None  # That is the agents' part.

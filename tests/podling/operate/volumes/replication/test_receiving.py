@@ -1,0 +1,153 @@
+"""What a holder refuses, and that its copy is then as it was."""
+
+import contextlib
+import os
+import stat
+import subprocess
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from podling.kube.objects.volume_placement import Version
+from podling.operate.volumes import room
+from podling.operate.volumes.records import Entry
+from podling.operate.volumes.replication import attributes, directories, messages
+from podling.operate.volumes.replication.changes import Data, Finish, Gone, Item, Put, Resize, Start
+from tests import abilities
+from tests.contract.disks import B
+from tests.node.runtime import threads
+from tests.podling.operate.volumes.replication.pair import Pair, described
+
+FILE, LINK = stat.S_IFREG | 0o600, stat.S_IFLNK | 0o777
+
+
+def put(path, mode=FILE, size=3, link=b"", file=1, attributes=(), modified=0):
+    return Put(0, Item(Entry(path, mode, 0, 0, modified, size, link), file, attributes))
+
+
+def adding(*added):
+    return lambda sent: [*sent[:-2], *added, *sent[-2:]]
+
+
+def finishing(**fields):
+    return lambda sent: [*sent[:-2], replace(sent[-2], **fields), sent[-1]]
+
+
+@pytest.mark.parametrize(
+    "alter",
+    [
+        adding(put(b"../outside")),
+        adding(put(b"/outside")),
+        adding(put(b"link", LINK, 0, b"/tmp", 0), put(b"link/inside")),
+        adding(put(b"device", stat.S_IFBLK | 0o666, 0, file=0)),
+        adding(put(b"x" * 256)),
+        adding(put(b"nul\0")),
+        adding(put(b"other", file=9)),
+        adding(put(b"other", size=4)),
+        adding(put(b"other", link=b"file")),
+        adding(put(b"other", attributes=((b"security.selinux", b"x"),))),
+        adding(put(b"link", LINK, 0, b"", 0)),
+        adding(put(b"link", LINK, 0, b"x" * 4096, 0)),
+        adding(put(b"link", LINK, 0, b"file", 0, attributes=((b"user.x", b"x"),))),
+        adding(put(b"other", modified=1 << 63)),
+        adding(put(b"")),
+        adding(Gone(0, b"")),
+        adding(Data(0, 1, 2, b"xx")),
+        adding(Data(0, 9, 0, b"x")),
+        adding(Resize(0, 1, 0)),
+        adding(Resize(1, 1, 0)),
+        adding(Start(0, "")),
+        adding(Finish(0, Version(1, 9))),
+        finishing(version=Version(1, 1)),
+        finishing(version=Version(2, 9)),
+        finishing(written_by=(("real", "../.."),)),
+        finishing(written_by=(("../real", "."),)),
+        lambda sent: [Start(0, "other"), *sent[1:]],
+        lambda sent: sent[1:],
+        lambda sent: sent[-1:],
+        lambda sent: sent[:-1],
+    ],
+)
+def test_changes_that_no_owner_sends_leave_the_copy_as_it_was(pair, alter):
+    (pair.volume / "file").write_text("one")
+    pair.copy()
+    before = described(pair.volume)
+    (pair.volume / "file").write_text("two")
+    with pytest.raises((ValueError, OSError)):
+        pair.copy(alter=alter)
+    assert not list(pair.holder.volumes.rglob("next"))
+    assert described(pair.arrive()) == before
+
+
+@pytest.mark.parametrize("name", ["items", "files/1"])
+@pytest.mark.parametrize("operation", [Pair.copy, Pair.arrive])
+def test_a_damaged_copy_is_not_used_and_is_then_replaced(pair, name, operation):
+    (pair.volume / "file").write_text("one")
+    pair.copy()
+    os.truncate(pair.holder.volumes / ".copies.1/v" / name, 1)
+    (pair.volume / "other").touch()
+    with pytest.raises(OSError, match="its copy is damaged"):
+        operation(pair)
+    pair.copy()
+    assert described(pair.arrive()) == described(pair.volume)
+
+
+@pytest.mark.parametrize(
+    "folder",
+    ["..", "shared.podling.io/v", *(f"local.podling.io/{each}" for each in ["v", "a/..", "a/.v"])],
+)
+def test_only_the_directories_of_local_volumes_can_be_named(folder):
+    with pytest.raises(ValueError, match="not"):
+        messages.name_of(folder)
+
+
+def test_a_holder_with_one_id_refuses_the_files_of_others(tmp_path):
+    tmp_path.chmod(0o777)
+    with contextlib.chdir(tmp_path), contextlib.ExitStack() as restoring:
+        if os.geteuid() == 0:
+            os.seteuid(4320)
+            restoring.callback(os.seteuid, 0)
+        attributes.check([Item(Entry(b"", FILE, 0, 0, 0))], Path("trial"))
+        with pytest.raises(OSError, match="cannot keep files of the user 999"):
+            attributes.check([Item(Entry(b"", FILE, 999, 0, 0))], Path("trial"))
+
+
+@pytest.mark.ci
+@abilities.needs(abilities.MOUNT)
+def test_a_copy_never_fills_a_disk_and_survives_a_full_one(tmp_path):
+    def check():
+        size = room.FREE_BYTES + (3 << 20)
+        subprocess.run(["mount", "-ttmpfs", f"-osize={size}", "none", tmp_path / "b"], check=True)
+        pair = Pair(tmp_path / "a", tmp_path / "b")
+        (file := pair.volume / "file").write_bytes(b"x" * (4 << 20))
+        with pytest.raises(OSError, match="too full"):
+            pair.copy()
+        file.write_bytes(b"x" * (1 << 20))
+        pair.copy()
+        before, free = described(pair.volume), directories.look(pair.holder, B, None).free
+        for size in (3 << 20, 3 << 19):  # The journal does not fit, or could not be applied.
+            file.write_bytes(b"y" * size)
+            with pytest.raises(OSError, match="too full"):
+                pair.copy()
+            assert directories.look(pair.holder, B, None).free == free > 0
+        assert described(pair.arrive()) == before
+
+    (tmp_path / "b").mkdir()
+    threads.in_thread(check, threads.MOUNTS)
+
+
+@pytest.mark.ci
+@abilities.needs(abilities.MOUNT)
+def test_a_volume_can_leave_a_disk_that_is_too_full_for_its_index(tmp_path):
+    def check():
+        subprocess.run(["mount", "-ttmpfs", "-osize=1m", "none", tmp_path / "a"], check=True)
+        pair = Pair(tmp_path / "a", tmp_path / "b")
+        (pair.volume / "file").write_text("one")
+        with pytest.raises(OSError, match="too full"):
+            pair.copy()
+        pair.copy(closed=1)
+        assert described(pair.arrive()) == described(pair.volume)
+
+    (tmp_path / "a").mkdir()
+    threads.in_thread(check, threads.MOUNTS)

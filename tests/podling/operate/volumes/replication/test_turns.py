@@ -1,0 +1,75 @@
+"""Each operation has its turn before it changes a copy or a directory."""
+
+import fcntl
+import os
+import sys
+
+import pytest
+
+from podling.node.volume_marks import VolumeMarks
+from podling.operate.volumes.replication import arriving, directories, store
+from tests.contract.disks import A, B, at
+from tests.podling.operate.volumes.replication.pair import Pair
+
+
+def is_locked(path):
+    with path.open() as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return True
+    return False
+
+
+def turns_at_first_change(top, work):
+    """Return the machines and the sides whose turn `work` has when it begins to move files."""
+    seen = []
+
+    def before_call(frame, event, function):
+        if event == "c_call" and function in (os.rename, os.replace, os.unlink) and not seen:
+            locks = filter(is_locked, top.glob("*/run/volume-*/v"))
+            seen.append({f"{each.parts[-4]} {each.parts[-2]}" for each in locks})
+
+    sys.setprofile(before_call)
+    try:
+        work()
+    finally:
+        sys.setprofile(None)
+    return seen[0]
+
+
+def adopt(pair):
+    directories.adopt(pair.owner, at(A), "other")
+
+
+def drop_copy(pair):
+    held = directories.look(pair.holder, B, None).copies["v"]
+    arriving.drop(pair.holder, "v", held, keeps=False)
+
+
+def drop_directory(pair):
+    directories.drop(pair.owner, at(A), VolumeMarks(pair.owner.volumes).read(at(A)), keeps=False)
+
+
+def recover(pair):
+    (unfinished := store.Store(pair.holder, "v").next).mkdir()
+    (unfinished / "journal").touch()
+    store.recover(pair.holder)
+
+
+@pytest.mark.parametrize(
+    ("operation", "expected"),
+    [
+        (Pair.copy, {"a volume-directories", "b volume-copies"}),
+        (Pair.arrive, {"b volume-directories", "b volume-copies"}),
+        (adopt, {"a volume-directories"}),
+        (drop_directory, {"a volume-directories"}),
+        (drop_copy, {"b volume-copies"}),
+        (recover, {"b volume-copies"}),
+    ],
+)
+def test_an_operation_keeps_others_away_from_what_it_changes(pair, tmp_path, operation, expected):
+    (pair.volume / "file").write_text("one")
+    pair.copy()
+    (pair.volume / "other").touch()
+    assert turns_at_first_change(tmp_path, lambda: operation(pair)) == expected
