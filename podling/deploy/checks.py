@@ -6,8 +6,8 @@ These checks matter only while a pod starts, so a change of them alone replaces 
 import copy
 from typing import Final
 
-from podling.controlplane.controllers.apps import revisions
 from podling.kube import pod_templates
+from podling.kube.deployments import revisions
 from podling.kube.objects import meta
 from podling.kube.objects.compose_annotations import CODE_AT, CODE_READ_ONLY, ULIMITS, USER
 from podling.kube.objects.first_request import ANNOTATION, FirstRequest

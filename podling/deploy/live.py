@@ -3,9 +3,9 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from podling.controlplane.controllers.apps import revisions
 from podling.deploy import own_objects
 from podling.kube import kinds
+from podling.kube.deployments import revisions
 from podling.kube.kinds import Kind
 from podling.kube.objects import conditions, meta, pod_state
 from podling.kube.objects.meta import Object

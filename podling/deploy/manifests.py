@@ -7,7 +7,6 @@ from collections.abc import Iterable, Iterator, Mapping
 
 import orjson
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import addresses, checks, model
 from podling.deploy.model import Project, Service
 from podling.deploy.own_objects import (
@@ -27,6 +26,7 @@ from podling.deploy.own_objects import (
 from podling.deploy.settings import Settings
 from podling.deploy.templates import Template
 from podling.kube import kinds
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
@@ -68,7 +68,7 @@ def _workload(project: Project, service: Service, template: Template) -> Object:
     spec = {
         "replicas": 1 if service.replicas is None else service.replicas,
         "selector": {"matchLabels": template.selector},
-        "strategy": trials.RECREATE if service.stops_first else trials.ROLLING,
+        "strategy": release_labels.RECREATE if service.stops_first else release_labels.ROLLING,
         "template": template.made(),
     }
     host, main = addresses.first_host(project, service.name), addresses.main_port(service)
@@ -134,7 +134,7 @@ def scaled(made: Iterable[Object], counts: Mapping[str, int]) -> list[Object]:
             replicas = counts.get(name, spec["replicas"])
             replicas = (
                 min(replicas, 1)
-                if written(each) and spec["strategy"] == trials.RECREATE
+                if written(each) and spec["strategy"] == release_labels.RECREATE
                 else replicas
             )
             found.append(each | {"spec": spec | {"replicas": replicas}})

@@ -5,13 +5,13 @@ import contextlib
 from typing import Final
 
 from podling.controlplane.controllers import indexes
-from podling.controlplane.controllers.apps import revisions, trials
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
 from podling.kube import kinds
 from podling.kube.client.client import JSON_PATCH
 from podling.kube.control import lease_record
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
+from podling.kube.deployments import release_labels, revisions
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
@@ -31,26 +31,31 @@ class AbandonedTrialsController(Controller):
         self._leases: dict[str, lease_record.Observed] = {}
 
     def concerns(self, owner: Object) -> bool:
-        return trials.of(owner) is not None or trials.FAILED in meta.labels(owner)
+        return release_labels.of(owner) is not None or release_labels.FAILED in meta.labels(owner)
 
     async def reconcile(self, key: str) -> Result:
         deployment = self.owners.view(key)
-        if deployment is None or (trial := trials.of(deployment)) is None:
+        if deployment is None or (trial := release_labels.of(deployment)) is None:
             self._leases.pop(key, None)
             return await self._forget_failure(deployment) if deployment else DONE
         namespace, client = meta.namespace(deployment), self.context.client
         if not await self._is_abandoned(key, namespace):
             return RequeueAfter(LOOK_SECONDS)
-        record = await self._get(kinds.CONFIG_MAP, trials.record_name(trial.release), namespace)
-        if record is None or meta.labels(record).get(trials.OUTCOME) == trials.SUCCEEDED:
-            await self._patch(deployment, trials.ended(deployment))
+        record = await self._get(
+            kinds.CONFIG_MAP, release_labels.record_name(trial.release), namespace
+        )
+        if (
+            record is None
+            or meta.labels(record).get(release_labels.OUTCOME) == release_labels.SUCCEEDED
+        ):
+            await self._patch(deployment, release_labels.ended(deployment))
             return DONE
         jobs = await client.list(kinds.JOB, namespace, label_selector=_OF_A_DEPLOY)
         is_migrating = any(each.get("status", {}).get("ready") for each in jobs.items)
-        if is_migrating and trials.is_complete(deployment):  # It may be the database.
+        if is_migrating and release_labels.is_complete(deployment):  # It may be the database.
             return RequeueAfter(LOOK_SECONDS)
         replica_sets = indexes.controlled_by(self._replica_sets, deployment)
-        await self._patch(deployment, trials.undone(deployment, trial, replica_sets))
+        await self._patch(deployment, release_labels.undone(deployment, trial, replica_sets))
         text = (
             f"Went back to the previous version, because release {trial.release} was not finished"
         )
@@ -58,22 +63,24 @@ class AbandonedTrialsController(Controller):
         return DONE
 
     async def _forget_failure(self, deployment: Object) -> Result:
-        if not (failed := meta.labels(deployment).get(trials.FAILED)):
+        if not (failed := meta.labels(deployment).get(release_labels.FAILED)):
             return DONE
         own = indexes.controlled_by(self._replica_sets, deployment)
         for each in own:
-            if trials.hash_of(each) == failed and each is not revisions.find_new(deployment, own):
-                if each["spec"].get("replicas") or not trials.is_observed(deployment):
+            if release_labels.hash_of(each) == failed and each is not revisions.find_new(
+                deployment, own
+            ):
+                if each["spec"].get("replicas") or not release_labels.is_observed(deployment):
                     return RequeueAfter(LOOK_SECONDS)
                 with contextlib.suppress(NotFound):
                     await self.context.client.delete(
                         kinds.REPLICA_SET, meta.name(each), meta.namespace(each), uid=meta.uid(each)
                     )
-        await self._patch(deployment, trials.ended(deployment))
+        await self._patch(deployment, release_labels.ended(deployment))
         return DONE
 
     async def _is_abandoned(self, key: str, namespace: str) -> bool:
-        lease = await self._get(kinds.LEASE, trials.LEASE, namespace)
+        lease = await self._get(kinds.LEASE, release_labels.LEASE, namespace)
         if lease is None:
             return True
         now = asyncio.get_running_loop().time()  # A jump of the cluster's time ends no deploy.
@@ -85,7 +92,7 @@ class AbandonedTrialsController(Controller):
         version = meta.resource_version(lease)
         with contextlib.suppress(NotFound):
             await self.context.client.delete(
-                kinds.LEASE, trials.LEASE, namespace, resource_version=version
+                kinds.LEASE, release_labels.LEASE, namespace, resource_version=version
             )
         return True
 
@@ -96,7 +103,9 @@ class AbandonedTrialsController(Controller):
             return None
 
     async def _patch(self, deployment: Object, steps: list[Object]) -> None:
-        unchanged = trials.setting("/metadata/resourceVersion", meta.resource_version(deployment))
+        unchanged = release_labels.setting(
+            "/metadata/resourceVersion", meta.resource_version(deployment)
+        )
         await self.context.client.patch(
             kinds.DEPLOYMENT,
             meta.name(deployment),

@@ -2,11 +2,11 @@
 
 from typing import Final
 
-from podling.controlplane.controllers.apps import revisions, trials
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
+from podling.kube.deployments import release_labels, revisions
 from podling.kube.objects import meta, pod_state, timestamps
 from podling.kube.objects.compose_annotations import MAY_COMPLETE
 from podling.kube.objects.meta import Object
@@ -31,18 +31,20 @@ class CompletedServicesController(Controller):
         deployment = self._deployments.view(_owner_key(replica_set))
         if deployment is None or not deployment["spec"]["replicas"]:
             return DONE
-        if trials.of(deployment):  # The deploy has yet to say whether this end is a failure.
+        if release_labels.of(
+            deployment
+        ):  # The deploy has yet to say whether this end is a failure.
             return RequeueAfter(LOOK_SECONDS)
         client, namespace = self.context.client, meta.namespace(pod)
         if not revisions.has_template(replica_set, deployment["spec"]["template"]):
             return DONE
-        selector = f"{revisions.HASH_LABEL}={trials.hash_of(replica_set)}"
+        selector = f"{revisions.HASH_LABEL}={release_labels.hash_of(replica_set)}"
         pods = (await client.list(kinds.POD, namespace, label_selector=selector)).items
         own = [
             it for it in pods if meta.is_controlled_by(it, replica_set) and not meta.is_deleting(it)
         ]
         if sum(map(self.concerns, own)) >= deployment["spec"]["replicas"]:
-            notes = {trials.COMPLETED: timestamps.format_time(self.context.clock())}
+            notes = {release_labels.COMPLETED: timestamps.format_time(self.context.clock())}
             metadata = {"resourceVersion": meta.resource_version(deployment), "annotations": notes}
             change = {"metadata": metadata, "spec": {"replicas": 0}}
             await client.patch(kinds.DEPLOYMENT, meta.name(deployment), change, namespace)

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from podling.controlplane.controllers import adoption, indexes
-from podling.controlplane.controllers.apps import deployment_status, revisions, rollback, rollout
+from podling.controlplane.controllers.apps import deployment_status, rollback, rollout
 from podling.controlplane.controllers.apps.deployment_status import Progress
 from podling.controlplane.controllers.apps.rollout import RECREATE, Scale
 from podling.controlplane.controllers.context import ControllerContext
@@ -14,6 +14,7 @@ from podling.controlplane.controllers.pod_control import is_namespace_terminatin
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
+from podling.kube.deployments import revisions
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import AlreadyExists, ApiError, Conflict, NotFound
 from podling.kube.objects.meta import Object

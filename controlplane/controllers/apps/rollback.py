@@ -7,8 +7,8 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from podling.controlplane.controllers.apps import revisions
-from podling.controlplane.controllers.apps.revisions import NOT_COPIED, ROLLBACK_TO
+from podling.kube.deployments import revisions
+from podling.kube.deployments.revisions import NOT_COPIED, ROLLBACK_TO
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 

@@ -18,7 +18,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from podling.controlplane.controllers.apps import revisions
+from podling.kube.deployments import revisions
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 

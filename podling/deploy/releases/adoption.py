@@ -3,12 +3,12 @@
 import base64
 import copy
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import checks, domains, manifests, own_objects
 from podling.deploy.live import CLAIM, Live
 from podling.deploy.releases.release import SUCCEEDED, Release, Summary
 from podling.deploy.settings import Recipe, Settings
 from podling.kube import kinds
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta, project_users
 from podling.kube.objects.meta import Object
 from podling.node.images import packed_names
@@ -66,7 +66,9 @@ def _manifest(live: Live, stored: Object) -> Object:
         spec["template"]["metadata"] |= {"annotations": marks} if marks else {}
         made["metadata"]["annotations"] = dict(meta.annotations(stored))
     elif kind == kinds.DEPLOYMENT:
-        spec["strategy"] = trials.RECREATE if own_objects.written(stored) else trials.ROLLING
+        spec["strategy"] = (
+            release_labels.RECREATE if own_objects.written(stored) else release_labels.ROLLING
+        )
         rules = live.own(kinds.INGRESS).get(name, {}).get("spec", {}).get("rules") or [{}]
         return checks.added(made, checks.probed_port(made), rules[0].get("host", ""))
     return made

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 
 import msgspec
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import manifests, model, own_objects
 from podling.deploy.live import Live
 from podling.deploy.model import Project, ProjectError
@@ -19,6 +18,7 @@ from podling.deploy.releases.history import History, open_trial
 from podling.deploy.releases.release import SUCCEEDED, Release, Summary
 from podling.deploy.settings import Settings
 from podling.kube import kinds
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.images import packed_names
@@ -188,7 +188,7 @@ class Drafts:
             else each["spec"]["replicas"]
             for name, each in self.live.own(kinds.DEPLOYMENT).items()
             if name not in scaled
-            and not trials.completed_at(each)
+            and not release_labels.completed_at(each)
             and (previous is None or name in previous.workloads)
         }
         summary = msgspec.structs.replace(

@@ -4,13 +4,13 @@ import dataclasses
 from collections.abc import Sequence
 from typing import Final
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import checks
 from podling.deploy.live import Live
 from podling.deploy.model import ProjectError
 from podling.deploy.releases import adoption, release
 from podling.deploy.releases.release import SUCCEEDED, Entry, Release
 from podling.kube import kinds
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
@@ -23,9 +23,9 @@ def entries(live: Live) -> list[Entry]:
     return sorted(found, key=lambda each: each.number)
 
 
-def open_trial(deployment: Object, previous: Release | None) -> trials.Trial | None:
+def open_trial(deployment: Object, previous: Release | None) -> release_labels.Trial | None:
     """Return the Deployment's trial, unless its release has succeeded."""
-    trial = trials.of(deployment)
+    trial = release_labels.of(deployment)
     return trial if trial and previous and trial.release > previous.number else None
 
 
@@ -87,7 +87,7 @@ def _runs(candidate: Release, live: Live) -> bool:
     wanted = [each for each in candidate.objects if each["kind"] == "Deployment"]
     return bool(wanted) and all(
         (found := running.get(meta.name(each)))
-        and trials.is_complete(found)
+        and release_labels.is_complete(found)
         and checks.have_same_pods(found, each)
         for each in wanted
     )

@@ -6,11 +6,11 @@ Without them, old code would not find the data, and would write where a new pod 
 import copy
 from collections.abc import Container, Mapping, Sequence
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import own_objects
 from podling.deploy.own_objects import WRITES, claim_paths
 from podling.deploy.releases.release import Release
 from podling.deploy.templates import TOGETHER
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
@@ -63,7 +63,7 @@ def _with_claims(old: Object, now: Object, added: Mapping[str, str]) -> Object:
     wanted = {TOGETHER, *(WRITES + each for each in added)}
     template["metadata"]["labels"] |= {k: v for k, v in meta.labels(todays).items() if k in wanted}
     _place(template["spec"], todays["spec"])
-    if now["spec"].get("strategy") == trials.RECREATE:
+    if now["spec"].get("strategy") == release_labels.RECREATE:
         _stop_first(result)
     return result
 
@@ -107,7 +107,7 @@ def _place(spec: Object, todays: Object) -> None:
 
 def _stop_first(deployment: Object) -> None:
     """A pod that has no successor yet would only lengthen the outage by waiting."""
-    deployment["spec"]["strategy"] = trials.RECREATE
+    deployment["spec"]["strategy"] = release_labels.RECREATE
     container = own_objects.container(deployment)
     lifecycle = container.pop("lifecycle", {})
     if pause := lifecycle.pop("preStop", None):

@@ -16,12 +16,12 @@ from typing import Final
 
 import msgspec
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import own_objects
 from podling.deploy.model import SECRET_MAX, ProjectError
 from podling.deploy.releases.origins import Origin
 from podling.deploy.settings import Settings
 from podling.kube import kinds
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_users import WRITTEN_BY
@@ -29,7 +29,7 @@ from podling.kube.objects.project_users import WRITTEN_BY
 FORMAT: Final = 1
 NUMBER: Final = "podling.io/release"
 REASON: Final = "podling.io/reason"
-UNFINISHED, SUCCEEDED, FAILED = "unfinished", trials.SUCCEEDED, "failed"
+UNFINISHED, SUCCEEDED, FAILED = "unfinished", release_labels.SUCCEEDED, "failed"
 _SUMMARY, _MANIFESTS = "release.json", "manifests.json.gz"
 _SETTINGS, _DIGEST = "settings.json.gz", "digest"
 _KINDS: Final = {*own_objects.WORKLOADS, "Service", "Ingress", "PodDisruptionBudget"} | {
@@ -95,17 +95,22 @@ def encode(project: str, release: Release) -> tuple[Object, Object]:
     objects, settings = _packed(release.objects), _packed(release.settings)
     if max(len(summary) + len(objects), len(settings)) > SECRET_MAX:
         raise ProjectError("the manifests or the variables are larger than 1 MB when compressed")
-    name = trials.record_name(release.number)
+    name = release_labels.record_name(release.number)
     record = own_objects.own(kinds.CONFIG_MAP, project, name, immutable=True)
     record |= {"data": {_SUMMARY: summary}, "binaryData": {_MANIFESTS: _text(objects)}}
-    record["metadata"]["labels"] |= {NUMBER: str(release.number), trials.OUTCOME: release.outcome}
+    record["metadata"]["labels"] |= {
+        NUMBER: str(release.number),
+        release_labels.OUTCOME: release.outcome,
+    }
     data = {_SETTINGS: _text(settings), _DIGEST: _digest(record)}
     return own_objects.own(kinds.SECRET, project, name, immutable=True, data=data), record
 
 
 def ending(outcome: str, reason: str) -> Object:
     """Return the merge patch that gives a record its outcome."""
-    return {"metadata": {"labels": {trials.OUTCOME: outcome}, "annotations": {REASON: reason}}}
+    return {
+        "metadata": {"labels": {release_labels.OUTCOME: outcome}, "annotations": {REASON: reason}}
+    }
 
 
 def entry(record: Object) -> Entry | None:
@@ -117,7 +122,7 @@ def entry(record: Object) -> Entry | None:
         return Entry(
             int(meta.labels(record)[NUMBER]),
             msgspec.convert(fields, Summary),
-            meta.labels(record)[trials.OUTCOME],
+            meta.labels(record)[release_labels.OUTCOME],
             meta.annotations(record).get(REASON, ""),
         )
     except KeyError, TypeError, ValueError:

@@ -11,8 +11,6 @@ from typing import Final, NamedTuple
 
 import orjson
 
-from podling.controlplane.controllers.apps import revisions, trials
-from podling.controlplane.controllers.apps.trials import Trial
 from podling.deploy import checks, manifests, model, own_objects
 from podling.deploy.live import CLAIM, Live, has_ended, key
 from podling.deploy.model import ProjectError
@@ -33,6 +31,8 @@ from podling.deploy.rollouts.steps import (
 )
 from podling.diagnosis.workloads import ONE_OFF
 from podling.kube import kinds
+from podling.kube.deployments import release_labels, revisions
+from podling.kube.deployments.release_labels import Trial
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.compose_annotations import MAY_COMPLETE
 from podling.kube.objects.meta import Object
@@ -74,16 +74,16 @@ def back(previous: Release, live: Live) -> list[Step]:
     held, afterwards = set(), list[Step]()
     for name, deployment in deployments.items():
         trial = open_trial(deployment, previous)
-        if trial and running and trials.is_complete(deployment):
+        if trial and running and release_labels.is_complete(deployment):
             held.add(name)
             steps.append(Say(f"{name}: the cluster takes it back when the migration has ended"))
         elif key(deployment) not in wanted:
             steps.append(Delete(deployment))
         elif trial:
             own = live.revisions(deployment)
-            steps.append(Patch(name, trials.undone(deployment, trial, own)))
-            if failed := trials.failed_revision(deployment, trial, own):
-                afterwards += [Delete(failed), Patch(name, trials.ended(deployment))]
+            steps.append(Patch(name, release_labels.undone(deployment, trial, own)))
+            if failed := release_labels.failed_revision(deployment, trial, own):
+                afterwards += [Delete(failed), Patch(name, release_labels.ended(deployment))]
     for kind in ADDRESSES:
         for name, obj in live.own(kind).items():
             if (kind, name) not in wanted:
@@ -157,8 +157,8 @@ class _Forward:
         yield from (Put(each) for (kind, _), each in wanted.items() if kind == kinds.CRON_JOB)
         for name in self.changed:
             if deployment := wanted.get((kinds.DEPLOYMENT, name)):
-                strategy = trials.setting("/spec/strategy", deployment["spec"]["strategy"])
-                yield Patch(name, [*trials.ended(self._labelled(deployment)), strategy])
+                strategy = release_labels.setting("/spec/strategy", deployment["spec"]["strategy"])
+                yield Patch(name, [*release_labels.ended(self._labelled(deployment)), strategy])
         yield from self._prune()
         for name in live.own(CLAIM):
             if wanted and (CLAIM, name) not in wanted:
@@ -200,7 +200,7 @@ class _Forward:
                 labels = {**meta.labels(other), **self._trial(name)}
                 changes = {"/metadata/labels": labels, "/spec/replicas": 0}
                 yield Say(f"{name}: stopping, as {meta.name(workload)} gets its volume")
-                yield Patch(name, [trials.setting(*each) for each in changes.items()])
+                yield Patch(name, [release_labels.setting(*each) for each in changes.items()])
                 self._running[name] = other | {"spec": other["spec"] | {"replicas": 0}}
 
     def _deploy(self, name: str, wanted: Object) -> Iterator[Step]:
@@ -210,15 +210,15 @@ class _Forward:
             is_same = False
         if running and is_same:
             wanted["spec"]["template"] = running["spec"]["template"]
-        if running and (ended := trials.completed_at(running)) and _may_complete(wanted):
+        if running and (ended := release_labels.completed_at(running)) and _may_complete(wanted):
             is_due = not is_same or self._has_new_volume(name, ended)
             wanted["spec"]["replicas"] *= is_due and self._draft.runs_jobs
         if running and not is_same and _excludes_successor(running):
-            wanted["spec"]["strategy"] = trials.RECREATE
+            wanted["spec"]["strategy"] = release_labels.RECREATE
         is_resized = (
             running is not None and running["spec"]["replicas"] != wanted["spec"]["replicas"]
         )
-        if not is_same or is_resized or trials.of(running or {}):
+        if not is_same or is_resized or release_labels.of(running or {}):
             wanted["metadata"]["labels"] |= self._trial(name)
             self.changed.append(name)
         if service := self._live.own(kinds.SERVICE).get(name):
@@ -237,11 +237,13 @@ class _Forward:
             return earlier._replace(release=number).labels()
         own, spec = self._live.revisions(running), running["spec"]
         goal = revisions.find_new(running, own)
-        if not trials.is_complete(running):  # Otherwise a `kubectl rollout undo` is respected.
+        if not release_labels.is_complete(
+            running
+        ):  # Otherwise a `kubectl rollout undo` is respected.
             old = previous.workloads[name]
             goal = next((each for each in own if checks.have_same_pods(each, old)), goal)
         return Trial(
-            number, trials.hash_of(goal or {}), spec["replicas"], spec["strategy"]["type"]
+            number, release_labels.hash_of(goal or {}), spec["replicas"], spec["strategy"]["type"]
         ).labels()
 
     def _run(self, name: str, job: Object) -> Iterator[Step]:
@@ -267,7 +269,9 @@ class _Forward:
 def unused(live: Live, expired: Iterable[int], kept: Iterable[Release]) -> Iterator[Step]:
     """Yield the steps that delete expired records, and the Secrets that nothing names."""
     records = live.own(kinds.CONFIG_MAP)
-    yield from (Delete(records.pop(it)) for it in map(trials.record_name, expired) if it in records)
+    yield from (
+        Delete(records.pop(it)) for it in map(release_labels.record_name, expired) if it in records
+    )
     users = [each["spec"] for kind in NAMING_SECRETS for each in live.all(kind)]
     text = orjson.dumps([users, [*records], [each.objects for each in kept]])
     for name, secret in live.own(kinds.SECRET).items():
@@ -282,7 +286,7 @@ def _written(workloads: Iterable[Object]) -> set[str]:
 def _excludes_successor(deployment: Object) -> bool:
     """Whether no new pod could be scheduled beside the running one, which shares a volume."""
     is_sharing = "shared" in meta.labels(deployment["spec"]["template"]).values()
-    return is_sharing and deployment["spec"]["strategy"] == trials.RECREATE
+    return is_sharing and deployment["spec"]["strategy"] == release_labels.RECREATE
 
 
 def _may_complete(deployment: Object) -> bool:

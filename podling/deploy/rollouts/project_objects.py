@@ -8,7 +8,6 @@ from urllib.parse import parse_qsl
 
 import orjson
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import own_objects
 from podling.deploy.live import CLAIM, Live, key
 from podling.deploy.model import ProjectError
@@ -18,6 +17,7 @@ from podling.deploy.rollouts.turn import Turn
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import HttpRequest, TransportError
+from podling.kube.deployments import release_labels
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta, pod_proxy
 from podling.kube.objects.errors import ApiError, Invalid, NotFound
@@ -185,4 +185,4 @@ def _replacing(live: Object, wanted: Object) -> list[Object]:
         **{f"/spec/{each}": spec[each] for each in ("replicas", "strategy", "minReadySeconds")},
         "/spec/template": template | {"metadata": metadata},
     }
-    return [trials.setting(*each) for each in replaced.items()]
+    return [release_labels.setting(*each) for each in replaced.items()]

@@ -5,7 +5,6 @@ import contextlib
 import dataclasses
 from collections.abc import Callable, Iterable, Sequence
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import checks, manifests
 from podling.deploy.live import Key, Live, key
 from podling.deploy.model import ProjectError
@@ -19,6 +18,7 @@ from podling.deploy.rollouts.project_objects import WATCHED, ProjectObjects
 from podling.deploy.rollouts.watch import POLL_SECONDS, DeployFailed, Watch
 from podling.kube import kinds
 from podling.kube.client.transport import TransportError
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
@@ -144,7 +144,7 @@ class Rollout:
             await self._end(history.recovered, SUCCEEDED, history.recovered.reason)
 
     async def _end(self, release: Release, outcome: str, reason: str = "") -> None:
-        name = trials.record_name(release.number)
+        name = release_labels.record_name(release.number)
         await self._objects.patch(kinds.CONFIG_MAP, name, records.ending(outcome, reason))
 
     async def _collect(self, history: History, newest: Release) -> None:

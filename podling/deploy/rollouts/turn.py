@@ -16,11 +16,11 @@ from typing import Final
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.aiokit.system import ids
 from podling.aiokit.timing.clock import WallClock
-from podling.controlplane.controllers.apps.trials import LEASE
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
 from podling.kube.control import lease_record
+from podling.kube.deployments.release_labels import LEASE
 from podling.kube.objects import meta
 from podling.kube.objects.errors import AlreadyExists, ApiError, Conflict, NotFound
 from podling.kube.objects.meta import Object

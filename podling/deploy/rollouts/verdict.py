@@ -3,12 +3,12 @@
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import checks, own_objects
 from podling.deploy.live import Live
 from podling.diagnosis import owner_summary
 from podling.diagnosis.findings import Finding, Subject
 from podling.kube import kinds
+from podling.kube.deployments import release_labels
 from podling.kube.objects import conditions, failing_requests, first_request, meta, pod_state
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import parse_time
@@ -53,10 +53,12 @@ class Verdict:
             is_done = conditions.status_of(workload, "Complete") == "True"
             return State("completed" if is_done else "running", is_done, is_done)
         pods, replicas = self._live.pods(workload), workload["spec"]["replicas"]
-        if trials.completed_at(workload) or 0 < replicas == sum(map(pod_state.has_completed, pods)):
+        if release_labels.completed_at(workload) or 0 < replicas == sum(
+            map(pod_state.has_completed, pods)
+        ):
             return self._after_completion(meta.name(workload))
         ready = sum(map(pod_state.is_ready, pods))
-        is_done = trials.is_complete(workload) and len(pods) == ready == replicas
+        is_done = release_labels.is_complete(workload) and len(pods) == ready == replicas
         is_probed = "readinessProbe" in own_objects.container(workload)
         is_usable = is_done or (is_probed and sum(map(self._is_up, pods)) >= replicas)
         is_done = is_done and not any(map(self._is_doubtful, pods))

@@ -10,7 +10,6 @@ from typing import Final
 
 import orjson
 
-from podling.controlplane.controllers.apps import trials
 from podling.diagnosis.facts import Question
 from podling.diagnosis.findings import Finding, Subject
 from podling.diagnosis.network import remedies, similar
@@ -19,6 +18,7 @@ from podling.diagnosis.network.scene import Scene, declared_ports, own_labels, s
 from podling.diagnosis.wording import kubectl
 from podling.diagnosis.workloads import Workload
 from podling.kube import kinds
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta, pod_state, project_labels
 from podling.kube.objects.meta import Object
 
@@ -73,7 +73,9 @@ def _awaits_deploy(scene: Scene, service: Object) -> bool:
     if meta.labels(service).get(project_labels.MANAGED_BY) != project_labels.MANAGER:
         return False
     namespace = meta.namespace(service)
-    question = Question(kinds.LEASE.path(namespace, trials.LEASE), f"the deploy of {namespace}")
+    question = Question(
+        kinds.LEASE.path(namespace, release_labels.LEASE), f"the deploy of {namespace}"
+    )
     if (body := scene.facts.ask(question)) is None:
         return question not in scene.facts.answers
     lease = orjson.loads(body).get("spec") or {}

@@ -5,8 +5,9 @@ import copy
 import orjson
 import pytest
 
-from podling.controlplane.controllers.apps import history, revisions
+from podling.controlplane.controllers.apps import history
 from podling.kube import kinds
+from podling.kube.deployments import revisions
 from tests.controlplane.apiserver.strategies.trying import created
 
 LABEL = {"metadata": {"labels": {"new": "label"}}}

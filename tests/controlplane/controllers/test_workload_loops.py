@@ -2,8 +2,8 @@
 
 import pytest
 
-from podling.controlplane.controllers.apps import revisions
 from podling.kube import kinds
+from podling.kube.deployments import revisions
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
 from tests.controlplane.controllers.objects import deployment, pod, replica_set, template

@@ -3,7 +3,6 @@
 import copy
 import dataclasses
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy.live import Live, key
 from podling.deploy.releases import release as records
 from podling.deploy.releases.drafts import Drafts
@@ -11,6 +10,7 @@ from podling.deploy.releases.history import History
 from podling.deploy.releases.release import SUCCEEDED, Summary
 from podling.deploy.rollouts import plan
 from podling.kube import kinds
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from tests.podling.deploy import made_projects
 
@@ -60,7 +60,7 @@ class Stored:
     def complete(self, name):
         ended = self.deployment(name)
         ended["spec"]["replicas"] = 0
-        ended["metadata"]["annotations"] = {trials.COMPLETED: "2027-01-02T00:00:00Z"}
+        ended["metadata"]["annotations"] = {release_labels.COMPLETED: "2027-01-02T00:00:00Z"}
 
     def start_pod(self, name):
         owner = self.deployment(name)

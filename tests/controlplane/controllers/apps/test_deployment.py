@@ -1,8 +1,9 @@
 import pytest
 
-from podling.controlplane.controllers.apps import deployment_status, revisions
+from podling.controlplane.controllers.apps import deployment_status
 from podling.controlplane.controllers.apps.deployment import DeploymentPlan, plan_deployment
 from podling.controlplane.controllers.apps.deployment_status import Progress, plan_status
+from podling.kube.deployments import revisions
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import format_time

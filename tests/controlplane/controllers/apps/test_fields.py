@@ -9,11 +9,11 @@ from podling.controlplane.controllers.apps import (
     disruption,
     history,
     replicaset,
-    revisions,
     stateful_claims,
     stateful_pods,
 )
 from podling.controlplane.controllers.apps.deployment import plan_deployment
+from podling.kube.deployments import revisions
 from podling.kube.objects import meta
 from podling.kube.objects.timestamps import format_time
 from tests.controlplane.controllers.objects import metadata, node, pod, replica_set, template

@@ -2,8 +2,9 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.controllers.apps import revisions, rollout
+from podling.controlplane.controllers.apps import rollout
 from podling.controlplane.controllers.apps.rollout import Limits, Scale
+from podling.kube.deployments import revisions
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from tests.controlplane.controllers.objects import deployment, replica_set

@@ -7,11 +7,11 @@ from podling.controlplane.controllers.apps import (
     deployment_status,
     history,
     replicaset,
-    revisions,
     rollout,
     stateful_claims,
     stateful_pods,
 )
+from podling.kube.deployments import revisions
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.timestamps import format_time
 from tests.controlplane.controllers.objects import deployment, node, pod, replica_set, template

@@ -4,12 +4,12 @@ from collections import Counter
 
 import pytest
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy.live import key
 from podling.deploy.model import Project, Service
 from podling.deploy.releases.release import Summary
 from podling.deploy.settings import Recipe, Settings
 from podling.kube import kinds
+from podling.kube.deployments import release_labels
 from podling.kube.objects.project_users import WRITTEN_BY
 from tests.podling.deploy.simulated_projects import DATA, service
 from tests.podling.deploy.stored_projects import Stored
@@ -23,7 +23,7 @@ def deploy(shop, version, writer=""):
     settings = Settings(file={"PIN": version}, recipes={"app": app.recipe, "db": recipe})
     project = Project("shop", [app, db], settings)
     release = shop.record(shop.drafts.deploy(project, {}, Summary("")))
-    record = shop.objects[kinds.CONFIG_MAP, trials.record_name(release.number)]
+    record = shop.objects[kinds.CONFIG_MAP, release_labels.record_name(release.number)]
     record["metadata"]["annotations"] = {WRITTEN_BY: writer}
     return release
 

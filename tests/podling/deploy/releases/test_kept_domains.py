@@ -3,11 +3,11 @@
 import msgspec
 import pytest
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import domains
 from podling.deploy.model import Domain
 from podling.deploy.releases.release import Summary
 from podling.kube import kinds
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from podling.kube.objects.project_users import WRITTEN_BY
 from tests.podling.deploy import made_projects
@@ -88,7 +88,7 @@ def test_a_domain_that_a_project_s_user_has_chosen_keeps_that_user_s_limits(toda
     shop = Stored()
     shop.record(draft(shop, [service("web")], {}))
     shop.record(draft(shop, [service("web", "2")], today))
-    record = shop.objects[kinds.CONFIG_MAP, trials.record_name(2)]
+    record = shop.objects[kinds.CONFIG_MAP, release_labels.record_name(2)]
     record["metadata"]["annotations"] = {WRITTEN_BY: "ann"}
     assert shop.drafts.rollback(1, ()).release.writer == writer
 

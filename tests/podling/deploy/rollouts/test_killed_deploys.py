@@ -7,11 +7,11 @@ import itertools
 import pytest
 
 from podling.aiokit.concurrency.tasks import TaskSet
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import own_objects
 from podling.deploy.rollouts.watch import DeployFailed
 from podling.kube import kinds
 from podling.kube.client.client import Client
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from tests.controlplane.controllers.simulated import simulated
 from tests.podling.deploy.simulated_projects import DATA, Shop, broken, job, service
@@ -58,7 +58,9 @@ async def is_killed_after(user, changes, services):
 def serving(user):
     """Return the Secret of each service that has pods, once nothing is left to do."""
     deployments = user.state.of(kinds.DEPLOYMENT)
-    if not all(trials.is_complete(each) and len(meta.labels(each)) == 2 for each in deployments):
+    if not all(
+        release_labels.is_complete(each) and len(meta.labels(each)) == 2 for each in deployments
+    ):
         return None
     running = (each for each in deployments if each["spec"]["replicas"])
     return {meta.name(each): own_objects.container(each)["envFrom"] for each in running}
@@ -100,8 +102,10 @@ async def test_labels_lead_only_to_a_revision_of_the_same_deployment(user):
     with pytest.raises(DeployFailed):
         await shop.deploy(broken("web"), service("admin", image="powerful"))
     [other] = user.state.of(kinds.REPLICA_SET, "admin")
-    labels = trials.Trial(2, meta.labels(other)["pod-template-hash"], 1).labels()
+    labels = release_labels.Trial(2, meta.labels(other)["pod-template-hash"], 1).labels()
     await user.client.patch(kinds.DEPLOYMENT, "web", {"metadata": {"labels": labels}}, "shop")
-    await user.until("the labels", lambda: trials.of(*user.state.of(kinds.DEPLOYMENT, "web")))
+    await user.until(
+        "the labels", lambda: release_labels.of(*user.state.of(kinds.DEPLOYMENT, "web"))
+    )
     await user.until("their end", lambda: serving(user))
     assert (await shop.container("web"))["image"] == "app"

@@ -4,7 +4,6 @@ import dataclasses
 
 import pytest
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import own_objects
 from podling.deploy.live import CLAIM, key
 from podling.deploy.model import ProjectError
@@ -14,6 +13,7 @@ from podling.deploy.rollouts import plan
 from podling.deploy.rollouts.steps import Annotate, Await, Delete, Patch, Put
 from podling.diagnosis.workloads import ONE_OFF
 from podling.kube import kinds
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from tests.podling.deploy import made_projects
 from tests.podling.deploy.simulated_projects import DATA, job, service
@@ -84,7 +84,7 @@ def test_a_secret_stays_while_a_workload_or_a_kept_release_names_it(shop):
 def test_the_labels_of_a_release_that_has_succeeded_take_nothing_back(shop):
     previous, web = shop.deploy(service("web")), shop.deployment("web")
     for number, is_open in (1, False), (2, True):
-        web["metadata"]["labels"] |= trials.Trial(number).labels()
+        web["metadata"]["labels"] |= release_labels.Trial(number).labels()
         assert bool(open_trial(web, previous)) == is_open
 
 
@@ -245,10 +245,10 @@ def test_a_changed_deployment_says_what_to_go_back_to(shop, change):
     shop.start_pod("web")
     attempt = shop.plan(shop.draft(service("web", **change))).attempt
     shop.add(*(each.obj for each in attempt if isinstance(each, Put)))
-    trial = trials.of(shop.deployment("web"))
+    trial = release_labels.of(shop.deployment("web"))
     assert (trial.release, trial.replicas) == (2, 1)
     undone = next(each for each in plan.back(previous, shop.live) if isinstance(each, Patch))
-    assert trials.setting("/spec/replicas", 1) in undone.operations
+    assert release_labels.setting("/spec/replicas", 1) in undone.operations
 
 
 def test_a_writer_is_stopped_before_its_successor_gets_its_volume(shop):
@@ -256,9 +256,11 @@ def test_a_writer_is_stopped_before_its_successor_gets_its_volume(shop):
     shop.deploy(service("old", claims=DATA))
     attempt = shop.plan(shop.draft(service("new", claims=DATA))).attempt
     [stop] = (each for each in attempt if isinstance(each, Patch))
-    assert stop.deployment == "old" and trials.setting("/spec/replicas", 0) in stop.operations
+    assert (
+        stop.deployment == "old" and release_labels.setting("/spec/replicas", 0) in stop.operations
+    )
     [labels] = (it["value"] for it in stop.operations if it["path"] == "/metadata/labels")
-    assert trials.of({"metadata": {"labels": labels}}).replicas == 1
+    assert release_labels.of({"metadata": {"labels": labels}}).replicas == 1
     assert "Deployment/new" in named(attempt[attempt.index(stop) :], Put)
 
 
@@ -279,7 +281,7 @@ def test_a_completed_service_runs_again_only_if_a_deploy_changes_it(
 def test_a_release_takes_over_the_way_back_of_one_that_was_killed(shop):
     shop.deploy(service("web"))
     shop.deploy(service("web", "2"), outcome=FAILED)
-    shop.deployment("web")["metadata"]["labels"] |= trials.Trial(2, "first", 1).labels()
+    shop.deployment("web")["metadata"]["labels"] |= release_labels.Trial(2, "first", 1).labels()
     attempt = shop.plan(shop.draft(service("web", "2"))).attempt
     shop.add(*(each.obj for each in attempt if isinstance(each, Put)))
-    assert trials.of(shop.deployment("web")) == trials.Trial(3, "first", 1)
+    assert release_labels.of(shop.deployment("web")) == release_labels.Trial(3, "first", 1)

@@ -4,13 +4,13 @@ import pytest
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import overview, own_objects
 from podling.deploy.live import CLAIM
 from podling.deploy.model import Claim, ProjectError
 from podling.deploy.rollouts.watch import DeployFailed
 from podling.kube import kinds
 from podling.kube.client.client import Client
+from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from podling.kube.objects.errors import Forbidden
 from tests.controlplane.controllers.simulated import simulated
@@ -288,7 +288,9 @@ async def test_a_second_writer_can_join_the_first(user):
     await shop.deploy(service("web", claims=DATA, order="start-first", replicas=2))
     assert not any("stopping" in each for each in shop.said)
     assert len(shop.pods("web")) == 2
-    assert (await shop.listed(kinds.DEPLOYMENT))["web"]["spec"]["strategy"] == trials.ROLLING
+    assert (await shop.listed(kinds.DEPLOYMENT))["web"]["spec"][
+        "strategy"
+    ] == release_labels.ROLLING
 
 
 @simulated()
@@ -316,7 +318,7 @@ async def test_a_service_that_completes_runs_once_for_each_change_unless_it_kept
 
     async def is_at_rest():
         await user.until("no pod", lambda: not user.state.of(kinds.POD, "seed"))
-        return trials.completed_at((await shop.listed(kinds.DEPLOYMENT))["seed"])
+        return release_labels.completed_at((await shop.listed(kinds.DEPLOYMENT))["seed"])
 
     shop = Shop(user)
     await shop.deploy(seed("1"), ending=["seed"])

@@ -2,13 +2,13 @@
 
 import pytest
 
-from podling.controlplane.controllers.apps import trials
 from podling.deploy import checks, own_objects
 from podling.deploy.live import Live
 from podling.deploy.rollouts import advice, init_scripts
 from podling.deploy.rollouts.verdict import Verdict, about
 from podling.diagnosis.findings import Finding, Subject
 from podling.kube import kinds
+from podling.kube.deployments import release_labels
 from podling.kube.objects.failing_requests import FIRST_FAILED, REASON, WORKER_KILLED
 from podling.kube.objects.first_request import FirstRequest
 from podling.kube.objects.timestamps import format_time
@@ -175,7 +175,9 @@ def test_a_service_may_end_only_if_it_did_not_keep_running_before(ready, restart
     web, old = running(), running(uid="old", ready=ready, restarts=restarts)
     container(old)["lastState"] = {"terminated": {"exitCode": code}}
     web[kinds.DEPLOYMENT][0]["spec"]["replicas"] = 0
-    web[kinds.DEPLOYMENT][0]["metadata"]["annotations"] = {trials.COMPLETED: format_time(NOW)}
+    web[kinds.DEPLOYMENT][0]["metadata"]["annotations"] = {
+        release_labels.COMPLETED: format_time(NOW)
+    }
     assert state(web, old=old) == expected
 
 
@@ -241,7 +243,7 @@ def test_one_pod_that_has_just_restarted_keeps_its_service_from_being_done():
 def test_one_pod_that_kept_running_before_makes_the_end_of_its_service_a_failure():
     [ended] = (web := running())[kinds.DEPLOYMENT]
     ended["spec"]["replicas"] = 0
-    ended["metadata"]["annotations"] = {trials.COMPLETED: format_time(NOW)}
+    ended["metadata"]["annotations"] = {release_labels.COMPLETED: format_time(NOW)}
     assert state(web, old=two_pods(ready=False)) == "failed"
     assert judged(web, old=running(ready=False))[0].state(ended).is_usable
 

@@ -1,6 +1,6 @@
 """The scenario for the controllers that finish what `podling deploy` has begun."""
 
-from podling.controlplane.controllers.apps import trials
+from podling.kube.deployments import release_labels
 from podling.kube.kinds import CONFIG_MAP, DEPLOYMENT, LEASE, POD
 from podling.kube.objects.compose_annotations import MAY_COMPLETE
 from podling.tools.simulate.cluster.machines import RUNS_FOR
@@ -11,12 +11,14 @@ from podling.tools.simulate.cluster.user import User
 
 async def projects(user: User) -> None:
     """Abandon the first release of one service, and let another complete its work."""
-    await user.create(LEASE, trials.LEASE, {"holderIdentity": "user", "leaseDurationSeconds": 9999})
-    await user.create(CONFIG_MAP, trials.record_name(1))
-    on_trial = {"labels": trials.Trial(1).labels()}
+    await user.create(
+        LEASE, release_labels.LEASE, {"holderIdentity": "user", "leaseDurationSeconds": 9999}
+    )
+    await user.create(CONFIG_MAP, release_labels.record_name(1))
+    on_trial = {"labels": release_labels.Trial(1).labels()}
     await user.create(DEPLOYMENT, "web", specs.workload("web", replicas=2), metadata=on_trial)
     await rolled_out(user, "web", 2)
-    await user.delete(LEASE, trials.LEASE)
+    await user.delete(LEASE, release_labels.LEASE)
     await user.until_count(POD, "web", 0)
 
     template = specs.template("setup")
@@ -24,7 +26,7 @@ async def projects(user: User) -> None:
     await user.create(DEPLOYMENT, "setup", specs.workload("setup", template=template))
 
     def has_completed() -> bool:
-        return all(map(trials.completed_at, user.state.of(DEPLOYMENT, "setup")))
+        return all(map(release_labels.completed_at, user.state.of(DEPLOYMENT, "setup")))
 
     await user.until("the service has completed", has_completed)
     await user.until_count(POD, "setup", 0)

@@ -6,8 +6,8 @@ import orjson
 import pytest
 
 from podling.controlplane.apiserver.admission.project_limits.reach import TRIAL_REVISION
-from podling.controlplane.controllers.apps.trials import Trial
 from podling.kube import kinds
+from podling.kube.deployments.release_labels import Trial
 from podling.kube.objects import meta
 from podling.kube.objects.errors import Invalid
 from podling.kube.objects.limited_reach import MACHINE_PORTS

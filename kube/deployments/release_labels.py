@@ -10,7 +10,7 @@ labels gains nothing that editing the Deployment would not give.
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from podling.controlplane.controllers.apps import revisions
+from podling.kube.deployments import revisions
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 

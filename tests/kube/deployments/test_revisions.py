@@ -2,7 +2,7 @@ import copy
 
 import pytest
 
-from podling.controlplane.controllers.apps import revisions
+from podling.kube.deployments import revisions
 from podling.kube.objects import meta
 from podling.kube.objects.timestamps import format_time
 from tests.controlplane.controllers.objects import deployment, replica_set, template
