@@ -8,6 +8,6 @@
 
 The modules beside them are entry points, which scripts and running processes name.
 
-This package holds options and output. The work itself is in `podling.launcher` and `podling.operate`,
-so that tests and the pytest plugin can do it without a terminal.
+This package holds options and output. The work itself is in `podling.launcher`, `podling.deploy`
+and `podling.operate`, so that tests and the pytest plugin can do it without a terminal.
 """

@@ -1,5 +1,14 @@
-"""Administration of a cluster: machines and their agent, backups, encryption keys and diagnosis.
+"""What it takes to operate a cluster once it runs.
 
-`doctor` checks this machine, `network_explain` judges a connection by the NetworkPolicies, and
-`newly_enforced` lists the objects that take effect after an upgrade.
+    machines/    joins, upgrades and removes machines
+    agent/       the process that runs on each machine of such a cluster
+    volumes/     replicates, moves and recovers volumes
+    backups/     backs up and restores a whole cluster
+    alerts/      tells webhooks when something stays wrong
+    images/      shares images among machines, and collects unused ones
+    uploads/     serves the requests with which a deploy sends code and undeletes volumes
+    encryption/  encrypts Secrets, and rotates the keys
+
+`doctor` and `required_isolation` check this machine, and `network_explain` judges a connection by
+the NetworkPolicies.
 """

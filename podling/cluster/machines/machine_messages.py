@@ -13,7 +13,7 @@
     PUT    /v1/volumes         administrators   a volume's `csi`: make its folder; DELETE removes it
     POST   /v1/disk            administrators   directories, or null for all -> Disk
     POST   /v1/disk/ORDER      kubernetes-admin adopt, receive, send, arrive, drop-copy or
-                                                drop-directory; see `operate.volumes.replication.messages`
+                                                drop-directory; see `replication.messages`
     PUT    /v1/copies/TICKET   the owner        the changes that `receive` waits for
     GET    /v1/encryption      kubernetes-admin the text of `pki/encryption.yaml`
     PUT    /v1/encryption      kubernetes-admin {"expected": TEXT, "text": TEXT}: replace it

@@ -1,4 +1,11 @@
-"""Captures one moment of volumes while their pods run, and makes volumes from such a capture.
+"""Copies, moves, captures and recovers the files of volumes.
+
+commands     what `podling volume` does, by writing requests into the volumes' records
+agent        the machine agent's routes for volumes, and their clients
+replication  keeps a volume's replica on another machine, and makes the volume from it
+
+The controller in `controlplane.controllers.storage.copies` decides what is copied where. The
+modules here capture one moment of volumes while their pods run, for replicas and for backups:
 
 trees       lists and opens a volume's files without following its symbolic links
 writers     finds the pods and processes that use volumes
@@ -9,7 +16,6 @@ records     the stream in which captures travel and are stored
 sending     the process that captures a machine's volumes, and writes that stream
 unpacking   makes directories from the stream
 room        keeps all of this from filling a disk
-copies      keeps a volume's copy on another machine, and makes the volume from it
 """
 
 import sys
