@@ -1,5 +1,6 @@
 """The source of a release, from this checkout's history."""
 
+import re
 import subprocess
 from pathlib import Path
 
@@ -9,12 +10,19 @@ ROOT = Path(__file__).parents[1]
 FOLDERS = ("podling", "aiokit", "kube", "controlplane", "node", "proxy")
 
 
+def commit_of(version: str) -> str:
+    """Return the commit that the changelog names for a release."""
+    heading = rf"(?m)^## {re.escape(version)} .*\n+This release is commit `(\w+)`"
+    (commit,) = re.findall(heading, (ROOT / "CHANGELOG.md").read_text(encoding="utf-8"))
+    return commit
+
+
 def unpack(version: str, folder: Path) -> None:
-    """Write the source to `folder`. A release is the commit that headed the changelog with it."""
-    search = ["git", "log", "--format=%H", "--min-parents=1", f"-S## {version} ", "CHANGELOG.md"]
-    commits = subprocess.run(search, cwd=ROOT, capture_output=True, check=False).stdout.split()
-    if not commits:
+    """Write the source of a release to `folder`."""
+    commit = commit_of(version)
+    lookup = subprocess.run(["git", "cat-file", "-e", commit], cwd=ROOT, check=False)
+    if lookup.returncode:
         pytest.skip("this checkout lacks the history of earlier releases")
-    archive = subprocess.check_output(["git", "archive", commits[-1], *FOLDERS], cwd=ROOT)
+    archive = subprocess.check_output(["git", "archive", commit, *FOLDERS], cwd=ROOT)
     subprocess.run(["tar", "x", "-C", folder], input=archive, check=True)
     (folder / "podling/VERSION").write_text(version)
