@@ -6,6 +6,7 @@ import logging
 import os
 import socket
 from collections.abc import Callable, Iterable
+from ipaddress import IPv4Network, ip_address
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.aiokit.sockets import kept_listeners
@@ -32,11 +33,15 @@ class Handover:
         self,
         layout: Layout,
         node: str,
+        services: IPv4Network,
         end_process: Callable[[], None],
         on_leaving: Iterable[Callable[[], None]] = (),
         links: Links | None = None,
     ) -> None:
-        """`on_leaving` are called to have HTTP clients reconnect for their next request."""
+        """`services` is the range of the cluster IPs. The functions in `on_leaving` are called to
+        have HTTP clients reconnect for their next request.
+        """
+        self._services = services
         self._on_leaving = on_leaving
         self._links = links
         self._layout = layout
@@ -68,18 +73,49 @@ class Handover:
         if has_left(client):  # An interrupted upgrade leaves a working node.
             return
         try:
-            # The proxies come first, because their connections may lead to the other listeners.
-            _stop_accepting(filter(_is_of_proxy, _tcp_listeners()))
-            await _until(lambda: self._connections() <= early, LATE_SECONDS)
-            _stop_accepting(_tcp_listeners())
-            for notify in self._on_leaving:
-                notify()
-            if self._links is not None:
-                self._links.announce_restart()
-            await _until(lambda: not self._connections(), LAST_SECONDS)
+            await self._stop_serving(early)
             node_handover.send(client, kept_listeners.current())
         finally:
             self._end_process()
+
+    async def _stop_serving(self, given_up: set[object]) -> None:
+        """Close the ways into the node from the outside in, and let requests finish in between.
+
+        A request that has been accepted may need further connections, as when a site calls its
+        database. Those must not be left waiting for the next process, or the request is cut.
+        """
+        _stop_accepting(filter(self._is_entrance, _tcp_listeners()))
+        given_up = await self._wait_for_open_connections(given_up)
+
+        self._send_clients_away()
+        given_up = await self._wait_for_open_connections(given_up)
+
+        _stop_accepting(filter(_is_of_proxy, _tcp_listeners()))
+        await self._wait_for_open_connections(given_up)
+
+        _stop_accepting(_tcp_listeners())
+        self._send_clients_away()
+        await _until(lambda: not self._connections(), LAST_SECONDS)
+
+    def _is_entrance(self, listener: socket.socket) -> bool:
+        """Return whether clients outside the cluster call it, as at a node port or an Ingress."""
+        is_cluster_ip = ip_address(listener.getsockname()[0]) in self._services
+        return _is_of_proxy(listener) and not is_cluster_ip
+
+    def _send_clients_away(self) -> None:
+        """Have HTTP clients and other machines take their next requests to the next process."""
+        for notify in self._on_leaving:
+            notify()
+        if self._links is not None:
+            self._links.announce_restart()
+
+    async def _wait_for_open_connections(self, given_up: set[object]) -> set[object]:
+        """Wait for all but those in `given_up`, and return all that are not worth waiting for."""
+        await asyncio.sleep(POLL_SECONDS)  # Some connections are still on their way here.
+        awaited = self._connections() - given_up
+        if awaited:
+            await _until(lambda: not self._connections() & awaited, LATE_SECONDS)
+        return (given_up | awaited) & self._connections()
 
     def _connections(self) -> set[object]:
         """Ask the kernel for the clients of all listeners, whichever component serves them."""

@@ -203,7 +203,8 @@ class NodeNetwork:
         yield LastView(self._context.informers, layout.last_view(name), owner)
         if self._cluster.machine is not None:
             links = self._peers if isinstance(self._peers, Links) else None
-            yield Handover(layout, name, end_process, self.contact.on_lost, links)
+            services = IPv4Network(self._cluster.service_network)
+            yield Handover(layout, name, services, end_process, self.contact.on_lost, links)
 
     def faults_changed(self, faults: FaultWatch) -> None:
         self.contact.links_changed(faults.links)
