@@ -10,6 +10,8 @@ import pytest
 from tests import abilities
 from tests.machines.lan import ROOTLESS, Lan
 
+pytest.register_assert_rewrite("tests.machines.stories")
+
 
 @pytest.fixture(scope="package", autouse=True)
 def _namespaces() -> None:

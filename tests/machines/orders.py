@@ -1,7 +1,6 @@
 """A customer of the database in `database`, on a machine of its own."""
 
 import contextlib
-import itertools
 import select
 import threading
 import time
@@ -36,7 +35,9 @@ class Customer:
         )
         self.acknowledged = {}
         """The time for each number."""
-        self._own, self._numbers, self._done = own, itertools.count(1001), threading.Event()
+        self.last_sent = 1000
+        """The numbers rise, and begin after those that the database starts with."""
+        self._own, self._done = own, threading.Event()
 
     @contextlib.contextmanager
     def ordering(self):
@@ -54,10 +55,12 @@ class Customer:
                 self._own.started(f"psql -Atq {self.address}") as psql,
                 contextlib.suppress(BrokenPipeError),
             ):
-                while not self._done.wait(PACE) and self._order(psql, next(self._numbers)):
+                while not self._done.wait(PACE) and self._order(psql):
                     pass
 
-    def _order(self, psql, number):
+    def _order(self, psql):
+        self.last_sent += 1
+        number = self.last_sent
         psql.stdin.write(f"insert into orders values ({number}) returning *;\n")
         has_answer = select.select([psql.stdout], [], [], PATIENCE)[0]
         if is_taken := has_answer and psql.stdout.readline() == f"{number}\n":
@@ -68,6 +71,12 @@ class Customer:
         before = len(self.acknowledged)
         eventually(lambda: len(self.acknowledged) > before + 2, 120, describe)
 
+    def acknowledged_before(self, moment):
+        return {number for number, when in self.acknowledged.copy().items() if when < moment}
+
+    def stored(self, machine):
+        return set(map(int, until(machine, f"{PSQL} 'table orders'").split()))
+
     def lost(self, machine):
         expected = set(self.acknowledged.copy())
-        return expected - set(map(int, until(machine, f"{PSQL} 'table orders'").split()))
+        return expected - self.stored(machine)

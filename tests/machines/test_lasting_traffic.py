@@ -20,6 +20,8 @@ from tests.e2e.echo_pods import ask, echo_pod, service
 from tests.e2e.web_pods import web
 from tests.machines.lan import USER, Lan
 from tests.machines.pod_traffic import deploy, wait_for_answer, wait_for_page
+from tests.machines.stories import shop
+from tests.machines.stories.customers import SITE, Customers
 from tests.proxy.ingress.objects import ingress
 from tests.proxy.policy.objects import named, policy
 from tests.waiting import eventually
@@ -92,6 +94,21 @@ def test_a_rolling_upgrade_refuses_no_connection(lan: Lan) -> None:
     assert not any(outcomes["ConnectionRefusedError"] for outcomes, _ in results)
     assert all(outcomes.keys() == {"200"} for outcomes, _ in results[:3])
     assert all(outcomes["200"] for outcomes, _ in results)
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("lan", [USER], indirect=True)
+def test_a_rolling_upgrade_cuts_no_request_that_calls_a_further_service(lan: Lan) -> None:
+    machines = lan.cluster("both", "both")
+    shop.create_folder(lan[1], "for sale")
+    lan[1]("podling deploy shop --scale web=3")
+    customers = Customers(machines, SITE)
+    with customers.ordering():
+        for machine in machines:
+            machine.wait_until_well()
+            machine("podling upgrade")
+            customers.check_all_are_served()
+    customers.check_all_orders_are_stored()
 
 
 @pytest.mark.ci_root(only=["0"])

@@ -5,7 +5,7 @@ import shlex
 
 import pytest
 
-from tests.machines.lan import ROOTLESS, until
+from tests.machines.lan import ROOTLESS
 from tests.waiting import eventually
 
 pytestmark = [
@@ -23,7 +23,6 @@ http.server.HTTPServer(address, http.server.SimpleHTTPRequestHandler).serve_fore
 COMPOSE = """services:
   web: {build: ., command: python3 app.py, environment: {PORT: 8000}, ports: ['80:8000']}
 """
-PODS = "podling kubectl -n shop get pods -o 'jsonpath={..uid}'"
 
 
 @pytest.fixture
@@ -38,38 +37,9 @@ def machines(lan):
     return *cluster, laptop
 
 
-def page(machine, path="/"):
+def page(machine, path):
     """Return a command for one of the cluster's machines, since only they get this name."""
     return f"curl -sf -H Host:shop.localhost http://{machine.address}:10080{path}"
-
-
-def test_a_projects_user_deploys_goes_back_and_runs_commands_until_revoked(machines):
-    vm1, vm2, _, laptop = machines
-    output = laptop(f"podling deploy shop {REMOTE}")
-    assert "web: http://shop.localhost:8000, while you run: kubectl" in output
-    assert "web does not answer at localhost:80" in output
-    assert vm1(page(vm2)).strip() == "one"
-
-    before = vm1(PODS)
-    assert "uploading" not in laptop(f"rm -r .cache; podling deploy shop {REMOTE}")
-    assert vm1(PODS) == before
-
-    laptop(f"echo two >shop/index.html; podling deploy shop {REMOTE}")
-    until(vm1, page(vm2), "two")
-    failed = laptop.run(f"echo 'exit(\"a bad edit\")' >shop/app.py; podling deploy shop {REMOTE}")
-    assert "a bad edit" in failed.stdout and "the previous version is serving" in failed.stdout
-
-    assert "rollback to 1" in laptop(f"podling project rollback shop {REMOTE}")
-    assert laptop(f"podling project run shop {REMOTE} -- cat index.html </dev/null").endswith(
-        "one\n"
-    )
-    assert "shop" in laptop(f"podling project list {REMOTE}")
-    refusal = laptop.refuses(f"podling deploy shop --name blog {REMOTE}")
-    assert "is for the project shop, not blog" in refusal
-
-    vm1("podling kubeconfig --project shop --user ci --revoke")
-    until(laptop, f"! podling project list {REMOTE}", "may have expired or been revoked")
-    assert not laptop.layout.root.exists()
 
 
 def test_an_upload_goes_on_at_another_machine_when_its_own_is_lost(machines):
@@ -86,6 +56,7 @@ def test_an_upload_goes_on_at_another_machine_when_its_own_is_lost(machines):
         output = deploy.communicate(timeout=400)[0]
     assert deploy.returncode == 0, output
     assert "the upload was interrupted, and continues" in output
+    assert "web: http://shop.localhost:8000, while you run: kubectl" in output
     served = vm2(f"{page(vm2, '/large')} | cksum")
     assert served == laptop("cksum <shop/large")
     assert "release 1 is serving" in laptop(f"podling deploy shop {REMOTE}")

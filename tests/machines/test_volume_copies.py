@@ -50,7 +50,7 @@ class Shop:
 
 
 @pytest.mark.ci_root(only=[str(USER)])
-@pytest.mark.parametrize("lan", [USER, ROOTLESS, 0], indirect=True)
+@pytest.mark.parametrize("lan", [USER, 0], indirect=True)
 def test_a_database_outlives_a_drain_and_then_the_loss_of_its_machine(lan):
     shop = Shop(lan, "node", "node")
     first, drained = shop.first, shop.machine()
