@@ -9,12 +9,10 @@ import os
 from pathlib import Path
 
 from podling.aiokit.files.file_trees import remove_tree
-from podling.firewall import packet_rules
 
 LATEST = "latest"
 NOT_REDIRECTED = "not-redirected"
 NO_SOURCES = "no-sources"
-RULES_FORMAT = "rules-format"
 
 
 class ListenRecords:
@@ -28,7 +26,6 @@ class ListenRecords:
         calls.
         """
         remove_tree(self._folder)
-        self._write(RULES_FORMAT, str(packet_rules.FORMAT))
         if not redirected:
             self._write(NOT_REDIRECTED, "true")
         if not has_sources:
@@ -58,11 +55,6 @@ class ListenRecords:
     def has_sources(self) -> bool:
         """Whether a pod's calls come from its own address, by which the proxies know it."""
         return self.redirected and not self._read(NO_SOURCES)
-
-    @property
-    def applies_rules(self) -> bool:
-        """Whether the running shim, which may be of an earlier version, reads `shim_rules`."""
-        return self._read(RULES_FORMAT) == str(packet_rules.FORMAT)
 
     @property
     def latest(self) -> str:

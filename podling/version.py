@@ -51,12 +51,12 @@ def numbers(version: str) -> list[int]:
 
 def is_numbered(version: str) -> bool:
     """Return whether the version tells its age, which it does not without the git history."""
-    return numbers(version) != [*numbers(SERIES), 0]
+    return numbers(version) not in ([], [*numbers(SERIES), 0])
 
 
-def is_too_old(version: str) -> bool:
-    """Return whether the version is known to be older than the previous release."""
-    return is_numbered(version) and numbers(version) < numbers(PREVIOUS_RELEASE)
+def is_too_old(version: str, oldest: str = PREVIOUS_RELEASE) -> bool:
+    """Return whether the version is known to be older than `oldest`."""
+    return is_numbered(version) and numbers(version) < numbers(oldest)
 
 
 def _git(*arguments: str) -> str:

@@ -31,11 +31,6 @@ BEST_EFFORT = (
     "or a raw socket, and the machine's own processes are not filtered."
 )
 NO_SOURCES = f"On this node, {EFFECTS[Feature.NETWORK_POLICIES]}; see: podling doctor"
-OLD_SHIM = (
-    "This pod has no network namespace and its node's shim is from before an upgrade (`podling "
-    "down` and `podling up` replace it), so NetworkPolicies are applied only in the proxies. "
-    "Pods on this node that have no network namespace can call any address directly."
-)
 
 
 class NodeFilter:
@@ -105,8 +100,6 @@ class NodeFilter:
             return None
         if not self._shim_records.has_sources:
             return NOT_AT_ALL, NO_SOURCES
-        if not self._shim_records.applies_rules:
-            return NOT_AT_ALL, OLD_SHIM
         return PARTLY, BEST_EFFORT
 
     def _connect(self, network: BridgeNetwork, pods: IPv4Network) -> socket.socket:

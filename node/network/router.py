@@ -16,7 +16,6 @@ all of it: when their last copies close, also by SIGKILL, the kernel removes eve
 
 import contextlib
 import errno
-import functools
 import socket
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network, ip_address, summarize_address_range
@@ -86,6 +85,11 @@ class Router:
         self.namespace = namespace
         self.table = table
         self.host_address, self.address = network[0xFD01], network[0xFD02]
+        self.has_services = not rootless.is_active()
+        """Whether the `service_ranges` are local to the router's namespace, not to its host.
+
+        A rootless cluster does not need that, since its host is already a private namespace.
+        """
         with namespace.entered():
             self.inside = RouteSocket()
         self.host = RouteSocket()
@@ -121,16 +125,6 @@ class Router:
     def service_ranges(self) -> list[IPv4Network]:
         """The cluster IPs, followed by the addresses for load balancers and more ServiceCIDRs."""
         return [self.services, *summarize_address_range(self.network[0x8000], self.network[0xFCFF])]
-
-    @functools.cached_property
-    def has_services(self) -> bool:
-        """Whether the `service_ranges` are local to the router's namespace, not to its host.
-
-        A rootless cluster does not need that, since its host is already a private namespace. A
-        router from an earlier release keeps them on the host, because an upgrade hands over the
-        listeners that are bound there.
-        """
-        return any(route.destination == self.service_ranges[-1] for route in self.inside.routes())
 
     def use_subnets(self, services: IPv4Network, pods: IPv4Network) -> None:
         """Use custom Service and pod CIDRs instead of the network's first two /18s. Idempotent.
@@ -219,7 +213,7 @@ class Router:
 
     def add_node(self, pods: IPv4Network) -> None:
         """Give a pod range its bridge, and the machine the range's first address. Idempotent."""
-        self._set_up_for_nodes()  # An earlier version may have created the router.
+        self._set_up_for_nodes()
         self.add_bridge(_bridge_name(pods))
         self.host.put_address(self.link.index, IPv4Interface(pods[1]))
         # The kernel deletes the routes to peers together with their source, `pods[1]`, but only if
@@ -323,7 +317,7 @@ class Router:
         self.inside.put_route(Route(DEFAULT, uplink, self.host_address))
         self.inside.put_route(Route(DEFAULT, LOOPBACK, table=_DIVERTED, local=True))
         self.inside.add_mark_rule(_DIVERTED, _DIVERTED)
-        if not rootless.is_active():
+        if self.has_services:
             self._put_service_routes()
 
     def _put_service_routes(self) -> None:

@@ -14,13 +14,9 @@ from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import SHIM_SUFFIX, Cluster
 from podling.kube.objects.errors import ApiError
-from podling.launcher import shim_greeting
 from podling.launcher.forking import fork_client, running_code
-from podling.node.runtime.shim import protocol
-from podling.version import PREVIOUS_RELEASE, is_numbered, is_too_old, numbers
+from podling.version import PREVIOUS_RELEASE, is_too_old
 
-FIRST_SHIM_SUFFIX = "-launcher"
-"""The suffix of a node's shim process name in the first release."""
 OLDEST_SHIM = "0.2.3136"
 """A shim outlives upgrades, and replacing it restarts its pods. So this does not follow
 PREVIOUS_RELEASE, but is raised only when a change cannot work with an older shim.
@@ -68,17 +64,16 @@ class Outdated:
 
     @property
     def restarts_pods(self) -> bool:
-        return any(name.endswith((SHIM_SUFFIX, FIRST_SHIM_SUFFIX)) for name in self.restart)
+        return any(name.endswith(SHIM_SUFFIX) for name in self.restart)
 
 
 def find(layout: Layout, cluster: Cluster) -> Outdated:
     """Compare the versions of the running processes with the installed one."""
     installed = running_code.installed()
-    first_shims = [node.name + FIRST_SHIM_SUFFIX for node in cluster.nodes]
     version, restart, kept, too_old = "", [], [], {}
     # A fork server that does not answer yet has not recorded its version either.
     fork_server = [fork_client.NAME] if fork_client.ForkClient(layout).answers() else []
-    for name in (*first_shims, *cluster.process_names, *fork_server):
+    for name in (*cluster.process_names, *fork_server):
         code = running_code.of(layout, name)
         # A shim imports nothing after its start, and an in-memory cluster would lose its objects.
         stays = name.endswith(SHIM_SUFFIX) or cluster.in_memory
@@ -86,7 +81,7 @@ def find(layout: Layout, cluster: Cluster) -> Outdated:
             continue
         if code.is_newer_than(installed):
             return Outdated(newer=code.version)
-        if _is_too_old(layout, name, code):
+        if _is_too_old(name, code.version):
             too_old[name] = code.version
             restart.append(name)
         elif name.endswith(SHIM_SUFFIX) and code.shim_protocol == installed.shim_protocol:
@@ -98,16 +93,9 @@ def find(layout: Layout, cluster: Cluster) -> Outdated:
     return Outdated(version, tuple(restart), tuple(kept), too_old=tuple(too_old))
 
 
-def _is_too_old(layout: Layout, name: str, code: running_code.Code) -> bool:
-    if code == running_code.UNRECORDED:
-        return not layout.version(name).exists()
-    if not name.endswith(SHIM_SUFFIX):
-        return is_too_old(code.version)
-    if is_numbered(code.version):
-        return numbers(code.version) < numbers(OLDEST_SHIM)
-    with contextlib.suppress(OSError, protocol.ProtocolError):
-        return not protocol.has_features(shim_greeting.capabilities(layout, name))
-    return False
+def _is_too_old(name: str, version: str) -> bool:
+    oldest = OLDEST_SHIM if name.endswith(SHIM_SUFFIX) else PREVIOUS_RELEASE
+    return is_too_old(version, oldest)
 
 
 def refuse_too_old(old: Outdated, cluster: Cluster) -> None:

@@ -10,7 +10,6 @@ from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.node.substitute_log import SubstituteLog
 from tests.e2e.conftest import podling
-from tests.proxy.policy.objects import policy
 from tests.releases import RELEASES, record
 from tests.waiting import eventually
 
@@ -120,37 +119,15 @@ def test_a_roster_of_machines_is_read(path):
 
 
 @pytest.mark.release
-def test_an_upgraded_cluster_says_what_begins_to_act_and_can_encrypt_its_secrets(podling):
+def test_an_upgraded_cluster_can_encrypt_its_secrets(podling):
     podling.root.mkdir(mode=0o700)
     archive = RELEASES["57fb068f"] / "cluster.tar.gz"
     subprocess.run(["tar", "-xzf", archive, "--no-same-owner", "-C", podling.root], check=True)
-    assert "had no effect" not in podling("up")
-    podling("kubectl", "label", "namespace", "kept", "pod-security.kubernetes.io/warn=baseline")
-    settings = Layout(podling.root).cluster_file
-    settings.write_text(settings.read_text().replace("enforces_admission: true\n", ""))
-
-    advice = "namespaces kept; turn off with: podling up --disable-admission-plugins=PodSecurity"
-    assert advice in podling("up")
-    assert advice not in podling("up")
-
+    podling("up")
     assert "does not encrypt" in podling("encryption", "status")
     for _ in range(2):  # After the second rotation, plain text is no longer read.
         podling("encryption", "rotate")
     assert_whole(podling, "57fb068f")
-
-
-@pytest.mark.release
-def test_an_upgraded_cluster_lists_the_network_policies_that_begin_to_act(podling, tmp_path):
-    (tmp_path / "policy.json").write_text(json.dumps(policy("closed", {}, ingress=[])))
-    podling("up", "--replicas=1", "--nodes=0", "--disable=mesh")
-    podling("kubectl", "create", "-f", str(tmp_path / "policy.json"))
-    settings = Layout(podling.root).cluster_file
-    settings.write_text(settings.read_text().replace("enforces_network_policies: true\n", ""))
-
-    flags = "--disable=mesh --disable=network-policy"
-    advice = f"NetworkPolicies default/closed; turn off with: podling up {flags}"
-    assert advice in podling("up")
-    assert advice not in podling("up")
 
 
 @pytest.mark.release
@@ -170,28 +147,3 @@ def test_a_backup_of_format_3_brings_back_a_volume_and_an_image(podling, tmp_pat
     (note,) = podling.root.glob("data/volumes/*/node-1/pvc-*/note")
     assert note.read_text() == "kept\n"
     assert "packed.podling.internal/shop" in podling("image", "list")
-
-
-@pytest.mark.release
-def test_a_webhook_that_keeps_an_upgraded_cluster_from_starting_is_named(podling, tmp_path):
-    everything = dict.fromkeys(("apiGroups", "apiVersions", "operations", "resources"), ("*",))
-    webhook = {
-        "name": "gone.example.com",
-        "admissionReviewVersions": ["v1"],
-        "sideEffects": "None",
-        "clientConfig": {"service": {"namespace": "default", "name": "gone"}},
-        "rules": [everything | {"resources": ["*/*"]}],
-    }
-    head = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": "gone"}}
-    manifest = head | {"kind": "ValidatingWebhookConfiguration", "webhooks": [webhook]}
-    (tmp_path / "webhook.json").write_text(json.dumps(manifest))
-    podling("up", "--replicas=1", "--nodes=1")
-    podling("chaos", "kill", "node-1")
-    podling("kubectl", "delete", "node", "node-1")  # An existing one comes back all the same.
-    podling("kubectl", "create", "-f", str(tmp_path / "webhook.json"))
-    settings = Layout(podling.root).cluster_file
-    settings.write_text(settings.read_text().replace("enforces_admission: true\n", ""))
-
-    flag = "--disable-admission-plugins=ValidatingAdmissionWebhook"
-    assert f"gone; turn off with: podling up {flag}" in podling("up", "--timeout", "5", fails=True)
-    podling("up", flag)

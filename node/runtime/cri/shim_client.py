@@ -241,8 +241,6 @@ class ShimClient:
                 f"the shim has version {hello.get('shim')!r}, but {protocol.VERSION} is required: "
                 "restart the node so that it runs the shim of this release"
             )
-        if not protocol.has_features(hello["capabilities"]):
-            raise ProtocolError(f"the shim is older than the previous release; {REPLACE_SHIM}")
         self.capabilities = hello["capabilities"]
         writer.write(protocol.encode({"call": 0, "do": "watch"}))
         while True:

@@ -11,7 +11,6 @@ reuse:
 """
 
 import os
-import re
 import select
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
@@ -29,7 +28,6 @@ ROUNDS = 20
 CGROUP_ROUNDS, CGROUP_PAUSE = 500, 0.02
 """The number of checks on a cgroup being emptied, and the seconds between; v1 cannot notify."""
 
-SHIM_TITLE = re.compile(r"podling: \S+-shim \(")
 
 END_TIMEOUT = 2.0
 """Seconds to wait for a killed process to be gone."""
@@ -60,7 +58,7 @@ def kill_leftovers(state_dir: Path) -> int:
     if identity is None:
         return 0
     records = [record for record in files.load() if not record.finished_at]
-    if _shim_lives(identity, records):
+    if _shim_lives(identity):
         return 0
     killed = remove_cgroup(files)
     for _ in range(ROUNDS):
@@ -132,14 +130,11 @@ def container_pids(state_dir: Path, ids: Collection[str] = ()) -> list[int]:
     return list(dict.fromkeys(found))
 
 
-def _shim_lives(identity: ShimIdentity, records: Iterable[ProcessRecord]) -> bool:
-    """A shim that is ending has no command line. One of an earlier release is known as a parent."""
+def _shim_lives(identity: ShimIdentity) -> bool:
+    """Return whether another process is that shim. One that is ending has no command line."""
     if identity.boot_id != process_table.boot_id() or identity.pid == os.getpid():
         return False
-    if identity.pid:
-        return bool(_living(identity) and portable.command_line(identity.pid))
-    parents = {first.parent for first in map(_living, records) if first} - {os.getpid()}
-    return any(SHIM_TITLE.match(portable.command_line(pid)) for pid in parents)
+    return bool(_living(identity) and portable.command_line(identity.pid))
 
 
 def _living(recorded: ShimIdentity | ProcessRecord) -> Stat | None:

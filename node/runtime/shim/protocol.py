@@ -20,22 +20,12 @@ one `exec` or `attach` that is called over it. The command ends when its connect
 
 import json
 import struct
-from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
 VERSION = 7
 """The protocol version, raised with every incompatible change. Both sides require a match."""
 
-FEATURES = (
-    "copy_on_write",
-    "direct_calls",
-    "guards_low_ports",
-    "joins_network_owner",
-    "reads_deletions",
-    "seals_copies",
-)
-"""The capabilities that every shim announces. One that lacks any is too old to be used."""
 AWAITS_CLIENT = "awaits_client"
 SIGNALS_ALL = "signals_all"
 ULIMITS = "ulimits"
@@ -375,13 +365,8 @@ def _fields(value: Any) -> dict[str, Any]:
     fields = {name: getattr(value, name) for name in value.__slots__}
     for name in _LATER_FIELDS:
         if name in fields and not fields[name]:
-            del fields[name]  # A shim of the previous release would refuse it.
+            del fields[name]  # A shim that lacks this feature would refuse the field.
     return fields
-
-
-def has_features(capabilities: Mapping[str, str]) -> bool:
-    """Return whether a shim with these capabilities understands all that is sent to it."""
-    return all(name in capabilities for name in FEATURES)
 
 
 def body_size(header: bytes) -> int:

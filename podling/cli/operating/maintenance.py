@@ -12,11 +12,10 @@ import click
 
 from podling import __version__
 from podling.aiokit.files import durable_files
-from podling.cli.shared.launching import announcing_enforcement, local_cluster
+from podling.cli.shared.launching import local_cluster
 from podling.cli.shared.options import directory
 from podling.cli.shared.progress import say
 from podling.cluster import ownership
-from podling.cluster.clients.api_client import ProbeError
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
@@ -27,7 +26,6 @@ from podling.launcher import keeper, other_hosts, outdated, shutdown_time, super
 from podling.launcher.forking.process_lock import AlreadyRunning
 from podling.launcher.local_cluster import LocalCluster
 from podling.node.runtime.shim import protocol
-from podling.operate import newly_enforced
 from podling.operate.backups import restic_variables, schedule
 from podling.operate.machines import diagnosis, upgrades
 
@@ -230,7 +228,6 @@ def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None
     if plan:
         _show(upgrades.plan(states, release))
         _show_cluster_version(diagnosis.cluster_version(states))
-        _show_enforcement(launcher)
         return
     membership.check_not_removed(layout, me)
     step = upgrades.step(next(s for s in states if s.machine.uid == me.uid), states, release)
@@ -238,11 +235,10 @@ def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None
         raise click.ClickException(f"{'; '.join(step.obstacles)}; see: podling upgrade --plan")
     say(f"restarting {me.name}: {'; '.join(step.effects) or 'the other replicas keep serving'}")
     supervision.renew(layout, say)
-    with announcing_enforcement(layout):
-        if step.restarts_pods:
-            launcher.restart(TIMEOUT, pods=True, new_code=True)
-        else:
-            launcher.upgrade(TIMEOUT)
+    if step.restarts_pods:
+        launcher.restart(TIMEOUT, pods=True, new_code=True)
+    else:
+        launcher.upgrade(TIMEOUT)
     click.echo(f"{me.name} runs {__version__}")
 
 
@@ -257,20 +253,9 @@ def _upgrade_only_machine(launcher: LocalCluster, *, plan: bool) -> None:
     elif plan:
         pods = "pods restart" if old.restarts_pods else "pods keep running"
         click.echo(f"from {old.version} to {__version__}: the API pauses, and {pods}")
-        _show_enforcement(launcher)
     else:
-        with announcing_enforcement(launcher.layout):
-            launcher.up(ClusterSpec(), TIMEOUT)
+        launcher.up(ClusterSpec(), TIMEOUT)
         click.echo(f"the cluster runs {__version__}")
-
-
-def _show_enforcement(launcher: LocalCluster) -> None:
-    cluster = launcher.load()
-    try:
-        for line in newly_enforced.describe(launcher.layout, cluster) if cluster.replicas else ():
-            click.echo(line)
-    except ProbeError as error:
-        say(f"warning: cannot list the webhooks and policies that will begin to act: {error}")
 
 
 def _show(steps: list[upgrades.Step]) -> None:

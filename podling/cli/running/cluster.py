@@ -10,7 +10,7 @@ import click
 
 from podling.aiokit.system import ids
 from podling.aiokit.timing.clock import system_wall_clock
-from podling.cli.shared.launching import announce, announcing_enforcement, local_cluster
+from podling.cli.shared.launching import announce, local_cluster
 from podling.cli.shared.options import directory
 from podling.cli.shared.progress import say
 from podling.cli.shared.sections import BriefCommand, SectionOption
@@ -177,8 +177,7 @@ def up(
         is_new = not cluster_file.load(layout.cluster_file).established
         if relocate:
             _relocate(layout, timeout)
-    with announcing_enforcement(layout):
-        cluster = local_cluster(layout).up(spec, timeout)
+    cluster = local_cluster(layout).up(spec, timeout)
     _forget_substitutes(layout, spec)
     store_acme(layout, cluster)
     if new_keys and layout.encryption.exists():

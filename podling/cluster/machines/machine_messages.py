@@ -67,8 +67,6 @@ class JoinRequest:
     version: str
     signing_requests: dict[str, str] = field(default_factory=dict)
     """A CSR in PEM for each identity of the joining machine."""
-    knows_protections: bool = False
-    """Always sent as true, because the previous release requires it for a protected cluster."""
 
 
 @dataclass(frozen=True, slots=True)

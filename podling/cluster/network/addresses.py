@@ -90,8 +90,6 @@ def design(
         replicas=(),
         nodes=(),
         rootless_network=not prefix.startswith("127.") and not rootless.is_real_root(),
-        enforces_admission=former is None or former.enforces_admission,
-        enforces_network_policies=former is None or former.enforces_network_policies,
         default_ingress_class=former is None or former.default_ingress_class,
     )
     cluster = replace(

@@ -52,14 +52,8 @@ NETWORK = "network"
 NETWORK_PREFIX_MAX = 24
 """A smaller network cannot be divided among Services, pods, nodes and replicas."""
 PORT_MAX = 0xFFFF
-_OMITTED_IF_EMPTY = (
-    "rootless_network",
-    "real_images",
-    "kubernetes_version",
-    "feature_gates",
-    "publish",
-    "tls_san",
-)
+_RETIRED_KEYS = ("enforces_admission", "enforces_network_policies")
+"""Keys that the files of earlier releases have, and that no longer mean anything."""
 START_OVER = (
     "give up the cluster's objects and images, and start over with: "
     "podling down --purge --keep-volumes"
@@ -154,12 +148,6 @@ class Cluster(Settings):
     """Whether the cluster has been Ready before. From then on, an empty data directory means that a
     replica lost its data, and it must not rejoin under its old identity.
     """
-    enforces_admission: bool = False
-    """False in a cluster of a version that only stored webhooks, policies and APIServices, until
-    its administrator has been told which of them begin to act.
-    """
-    enforces_network_policies: bool = False
-    """The same for NetworkPolicies."""
     default_ingress_class: bool = False
     """False in a cluster of a version without an Ingress controller, where another controller may
     be serving the Ingresses that have no class.
@@ -400,6 +388,7 @@ def parse(text: str | bytes, path: str, *, ignore_unknown: bool = False) -> Clus
 
 def _cluster(content: dict[str, Any]) -> Cluster:
     """Build a Cluster from parsed YAML. Raises ValueError, which names the key."""
+    content = {key: value for key, value in content.items() if key not in _RETIRED_KEYS}
     parts: dict[str, Any] = {"machine": None, "oidc": NO_OIDC}
     for key, entry_type in ("replicas", ReplicaEntry), ("nodes", NodeEntry):
         if not isinstance(content.get(key), list):
@@ -472,9 +461,6 @@ def save(cluster: Cluster, path: Path) -> None:
     }
     for row in STORED:  # Inherited fields come first, but the version and addresses should.
         content[row.name] = content.pop(row.name)
-    for key in _OMITTED_IF_EMPTY:
-        if not content[key]:  # Running processes of an earlier version would refuse it.
-            del content[key]
     for row in INHERITED:
         if content[row.name] == row.default:
             del content[row.name]

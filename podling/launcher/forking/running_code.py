@@ -37,10 +37,8 @@ class Code:
         return numbers(self.version) > numbers(other.version)
 
 
-UNRECORDED = Code("0.1.0", 7)
-"""The version assumed for a process without a record. Before 0.2 there was no version file; that of
-a later process is blank while it starts.
-"""
+STARTING = Code("(version unknown)", protocol.VERSION)
+"""Stands for the code of a process that has not written its record yet."""
 
 
 def installed() -> Code:
@@ -75,7 +73,7 @@ def of(layout: Layout, name: str) -> Code | None:
         pid, version, shim_protocol = layout.version(name).read_text().split()
         if int(pid) == holder.pid:
             return Code(version, int(shim_protocol), _is_replaced(layout, name, pid))
-    return UNRECORDED
+    return STARTING
 
 
 def was_installed(layout: Layout, name: str) -> bool:

@@ -148,8 +148,6 @@ def _remote(
         connection.sock.settimeout(SILENCE_SECONDS)
         connection.request("POST", "/v1/captures", msgspec.json.encode(limits))
         with connection.getresponse() as response:
-            if response.status == HTTPStatus.NOT_FOUND:
-                raise OSError("its release of Podling cannot save volumes, so upgrade it")
             if response.status != HTTPStatus.OK:
                 raise OSError(f"its agent refuses with status {response.status}")
             yield response.read

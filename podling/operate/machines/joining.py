@@ -77,7 +77,7 @@ def join(
     uid = certificates.key_id(certificates.signing_request(layout.key(cluster_file.AGENT)))
     machine = Machine(spec.name, spec.advertise or source, uid, spec.role)
     membership.validate(machine)
-    request = JoinRequest(str(spec.token), machine, __version__, knows_protections=True)
+    request = JoinRequest(str(spec.token), machine, __version__)
 
     say("checking token, ports, MTU and addresses")
     probe = ApiProbe(ssl.create_default_context(cadata=hello.authority), machine.address)

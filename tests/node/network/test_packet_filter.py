@@ -116,8 +116,6 @@ async def test_a_pod_can_neither_use_anothers_address_nor_bypass_the_router(node
 
 async def test_only_a_pod_without_a_namespace_has_a_weakness(node):
     assert node.filter.weakness(node.addresses["a"]) is None
-    reason, text = node.filter.weakness(node.addresses["process"])
-    assert (reason, "from before an upgrade" in text) == ("NetworkPolicyNotEnforced", True)
     for redirected, reason in (
         (True, "NetworkPolicyBestEffort"),
         (False, "NetworkPolicyNotEnforced"),

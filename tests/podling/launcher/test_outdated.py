@@ -3,8 +3,6 @@
 import contextlib
 import json
 import os
-import socket
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -13,7 +11,6 @@ from podling.kube.objects.errors import ApiError
 from podling.launcher import outdated
 from podling.launcher.forking import process_lock, running_code
 from podling.launcher.outdated import Outdated
-from podling.node.runtime.shim import protocol as shim_protocol
 from podling.version import PREVIOUS_RELEASE
 from tests.podling.launcher.stand_ins import EARLIER
 
@@ -64,31 +61,14 @@ def test_the_remedy_for_what_is_older_than_the_previous_release(served, run):
     assert refusal(served).endswith("podling down; podling up")
     served.join()
     assert refusal(served).endswith("podling down; podling up")
-    served.layout.version("replica-1-store").unlink()  # The releases before 0.2 wrote none.
+    run("replica-1", "0.2.3136")
     assert "on every machine" in refusal(served)
 
 
-def test_the_shim_of_the_first_release_is_found_by_its_name(served, run):
-    run("node-1-launcher")
-    served.layout.version("node-1-launcher").unlink()
-    assert find(served).too_old == ("node-1-launcher",)
-
-
-@pytest.mark.parametrize("is_too_old", [False, True])
-def test_a_shim_without_a_version_number_is_judged_by_its_greeting(served, run, is_too_old):
-    def greet():
-        with listener.accept()[0] as connection:
-            features = dict.fromkeys(shim_protocol.FEATURES[is_too_old:], "true")
-            connection.sendall(shim_protocol.encode({"capabilities": features}))
-
-    run("node-1-shim", "0.2.0+gabc")
-    with socket.socket(socket.AF_UNIX) as listener, ThreadPoolExecutor() as pool:
-        with served.layout.reach("node-1-shim") as path:
-            listener.bind(path)
-        listener.listen()
-        listener.settimeout(30)
-        pool.submit(greet)
-        assert bool(find(served).too_old) == is_too_old
+@pytest.mark.parametrize("version", ["0.2.3136", "0.2.0+gabc"])
+def test_a_shim_that_is_not_known_to_be_too_old_is_kept(served, run, version):
+    run("node-1-shim", version)
+    assert find(served) == Outdated(kept_shims=("node-1-shim",))
 
 
 def test_nothing_is_restarted_by_a_command_that_is_older_than_the_cluster(served, run):

@@ -12,7 +12,7 @@ from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta, pod_state, volume_placement
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import State, owner
+from podling.kube.objects.volume_placement import owner
 
 
 class DrainedVolumes:
@@ -33,9 +33,7 @@ class DrainedVolumes:
                 name = volume["persistentVolumeClaim"]["claimName"]
                 claim = await self._get(kinds.PERSISTENT_VOLUME_CLAIM, namespace, name)
                 bound = await self._get(kinds.PERSISTENT_VOLUME, "", claim["spec"]["volumeName"])
-                # A record stays new while a replica of the previous release could lead.
-                record = volume_placement.of(bound)
-                if record and record.state is not State.NEW and owner(bound) == node:
+                if volume_placement.of(bound) and owner(bound) == node:
                     return bool((await self._get(kinds.NODE, "", node))["spec"]["unschedulable"])
         return False
 

@@ -42,7 +42,7 @@ class Capabilities:
             "uid": str(rootless.machine_uid()),
             "propagation": propagation,
             "low_ports": "" if low_ports.is_denied(_DNS_PORT) else "true",
-            **dict.fromkeys(protocol.FEATURES + protocol.LATER_FEATURES, "true"),
+            **dict.fromkeys(protocol.LATER_FEATURES, "true"),
         }
 
 

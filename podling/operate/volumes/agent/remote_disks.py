@@ -47,7 +47,7 @@ BLAME_SECONDS: Final = 1.0
 """The time that the other machine gets to say why a transfer has ended."""
 
 
-class _Outdated(DiskError):
+class _UnknownRequest(DiskError):
     """The machine's agent does not know the request."""
 
 
@@ -85,15 +85,10 @@ class RemoteDisks:
         try:
             async with self._request(self._machine(node), "/examine", needs) as answers:
                 return await answers.result(Fitness)
-        except _Outdated:  # Machines are drained in the course of an upgrade.
+        except _UnknownRequest:  # The previous release lacks it, and upgrades drain machines.
             return Fitness()
 
     async def adopt(self, node: str, folder: str, identity: str) -> None:
-        """This refuses while a replica could lead whose controllers would ignore the record."""
-        looks = (self.look(each.node_name, ()) for each in self._machines() if each.has_replica)
-        for outcome in await asyncio.gather(*looks, return_exceptions=True):
-            if isinstance(outcome, _Outdated):
-                raise outcome
         await self._order(node, "/adopt", Adoption(folder, identity))
 
     async def copy(self, order: Order) -> Copied:
@@ -183,11 +178,8 @@ class RemoteDisks:
             )
         async with response:
             answers = _Answers(machine, response, kind)
-            if response.status == HTTPStatus.NOT_FOUND:
-                raise (_Outdated if kind is DiskError else kind)(
-                    f"machine {machine.name}: its release of Podling cannot copy volumes, "
-                    "so upgrade it"
-                )
+            if response.status == HTTPStatus.NOT_FOUND and kind is DiskError:
+                raise _UnknownRequest(f"machine {machine.name} does not know the request")
             if response.status != HTTPStatus.OK:
                 raise kind(f"machine {machine.name}: {(await answers.whole(Reply[None])).message}")
             yield answers

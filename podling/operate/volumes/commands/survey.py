@@ -65,5 +65,5 @@ def _set_aside(probe: ApiProbe, machine: Machine) -> Sequence[str]:
     try:
         answer = probe.send("POST", machine.address, AGENT_PORT, "/v1/disk", b"[]", ASK_SECONDS)
         return msgspec.json.decode(answer, type=Disk).aside
-    except ProbeError, msgspec.DecodeError:  # An earlier release sets nothing aside.
+    except ProbeError, msgspec.DecodeError:  # `podling status` reports a silent machine.
         return ()

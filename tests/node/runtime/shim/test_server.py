@@ -85,9 +85,7 @@ async def test_a_socket_path_that_is_too_long_is_named(folder):
 async def test_it_tells_its_clients_what_it_can_do(watcher):
     """A client leaves out the fields that a shim does not announce."""
     announced = watcher.client.capabilities
-    features = ("joins_network_owner", "reads_deletions", "copy_on_write", "direct_calls")
-    assert {announced[name] for name in (*features, "guards_low_ports")} == {"true"}
-    assert announced["seals_copies"] == "true"
+    assert {announced[name] for name in protocol.LATER_FEATURES} == {"true"}
     assert (announced["mount_namespace"], announced["socket_access"]) == ("none", "none")
     reasons = announced["mount_namespace_reason"], announced["socket_access_reason"]
     assert reasons == ("switched off", "no seccomp")

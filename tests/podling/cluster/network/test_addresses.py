@@ -55,4 +55,3 @@ def test_with_one_loopback_address_a_restored_cluster_keeps_its_network_and_bloc
     assert {each.address for each in cluster.replicas} == {"127.0.0.1"}
     used = [port for r in cluster.replicas for port in (r.api_port, r.peer_port, r.grpc_port)]
     assert len({former.api_port, former.api_port + 1, *used}) == 8, "two servers share a port"
-    assert not cluster.enforces_admission, "its administrator has not been told yet"

@@ -68,7 +68,7 @@ def request(folder, name="d", address=ADDRESS, role="node"):
     signing_request = certificates.signing_request(folder / f"{name}.key")
     machine = Machine(name, address, certificates.key_id(signing_request), role)
     requests = dict.fromkeys(credentials.machine_identities(machine), signing_request)
-    return JoinRequest(str(TOKEN), machine, __version__, requests, knows_protections=True)
+    return JoinRequest(str(TOKEN), machine, __version__, requests)
 
 
 async def stored_roster(client):

@@ -47,7 +47,9 @@ def test_a_volume_that_does_not_arrive_whole_has_failed_alone(served, rest, why)
     assert found[:5] == whole(A) and found.count(whole(C)[0]) == 1
 
 
-@pytest.mark.parametrize(("status", "why"), [(404, "upgrade it"), (403, "refuses with status 403")])
+@pytest.mark.parametrize(
+    ("status", "why"), [(500, "refuses with status 500"), (403, "refuses with status 403")]
+)
 def test_a_refusal_fails_all_volumes_of_that_machine(served, status, why):
     found, failed = collect(served, (status, as_bytes(whole(A))))
     assert found == whole(C) and failed.keys() == {"a", "b"} and why in failed["a"]

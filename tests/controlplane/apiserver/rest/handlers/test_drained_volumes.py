@@ -18,7 +18,7 @@ VOLUMES = "/api/v1/persistentvolumes"
         (placed(record()), True, "", True),
         (placed(record()), True, "?dryRun=All", False),
         (placed(record()), False, "", False),
-        (placed(record(state=State.NEW)), True, "", False),
+        (placed(record(state=State.NEW)), True, "", True),
         (placed(None), True, "", False),
         (placed(record(), "node-b"), True, "", False),
     ],

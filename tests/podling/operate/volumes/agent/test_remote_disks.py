@@ -25,6 +25,7 @@ from podling.controlplane.controllers.storage.copies.disks import (
     HolderError,
     InUse,
 )
+from podling.controlplane.controllers.storage.copies.needs import Fitness, Needs
 from podling.node.runtime.shim import process_table
 from podling.operate.machines import agent_client
 from podling.operate.volumes import records
@@ -214,9 +215,6 @@ async def test_an_order_fails_once_its_machine_is_silent(rig, monkeypatch):
             await copied(rig)
 
 
-async def test_nothing_is_adopted_while_a_replica_has_the_last_release(rig):
+async def test_an_agent_that_cannot_examine_needs_does_not_block_a_move(rig):
     async with instead_of_holder(rig):
-        with pytest.raises(DiskError, match=r"machine b: its release .* upgrade it"):
-            await adopted(rig)
-        with pytest.raises(HolderError, match="upgrade it"):
-            await copied(rig)
+        assert await rig.disks.examine(B, Needs(host_paths=("/absent",))) == Fitness()
