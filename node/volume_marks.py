@@ -1,8 +1,9 @@
-"""The marks of a machine's local volumes, which the kubelet and the machine agent share.
+"""Stores each local volume's `Mark`: the file that says which data its directory holds.
 
 The mark of DRIVER/NODE/NAME is VOLUMES/.marks.1/DRIVER/NODE/NAME, so it is kept and lost with the
-volumes. The kubelet gives a volume to a pod while it holds the lock, and the agent closes it and
-looks for such pods while it does. So either the agent sees the pod, or the kubelet sees the mark.
+volumes. The kubelet mounts a volume while it holds the marks' lock. The machine agent holds the
+same lock while it closes a volume and looks for its pods. So either the agent sees the pod, or the
+kubelet sees that the volume is closed.
 """
 
 import contextlib
@@ -15,13 +16,16 @@ from typing import Final
 import msgspec
 
 from podling.aiokit.files import durable_files
-from podling.kube.objects.volume_placement import Directory, Mark
+from podling.kube.objects.volume_state import Directory, Mark
 
 FOLDER: Final = ".marks.1"
 
 
 class VolumeMarks:
-    """Its methods take directories as `own_volumes.folder` names them, block, and raise OSError."""
+    """Reads and writes the marks of this machine's volume directories.
+
+    Directories are named as by `own_volumes.folder`. The methods block, and raise OSError.
+    """
 
     def __init__(self, volumes: Path) -> None:
         self._volumes = volumes
@@ -29,7 +33,7 @@ class VolumeMarks:
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[None]:
-        """Hold this briefly, around a check or a change of a mark and what depends on it."""
+        """Lock all marks, to check or change one and act on it. Keep the block short."""
         durable_files.make_folder(self._marks, 0o700)
         with (self._marks / "lock").open("a") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
@@ -47,7 +51,7 @@ class VolumeMarks:
             return None
 
     def write(self, folder: str, mark: Mark) -> None:
-        """Replace a mark. It is on disk on return."""
+        """Replace a directory's mark durably."""
         if mark != self.read(folder):
             durable_files.make_folder((self._marks / folder).parent, 0o700)
             durable_files.write(self._marks / folder, msgspec.json.encode(mark))

@@ -15,7 +15,7 @@ from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.forking import fork_client
 from podling.operate.alerts import delivery
 from podling.operate.alerts.records import Records
-from podling.operate.alerts.watcher import Post, Watcher
+from podling.operate.alerts.watcher import Watcher, WatcherIdentity
 
 
 def main(layout: Layout) -> None:
@@ -23,17 +23,19 @@ def main(layout: Layout) -> None:
     cluster, parent = cluster_file.load(layout.cluster_file), os.getppid()
 
     def is_wanted() -> bool:
-        """A new fork server has new code or certificates, and starts another of these."""
+        """Return False once the cluster is gone, or a new fork server has started its own alert
+        process.
+        """
         fork_server = ClusterProcesses(layout).pid(fork_client.NAME)
         return layout.cluster_file.exists() and fork_server in (parent, None)
 
-    post = Post(
+    identity = WatcherIdentity(
         cluster.machine.name if cluster.machine else socket.gethostname(),
         str(cluster.cluster_id),
         {each.name for each in cluster.replicas} if cluster.machine else None,
     )
     api = Records(lambda: AdminClient.of(layout))
-    watcher = Watcher(layout, post, api, lambda: examine(layout).alerts, delivery.call)
+    watcher = Watcher(layout, identity, api, lambda: examine(layout).alerts, delivery.call)
     asyncio.run(watcher.run(is_wanted))
 
 

@@ -154,7 +154,7 @@ class Layout:
         return self.root / "run" / "alerts.1.json"
 
     @property
-    def rest_warning(self) -> Path:
+    def final_sync_warning(self) -> Path:
         """What the `podling down` that systemd ran has said about the copies of volumes."""
         return self.root / "run" / "rest-warning"
 

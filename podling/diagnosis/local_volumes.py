@@ -1,32 +1,34 @@
-"""Podling's own volumes as users know them: by their claims and machines."""
+"""Describes Podling's own volumes for commands and messages, by their claims and machines."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Self
 
-from podling.kube.objects import meta, own_volumes, volume_placement, volume_retention, volumes
+from podling.kube.objects import meta, own_volumes, volume_retention, volume_state, volumes
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import Placement, Request, State
+from podling.kube.objects.volume_state import Request, State, VolumeRecord
 
 
 @dataclass(frozen=True, slots=True)
 class Volume:
     name: str
-    """That of its PersistentVolume."""
+    """The name of the PersistentVolume."""
     claim: str
-    """NAMESPACE/NAME, or "" if it has none."""
+    """The volume's claim as NAMESPACE/NAME, or "" if it has none."""
     folder: str
     owner: str
-    """Its node, or "" for a shared volume."""
-    record: Placement | None
+    """The node that has the volume, or "" for a shared volume."""
+    record: VolumeRecord | None
     deleted_claim: str = ""
-    """The claim that it had, as NAMESPACE/NAME, if that was deleted."""
+    """The volume's former claim as NAMESPACE/NAME, if that was deleted."""
     set_aside_until: float | None = None
     """When a project's deleted volume is erased, in Unix time."""
 
     @classmethod
     def of(cls, volume: Object) -> Self | None:
-        """Return None for another driver's volume, and for one that is about to be deleted."""
+        """Describe a PersistentVolume. Return None if it is another driver's, or due
+        for deletion.
+        """
         spec = volume["spec"]
         if volume_retention.is_due(volume):
             return None
@@ -36,7 +38,7 @@ class Volume:
             return None
         reference = spec.get("claimRef")
         claim = volumes.claim_key(reference) if reference else ""
-        owner, record = volume_placement.owner(volume), volume_placement.of(volume)
+        owner, record = volume_state.owner(volume), volume_state.of(volume)
         if not volume_retention.is_released(volume):
             return cls(meta.name(volume), claim, folder, owner, record)
         retention = volume_retention.of(volume) if volume_retention.is_retained(volume) else None
@@ -44,7 +46,7 @@ class Volume:
         return cls(meta.name(volume), "", folder, owner, record, claim, until)
 
     def __str__(self) -> str:
-        """Return the name that commands take."""
+        """Return the name by which the user gives this volume to `podling volume`."""
         return self.claim or self.name
 
     @property
@@ -64,15 +66,19 @@ class Volume:
         return self.record.target if self.record else ""
 
     def copy_age(self, now: float) -> float | None:
-        """Return the most seconds of writes that its copy lacks, or None if it has no copy."""
+        """Return the age in seconds of the volume's copy: 0 if it is complete, None if there is
+        none.
+        """
         if self.record is None or not self.holder:
             return None
         return 0.0 if self.state is State.COMPLETE else max(now - self.record.moment, 0.0)
 
 
 def among(persistent_volumes: Iterable[Object], claims: Iterable[Object] = ()) -> list[Volume]:
-    """Return Podling's own volumes, without those of the ephemeral ones among `claims`."""
-    ephemeral = {meta.key(each) for each in claims if volume_placement.is_ephemeral(each)}
+    """Describe Podling's own volumes among these, except the ephemeral ones, which `claims`
+    reveals.
+    """
+    ephemeral = {meta.key(each) for each in claims if volume_state.is_ephemeral(each)}
     found = filter(None, map(Volume.of, persistent_volumes))
     return sorted((each for each in found if each.claim not in ephemeral), key=str)
 
@@ -83,11 +89,13 @@ def machine_of(node: str) -> str:
 
 
 def groups(found: Sequence[Volume]) -> list[list[Volume]]:
-    """Return the sets of volumes that are used together. One request covers a whole set."""
+    """Split volumes into the groups that share pods on one node, and so are moved together."""
     by_name = {each.name: each for each in found}
     sets = {each.name: {each.name} for each in found}
     for volume in found:
-        for other in volume.record.together if volume.record else ():
+        if volume.record is None:
+            continue
+        for other in volume.record.together:
             is_beside = other in by_name and by_name[other].owner == volume.owner
             if is_beside and sets[other] is not sets[volume.name]:
                 joined = sets[other] | sets[volume.name]

@@ -9,9 +9,9 @@ from podling.aiokit.timing import durations
 from podling.diagnosis import wording
 from podling.diagnosis.local_volumes import Volume, machine_of
 from podling.diagnosis.problems import Problem, Trouble
-from podling.kube.objects import meta, volume_placement
+from podling.kube.objects import meta, volume_state
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import DEFAULT_INTERVAL, Placement, State
+from podling.kube.objects.volume_state import DEFAULT_INTERVAL, State, VolumeRecord
 
 SLACK = 60.0
 """The least number of seconds by which a copy may be overdue before it is called late."""
@@ -19,32 +19,36 @@ SLACK = 60.0
 
 @dataclass(frozen=True, slots=True)
 class Situation:
+    """What is known about a cluster's volumes and machines."""
+
     volumes: Sequence[Volume]
     members: Set[str]
     """The nodes of the cluster's machines."""
     now: float
     claims: Mapping[str, Object] = field(default_factory=dict)
-    """By NAMESPACE/NAME."""
+    """The PersistentVolumeClaims, by NAMESPACE/NAME."""
     silent: Set[str] = frozenset()
-    """The members whose machines show no sign of life."""
+    """The nodes whose machines are down: no other machine can reach them."""
     unreached: Set[str] = frozenset()
-    """The members whose agents have not answered, which includes those that have just stopped."""
+    """The nodes whose agents did not answer this command, even if they have only just stopped."""
     cordoned: Set[str] = frozenset()
     aside: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The paths of the directories that were set aside, by node."""
 
 
 class Concern(NamedTuple):
+    """Something that `podling status` reports about a volume or its copy."""
+
     cause: str
     """The name of the rule, such as `late-copy`. Programs may rely on it."""
     subject: str
     """The claim, or the path of a directory that was set aside."""
     text: str
-    """What is the matter, and the remedy."""
+    """The message for the user, which says what is wrong and what to do."""
     is_problem: bool = False
     """Whether the volume cannot be mounted, or lacks the copy that it should have."""
     is_exposed: bool = True
-    """Whether the volume lacks a recent copy that could take its place."""
+    """Whether losing the volume's machine would lose its data, because it has no recent copy."""
 
     @property
     def trouble(self) -> Trouble:
@@ -52,7 +56,7 @@ class Concern(NamedTuple):
 
     @property
     def sentence(self) -> str:
-        """The text, as a `Problem` unless it will pass, is intended, or has another cause."""
+        """The message, marked as a `Problem` if it should fail a check or raise an alert."""
         is_urgent = self.is_problem or self.cause == "no-copy"
         return Problem.of(self.trouble, self.text) if is_urgent else self.text
 
@@ -79,7 +83,10 @@ def concerns(situation: Situation) -> list[Concern]:
 
 
 def verdict(situation: Situation, found: Iterable[Concern]) -> str:
-    """Return one line about all local volumes, or "" if there are none."""
+    """Return the line that says whether all local volumes would survive the loss of a machine.
+
+    It is "" if there are no local volumes.
+    """
     local = [each for each in situation.volumes if each.owner and each.claim]
     if not local:
         return ""
@@ -95,12 +102,12 @@ def verdict(situation: Situation, found: Iterable[Concern]) -> str:
 
 
 def seconds(age: float) -> str:
-    """Format an age, and never make it look smaller."""
+    """Format an age for the user, rounded up to whole seconds."""
     return durations.show(math.ceil(age))
 
 
 def after_removal(volume: Volume) -> str:
-    """Return how a volume comes back whose machine has left the cluster."""
+    """Return advice on how to get a volume back whose machine has left the cluster."""
     rejoin = f"join again as {machine_of(volume.owner)} after `podling down --purge --keep-volumes`"
     if volume.holder:
         return (
@@ -120,7 +127,7 @@ def without_data(volume: Volume) -> str:
         return (
             f"Start from its copy on {machine_of(volume.holder)}: podling volume recover {volume}"
         )
-    accept = wording.kubectl("", "annotate", "pv", volume.name, f"{volume_placement.ANNOTATION}-")
+    accept = wording.kubectl("", "annotate", "pv", volume.name, f"{volume_state.ANNOTATION}-")
     return (
         f"It has no copy. On {machine_of(volume.owner)}, run `podling volume restore {volume} "
         f"--from BACKUP`. Or put other files, or none, into data/volumes/{volume.folder} in that "
@@ -162,7 +169,7 @@ def _unusable(situation: Situation, volume: Volume) -> tuple[str, str] | None:
             return None  # It starts there within seconds.
         return "owner-gone", f"{machine} has left the cluster. {after_removal(volume)}"
     if record.state is State.UNFIT:
-        why = record.problem or "its directory does not fit"
+        why = record.problem or "its directory does not have its data"
         return "unfit", f"on {machine} {why}. {without_data(volume)}"
     if volume.owner not in situation.silent:
         return None
@@ -177,12 +184,12 @@ def _unusable(situation: Situation, volume: Volume) -> tuple[str, str] | None:
 
 def _setting_interval(volume: Volume, interval: str) -> str:
     namespace, _, name = volume.claim.partition("/")
-    annotation = f"{volume_placement.INTERVAL}={interval}"
+    annotation = f"{volume_state.INTERVAL}={interval}"
     return wording.kubectl(namespace, "annotate", "--overwrite", "pvc", name, annotation)
 
 
-def _lack(situation: Situation, volume: Volume, record: Placement) -> tuple[str, str] | None:
-    """Return why a volume has no recent copy."""
+def _lack(situation: Situation, volume: Volume, record: VolumeRecord) -> tuple[str, str] | None:
+    """Return the cause's name and a phrase that says why a volume has no recent copy, or None."""
     if not record.is_copied:
         command = _setting_interval(volume, seconds(DEFAULT_INTERVAL))
         return "copies-off", f"gets no copies; unless its application replicates it, run: {command}"
@@ -199,7 +206,7 @@ def _lack(situation: Situation, volume: Volume, record: Placement) -> tuple[str,
     if volume.holder in situation.silent:
         return "holder-down", f"has its copy on {holder}, which is down: run `podling up` there"
     try:
-        every = volume_placement.interval(situation.claims.get(volume.claim, {})) or 0
+        every = volume_state.interval(situation.claims.get(volume.claim, {})) or 0
     except ValueError:
         every = DEFAULT_INTERVAL
     age = volume.copy_age(situation.now) or 0

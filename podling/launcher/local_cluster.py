@@ -27,13 +27,13 @@ from podling.cluster.state.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_
 from podling.cluster.user_ids import id_mode
 from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.launcher import (
+    final_sync,
     hollow_nodes,
     new_addresses,
     node_handover,
     other_hosts,
     outdated,
     purging,
-    resting,
     strays,
     strict_isolation,
     supervision,
@@ -249,7 +249,7 @@ class LocalCluster:
             # one must not come here: when this block ends, the kubelets would start the pods again.
             with (
                 alert_process.silenced(self.layout),
-                resting.relayed(self.layout, self._say),
+                final_sync.relayed(self.layout, self._say),
                 self._pods.stopped(grace_period if graceful else 0),
                 reported(lambda: "systemd to stop the service", self._say),
             ):
@@ -262,10 +262,10 @@ class LocalCluster:
             supervision.stop(self.layout)
             if graceful:
                 self._stop_pods_and_nodes(grace_period)
-            if resting.is_needed(self.layout):
+            if final_sync.is_needed(self.layout):
                 self._stop_nodes(self.running())
                 sweeping.end_processes(self.layout, self._say)
-                resting.leave_copies(self.layout, self._say)
+                final_sync.leave_copies(self.layout, self._say)
             self._stop_in_order(self.running())
             self.stop([fork_client.NAME])
             sweeping.end_processes(self.layout, self._say)

@@ -10,13 +10,13 @@ from podling.controlplane.controllers.storage.copies.disks import (
     Arrival,
     DiskError,
     Disks,
-    Held,
     HolderError,
     InUse,
     Order,
+    Replica,
     Source,
 )
-from podling.kube.objects.volume_placement import Directory, Mark, Version
+from podling.kube.objects.volume_state import Directory, Mark, Version
 
 A, B, C = NODES = "node-a", "node-b", "node-c"
 CLUSTER, FIRST = 7, Version(1, 0)
@@ -77,7 +77,7 @@ async def aside(rig, node):
 
 
 class DisksContract:
-    async def test_a_look_shows_the_marked_directories_or_those_that_it_names(self, rig):
+    async def test_a_disk_report_lists_all_marked_directories_or_only_the_requested_ones(self, rig):
         await adopted(rig)
         rig.write(at(A, "new"), "")
         assert sorted(rig.disks.members()) == list(NODES)
@@ -89,7 +89,7 @@ class DisksContract:
             assert (await rig.disks.look(A)).owned[at(A)].is_used
         assert not (await rig.disks.look(A)).owned[at(A)].is_used
 
-    async def test_a_repeated_adoption_keeps_the_mark_and_a_new_identity_begins_anew(self, rig):
+    async def test_adopting_a_directory_again_resets_its_version_only_for_a_new_identity(self, rig):
         await adopted(rig)
         version = await copied(rig)
         await rig.disks.adopt(A, at(A), "id")
@@ -103,14 +103,14 @@ class DisksContract:
         assert await copied(rig, version=first) == first
         rig.write(at(A), "two")
         assert (second := await copied(rig, version=first)) > first
-        assert await copies(rig) == {"v": Held(CLUSTER, "id", second)}
+        assert await copies(rig) == {"v": Replica(CLUSTER, "id", second)}
 
-    async def test_a_copy_knows_when_its_order_was_given(self, rig):
+    async def test_a_copy_records_the_time_at_which_it_was_ordered(self, rig):
         await adopted(rig)
         await rig.disks.copy(replace(order(), began=12.5))
         assert (await rig.disks.look(B)).moments == {"v": 12.5}
 
-    async def test_a_move_brings_the_last_content_and_can_be_repeated(self, rig):
+    async def test_a_move_delivers_the_latest_content_and_is_idempotent(self, rig):
         await adopted(rig)
         first = await copied(rig)
         rig.write(at(A), "two")
@@ -122,7 +122,7 @@ class DisksContract:
         assert await rig.disks.arrive(B, arrival) == (await mark(rig, B)).version
         assert (rig.read(at(B)), await aside(rig, B)) == ("three", [])
 
-    async def test_a_complete_copy_closes_the_volume_and_refuses_while_a_pod_has_it(self, rig):
+    async def test_the_last_copy_before_a_move_is_refused_while_a_pod_uses_the_volume(self, rig):
         await adopted(rig)
         with rig.pod(at(A)):
             version = await copied(rig)
@@ -143,14 +143,14 @@ class DisksContract:
         await rig.disks.arrive(B, Arrival(at(B), "id", version))
         assert rig.read(at(B)) == "one"
 
-    async def test_a_directory_that_was_seen_missing_may_not_come_back_empty(self, rig):
+    async def test_a_volume_directory_that_was_seen_missing_is_marked_as_expecting_data(self, rig):
         await adopted(rig)
         with rig.pod(at(A)):
             await copied(rig)
         rig.write(at(A), None)
-        assert (await mark(rig)).is_resting
+        assert (await mark(rig)).expects_data
 
-    async def test_a_pod_may_empty_its_volume(self, rig):
+    async def test_a_volume_that_its_own_pod_has_emptied_is_still_copied(self, rig):
         await adopted(rig, "")
         with rig.pod(at(A)):
             rig.write(at(A), "one")
@@ -158,7 +158,9 @@ class DisksContract:
             rig.write(at(A), "")
             assert await copied(rig, version=first) > first
 
-    async def test_a_mark_that_does_not_fit_the_order_sends_nothing(self, rig):
+    async def test_a_directory_with_another_identity_or_version_than_ordered_is_not_copied(
+        self, rig
+    ):
         await adopted(rig)
         for other in (
             {"identity": "other"},
@@ -169,7 +171,7 @@ class DisksContract:
                 await copied(rig, **other)
         assert await copies(rig) == {}
 
-    async def test_a_directory_that_is_behind_the_copy_never_overtakes_it(self, rig):
+    async def test_a_directory_that_is_older_than_its_copy_never_overwrites_the_copy(self, rig):
         await adopted(rig)
         version = await copied(rig)
         await rig.disks.adopt(A, at(A), "other")
@@ -179,7 +181,7 @@ class DisksContract:
                 await copied(rig)
         assert (await copies(rig))["v"].version == version
 
-    async def test_an_order_replaces_the_copies_of_all_its_volumes_or_of_none(self, rig):
+    async def test_volumes_that_are_copied_together_are_all_updated_or_none_is(self, rig):
         await adopted(rig)
         await adopted(rig, name="w")
         await rig.disks.copy(order("v", "w"))
@@ -190,7 +192,7 @@ class DisksContract:
             await rig.disks.copy(order("v", "w"))
         assert await copies(rig) == before
 
-    async def test_a_copy_of_another_identity_is_set_aside(self, rig):
+    async def test_a_copy_of_unrelated_data_is_set_aside_instead_of_overwritten(self, rig):
         await adopted(rig)
         await copied(rig)
         rig.write(at(A), "two")
@@ -198,7 +200,9 @@ class DisksContract:
         await copied(rig, identity="other")
         assert ((await copies(rig))["v"].identity, await aside(rig, B)) == ("other", ["one"])
 
-    async def test_an_arrival_needs_its_copy_and_sets_aside_what_is_in_its_way(self, rig):
+    async def test_a_move_needs_the_expected_copy_and_sets_aside_files_at_the_destination(
+        self, rig
+    ):
         await adopted(rig)
         version = await copied(rig)
         rig.write(at(B), "earlier")
@@ -214,35 +218,39 @@ class DisksContract:
         await rig.disks.arrive(B, Arrival(at(B), "id", version))
         assert (rig.read(at(B)), await aside(rig, B)) == ("one", ["earlier"])
 
-    @pytest.mark.parametrize("keeps", [False, True])
-    async def test_a_copy_is_dropped_only_if_it_is_the_expected_one(self, rig, keeps):
+    @pytest.mark.parametrize("sets_aside", [False, True])
+    async def test_a_copy_is_removed_only_if_it_still_has_the_expected_version(
+        self, rig, sets_aside
+    ):
         await adopted(rig)
-        held = Held(CLUSTER, "id", await copied(rig))
-        await rig.disks.drop_copy(B, "v", replace(held, version=FIRST), keeps=keeps)
-        assert await copies(rig) == {"v": held}
+        replica = Replica(CLUSTER, "id", await copied(rig))
+        await rig.disks.drop_copy(B, "v", replace(replica, version=FIRST), sets_aside=sets_aside)
+        assert await copies(rig) == {"v": replica}
         for _ in range(2):
-            await rig.disks.drop_copy(B, "v", held, keeps=keeps)
-        assert (await copies(rig), await aside(rig, B)) == ({}, ["one"] * keeps)
-        assert await copied(rig, version=held.version) > held.version
+            await rig.disks.drop_copy(B, "v", replica, sets_aside=sets_aside)
+        assert (await copies(rig), await aside(rig, B)) == ({}, ["one"] * sets_aside)
+        assert await copied(rig, version=replica.version) > replica.version
 
-    @pytest.mark.parametrize("keeps", [False, True])
-    async def test_a_directory_is_dropped_only_with_its_mark_and_without_a_pod(self, rig, keeps):
+    @pytest.mark.parametrize("sets_aside", [False, True])
+    async def test_a_volume_directory_is_removed_only_if_it_is_unchanged_and_unused(
+        self, rig, sets_aside
+    ):
         await adopted(rig)
-        await rig.disks.drop_directory(A, at(A), Mark("other"), keeps=keeps)
+        await rig.disks.drop_directory(A, at(A), Mark("other"), sets_aside=sets_aside)
         with rig.pod(at(A)):
-            await rig.disks.drop_directory(A, at(A), await mark(rig), keeps=keeps)
+            await rig.disks.drop_directory(A, at(A), await mark(rig), sets_aside=sets_aside)
         assert rig.read(at(A)) == "one"
-        await rig.disks.drop_directory(A, at(A), await mark(rig), keeps=keeps)
+        await rig.disks.drop_directory(A, at(A), await mark(rig), sets_aside=sets_aside)
         assert (rig.read(at(A)), await mark(rig)) == (None, None)
-        assert await aside(rig, A) == ["one"] * keeps
+        assert await aside(rig, A) == ["one"] * sets_aside
 
-    async def test_the_mark_of_a_missing_directory_is_dropped(self, rig):
+    async def test_removing_a_volume_directory_that_is_already_gone_removes_its_metadata(self, rig):
         await adopted(rig)
         rig.write(at(A), None)
-        await rig.disks.drop_directory(A, at(A), await mark(rig), keeps=True)
+        await rig.disks.drop_directory(A, at(A), await mark(rig), sets_aside=True)
         assert (await mark(rig), await aside(rig, A)) == (None, [])
 
-    async def test_a_failure_says_whether_the_holder_is_at_fault(self, rig):
+    async def test_a_failed_copy_says_whether_the_receiving_machine_is_at_fault(self, rig):
         await adopted(rig)
         await rig.stop(B)
         with pytest.raises(HolderError):

@@ -7,8 +7,8 @@ import threading
 import time
 from typing import NamedTuple
 
-from podling.kube.objects import volume_placement
-from podling.kube.objects.volume_placement import Placement, State
+from podling.kube.objects import volume_state
+from podling.kube.objects.volume_state import State, VolumeRecord
 from podling.operate.volumes.replication import store
 from tests.machines import volume_disks
 from tests.machines.lan import kill, until
@@ -23,12 +23,12 @@ class Place(NamedTuple):
     claim: str
     volume: str
     owner: str
-    record: Placement
+    record: VolumeRecord
 
 
 def _place(volume):
-    record, claim = volume_placement.of(volume), volume["spec"]["claimRef"]["name"]
-    name, owner = volume["metadata"]["name"], volume_placement.owner(volume)
+    record, claim = volume_state.of(volume), volume["spec"]["claimRef"]["name"]
+    name, owner = volume["metadata"]["name"], volume_state.owner(volume)
     return record and Place(claim, name, owner, record)
 
 

@@ -113,7 +113,7 @@ def test_a_lost_machine_is_replaced_and_cannot_come_back(lan: Lan, three: list[M
         join = join_line(second("podling token create"))
         assert "podling machine remove" in lan[4].refuses(join)
         assert "another replica is down" in second.refuses("podling machine remove vm3")
-        assert "volumes stay on its disk" in second("podling machine remove vm1")
+        assert "volumes stay on the removed machine's disk" in second("podling machine remove vm1")
         lan[4](join)
         lost.boot()
         assert "vm1 was removed" in lost.refuses("podling up")

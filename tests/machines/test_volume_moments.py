@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from podling.aiokit.timing import durations
-from podling.operate.volumes.replication import turns
+from podling.operate.volumes.replication import locks
 from podling.operate.volumes.replication.store import Store
 from tests.machines.claims import CLAIM
 from tests.machines.database import HAS_PROGRAMS, POSTGRES, PSQL, stateful_set
@@ -96,7 +96,7 @@ class Database:
         store = Store(holder.layout, volume)
         with tempfile.TemporaryDirectory() as top:
             os.chmod(top, 0o777)
-            with turns.taken(holder.layout, "copies", [volume]):
+            with locks.acquired(holder.layout, "copies", [volume]):
                 if (version := store.head().held.version) in self.counts:
                     return self.counts[version]
                 unpack(store, folder := Path(top, "copy"))

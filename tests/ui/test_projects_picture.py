@@ -8,10 +8,10 @@ from podling.deploy.overview import Overview
 from podling.deploy.releases.release import FAILED, SUCCEEDED, Entry, Summary
 from podling.diagnosis.local_volumes import Volume
 from podling.diagnosis.volume_safety import Situation
-from podling.kube.objects.volume_placement import Placement, State
+from podling.kube.objects.volume_state import State, VolumeRecord
 from podling.tools.ui.views.projects import releases, volume_picture
 
-RECORD = Placement(
+RECORD = VolumeRecord(
     format=1, cluster=1, identity="i", state=State.OPEN, holder="node-b", moment=988.0
 )
 COPIED = Volume("pv", "shop/data", "folder", "node-a", RECORD)

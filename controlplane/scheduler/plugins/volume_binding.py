@@ -22,7 +22,7 @@ from podling.controlplane.scheduler.plugins.plugin import (
 )
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
-from podling.kube.objects import label_selectors, meta, quantity, volume_placement, volumes
+from podling.kube.objects import label_selectors, meta, quantity, volume_state, volumes
 from podling.kube.objects.label_selectors import LabelSelector
 from podling.kube.objects.meta import Object
 
@@ -93,8 +93,8 @@ def prefilter(
         storage_class = classes.get(volumes.class_of(claim))
         if volumes.is_bound(claim):
             bound.append(volume := volume_of(claim["spec"]["volumeName"]))
-            if (record := volume_placement.of(volume or {})) and not record.is_mountable:
-                why = volume_placement.why_closed(record)
+            if (record := volume_state.of(volume or {})) and not record.is_mountable:
+                why = volume_state.why_closed(record)
                 return PodVolumes(f'the volume of the claim "{meta.name(claim)}" waits: {why}')
         elif claim["spec"].get("volumeName") or not volumes.waits_for_consumer(storage_class):
             return PodVolumes(UNBOUND)

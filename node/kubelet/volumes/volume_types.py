@@ -30,10 +30,10 @@ from podling.node.kubelet.volumes import (
     atomic_writer,
     backup_links,
     kubelet_directory,
+    mount_guard,
     node_mounts,
     own_host_paths,
     ownership,
-    placed_volumes,
     volume_files,
 )
 
@@ -210,7 +210,7 @@ def _claimed(path: Path, given: SetUp) -> None:
     target = find(spec[kind], given)
     if given.is_update and path.is_symlink() and path.readlink() == target:
         return  # A pod keeps a volume that is being closed until it stops.
-    admitted = partial(placed_volumes.admitted, volume, given.directories.own_volumes)
+    admitted = partial(mount_guard.admitted, volume, given.directories.own_volumes)
     if kind != "hostPath" and not read_only and not path.is_symlink() and target.is_dir():
         with admitted():
             pass  # This takes too long for the lock, and the link says that it is done.

@@ -18,7 +18,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
 from podling.kube.objects.errors import ApiError
 from podling.operate.alerts import delivery, messages
-from podling.operate.alerts.notifier import Account
+from podling.operate.alerts.notifier import WebhookState
 from podling.operate.alerts.records import Records, Settings, Webhook
 from podling.operate.backups import hold
 
@@ -62,7 +62,9 @@ def list_webhooks(layout: Layout) -> None:
     rows = [("NAME", "URL", "GETS", "LAST FAILURE")]
     for each in webhooks:
         gets = "heartbeats" if each.is_heartbeat else "alerts"
-        rows.append((each.name, each.site, gets, accounts.get(each.name, Account()).failure or "-"))
+        rows.append(
+            (each.name, each.site, gets, accounts.get(each.name, WebhookState()).failure or "-")
+        )
     click.echo("\n".join(aligned(rows)) if webhooks else NONE)
 
 
@@ -75,7 +77,7 @@ def try_webhooks(layout: Layout) -> None:
         webhooks = records.settings()[0].webhooks
     if not webhooks:
         raise LauncherError(NONE)
-    message, failed = messages.trial(socket.gethostname()), 0
+    message, failed = messages.for_test(socket.gethostname()), 0
     for each in webhooks:
         why = asyncio.run(delivery.call(each.url, None if each.is_heartbeat else message))
         click.echo(f"{each!r}: {why or 'delivered'}")

@@ -24,7 +24,7 @@ from podling.cluster.waiting import Deadline
 from podling.diagnosis.local_volumes import Volume
 from podling.diagnosis.volume_safety import seconds
 from podling.kube.objects.errors import ApiError
-from podling.kube.objects.volume_placement import Request, State
+from podling.kube.objects.volume_state import Request, State
 from podling.operate.backups import replacement
 from podling.operate.volumes.commands import listing, moves, recoveries
 from podling.operate.volumes.commands.records import Records, VolumeError
@@ -81,10 +81,18 @@ def _cells(row: listing.Row) -> tuple[str, ...]:
         row.claim or row.volume,
         place,
         "?" if row.size is None else size(row.size),
-        row.copy_machine or ("none" if row.gets_copies else "off" if row.state else "-"),
+        _copy_cell(row),
         "complete" if row.is_copy_complete else age,
         row.last_backup or "-",
     )
+
+
+def _copy_cell(row: listing.Row) -> str:
+    if row.copy_machine:
+        return row.copy_machine
+    if row.gets_copies:
+        return "none"
+    return "off" if row.state else "-"
 
 
 def _cells_of_deleted(row: listing.Row) -> tuple[str, ...]:

@@ -55,7 +55,7 @@ from podling.launcher.status import (
     unobserved,
     without_pids,
 )
-from podling.operate.alerts import examination
+from podling.operate.alerts import check_results
 from podling.operate.backups import hold, schedule
 from podling.operate.machines import diagnosis
 from podling.operate.machines.diagnosis import MachineState
@@ -90,7 +90,7 @@ class Examined(NamedTuple):
 
     text: str
     content: dict[str, Any]
-    alerts: examination.Examination
+    alerts: check_results.CheckResult
 
 
 @click.command()
@@ -216,7 +216,7 @@ def examine(layout: Layout, output: str = "json", *, shows_pids: bool = True) ->
     here = cluster.machine.name if cluster.machine else ""
     content["not_checked"] = not_checked = [paths.not_checked] if paths.not_checked else []
     warnings = *notes, *notices, *whole.warnings, *(Problem.of(UNCHECKED, e) for e in not_checked)
-    alerts = examination.summarize(problems, warnings, diagnosed, whole.concerns, here)
+    alerts = check_results.summarize(problems, warnings, diagnosed, whole.concerns, here)
     content |= {
         "alerts": [each._asdict() for each in sorted(alerts.troubles)],
         "version": podling.__version__,

@@ -7,7 +7,7 @@
     GET    /v1/report          a machine        Report; with `?links`, they are tried
     GET    /v1/node/dead       administrators   whether its node and all of its pods have ended
     POST   /v1/certificates    a machine        CSRs by identity -> its renewed certificates
-    POST   /v1/rest            a machine        Rest -> Rest: make complete copies of its volumes
+    POST   /v1/rest            a machine        FinalSync -> FinalSync; completes its copies
     POST   /v1/dial            administrators   Machine -> those of its ports that are closed
     DELETE /v1/machines/NAME   administrators
     PUT    /v1/volumes         administrators   a volume's `csi`: make its folder; DELETE removes it
@@ -170,11 +170,14 @@ class ImageState:
 
 
 @dataclass(frozen=True, slots=True)
-class Rest:
-    """The state of a stopping machine's request. It sends `asked` back until none is pending."""
+class FinalSync:
+    """The progress of a stopping machine's final sync.
+
+    The machine repeats its request, with the same `asked`, until no volume is pending.
+    """
 
     asked: tuple[str, ...] = ()
-    """The PersistentVolumes whose records have got the request. None gets it twice."""
+    """The PersistentVolumes for which the final sync was already requested."""
     pending: tuple[str, ...] = ()
     """The claims whose complete copies are under way."""
     failed: dict[str, str] = field(default_factory=dict)

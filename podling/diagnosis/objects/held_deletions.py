@@ -9,7 +9,7 @@ from podling.diagnosis.network import remedies
 from podling.diagnosis.wording import kubectl
 from podling.diagnosis.workloads import Workload
 from podling.kube import kinds
-from podling.kube.objects import meta, pod_state, project_labels, volume_placement, volumes
+from podling.kube.objects import meta, pod_state, project_labels, volume_state, volumes
 from podling.kube.objects.meta import Object
 
 PATIENCE: Final = 45.0
@@ -45,7 +45,7 @@ def find(facts: Facts, workloads: Sequence[Workload]) -> Iterator[Finding]:
 def _is_held(pod: Object) -> bool:
     """A move takes any time, and without its finalizer a drain would end before it."""
     finalizers = meta.finalizers(pod)
-    return bool(finalizers) and volume_placement.FINALIZER not in finalizers
+    return bool(finalizers) and volume_state.FINALIZER not in finalizers
 
 
 def _is_overdue(facts: Facts, obj: Object) -> bool:

@@ -12,7 +12,7 @@ from podling.diagnosis.pods.case import CERTAIN, LIKELY, Case, listing
 from podling.kube import kinds
 from podling.kube.objects import label_selectors, meta, own_volumes, pod_state, volumes
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import State
+from podling.kube.objects.volume_state import State
 
 PROVISIONING_SECONDS: Final = 60
 _NODE_KEYS: Final = ("kubernetes.io/hostname", "metadata.name")

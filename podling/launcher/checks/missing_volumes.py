@@ -13,7 +13,7 @@ from podling.diagnosis import volume_safety
 from podling.diagnosis.local_volumes import Volume
 from podling.kube.objects import meta, own_volumes
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import State
+from podling.kube.objects.volume_state import State
 
 
 def problems(layout: Layout, cluster: Cluster, volumes: Iterable[Object]) -> Iterator[str]:

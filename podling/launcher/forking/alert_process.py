@@ -36,7 +36,9 @@ def is_running(layout: Layout) -> bool:
 
 @contextlib.contextmanager
 def silenced(layout: Layout) -> Iterator[None]:
-    """End the process, and let none start during this block, whose outage is intended."""
+    """Stop the alert process and keep it stopped during the block, so a planned outage is not
+    reported.
+    """
     with contextlib.ExitStack() as stack:
         if layout.busy(NAME).exists():
             with contextlib.suppress(OSError, WaitTimeout, process_lock.AlreadyRunning):

@@ -25,7 +25,7 @@ from podling.controlplane.controllers.storage.volume_folders import VolumeFolder
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
 from podling.launcher import dead_nodes
-from podling.operate.agent import rests
+from podling.operate.agent import final_sync
 from podling.operate.agent.registrar import Registrar
 from podling.operate.agent.reporter import Reporter
 from podling.operate.encryption.key_file import KeyFile
@@ -79,7 +79,7 @@ class AgentServer:
                 web.get("/v1/report", self._report),
                 web.get("/v1/node/dead", self._node_is_dead),
                 web.post("/v1/certificates", self._renew),
-                web.post("/v1/rest", self._rest),
+                web.post("/v1/rest", self._final_sync),
                 web.post("/v1/dial", self._dial),
                 web.delete("/v1/machines/{name}", self._remove),
                 web.put("/v1/volumes", self._volume),
@@ -158,9 +158,9 @@ class AgentServer:
                 return _json(self._registrar.sign(machine, requests))
         raise MachineError("this machine was removed from the cluster")
 
-    async def _rest(self, request: web.Request) -> web.Response:
+    async def _final_sync(self, request: web.Request) -> web.Response:
         groups = self._authorize(request, MACHINES)
-        return _json(await rests.answer(self._reporter, groups, await request.read()))
+        return _json(await final_sync.answer(self._reporter, groups, await request.read()))
 
     async def _dial(self, request: web.Request) -> web.Response:
         self._authorize(request, MASTERS)

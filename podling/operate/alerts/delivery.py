@@ -1,4 +1,4 @@
-"""Calls a webhook. No text that leaves this module has its URL, or anything that it answered."""
+"""Calls a webhook. Error texts never include its URL or its response, which may be secret."""
 
 import os
 from http import HTTPStatus
@@ -23,9 +23,9 @@ def is_valid(url: str) -> bool:
 
 
 async def call(url: str, message: object = None, seconds: float = SECONDS) -> str:
-    """Send a message, or a GET without one. Return why that failed, or else "".
+    """POST a message to a webhook, or GET it without one. Return why that failed, or "".
 
-    A redirect is a failure: it would drop the message, or hand it to somebody else.
+    A redirect is a failure: following it would drop the message, or hand it to somebody else.
     """
     try:
         async with (
@@ -45,8 +45,9 @@ async def call(url: str, message: object = None, seconds: float = SECONDS) -> st
         return _why(error)
     if HTTPStatus.OK <= status < HTTPStatus.MULTIPLE_CHOICES:
         return ""
-    is_redirect = HTTPStatus.MULTIPLE_CHOICES <= status < HTTPStatus.BAD_REQUEST
-    return f"it answered {status}" + ", and redirects are not followed" * is_redirect
+    if HTTPStatus.MULTIPLE_CHOICES <= status < HTTPStatus.BAD_REQUEST:
+        return f"it answered {status}, and redirects are not followed"
+    return f"it answered {status}"
 
 
 def _why(error: Exception) -> str:

@@ -1,4 +1,4 @@
-"""The JSON of a message. Slack and Mattermost show its `text`, and ignore the other fields."""
+"""The JSON that a webhook receives. Slack and Mattermost show its `text`, and ignore the rest."""
 
 import re
 from collections.abc import Iterator, Set
@@ -6,7 +6,7 @@ from typing import Final
 
 from podling.diagnosis.problems import Trouble
 from podling.kube.objects import meta
-from podling.operate.alerts.notifier import News
+from podling.operate.alerts.notifier import Notification
 
 VERSION: Final = 1
 LINES_MAX: Final = 10
@@ -15,24 +15,31 @@ WORD_MAX: Final = 150
 _UNSAFE: Final = re.compile(r"[^A-Za-z0-9./:-]")
 
 
-def of(news: News, sender: str) -> dict[str, object]:
-    """`sender` is the name of the machine. A trouble that came and went is in both lists."""
+def of(news: Notification, sender: str) -> dict[str, object]:
+    """Return the JSON of a notification from the machine named `sender`.
+
+    A trouble that began and ended since the last message is listed as both firing and resolved.
+    """
     both = news.firing & news.resolved
-    lines = [
-        *(["The cluster was restored, so earlier messages no longer apply."] * news.is_restored),
-        *_lines("Wrong", news.firing - both),
-        *_lines("Was wrong, and is right again", both),
-        *_lines("Right again", news.resolved - both),
-        *(["For the details and remedies, run `podling status`."] * bool(news.firing - both)),
-    ]
+    lines = []
+    if news.is_restored:
+        lines.append("The cluster was restored, so earlier messages no longer apply.")
+    lines += _lines("Wrong", news.firing - both)
+    lines += _lines("Was wrong, and is right again", both)
+    lines += _lines("Right again", news.resolved - both)
+    if news.firing - both:
+        lines.append("For the details and remedies, run `podling status`.")
     return _message(lines, news, sender, is_test=False)
 
 
-def trial(sender: str) -> dict[str, object]:
-    return _message(["This is a test of its alerts."], News(), sender, is_test=True)
+def for_test(sender: str) -> dict[str, object]:
+    """Return the JSON that `podling alert test` sends."""
+    return _message(["This is a test of its alerts."], Notification(), sender, is_test=True)
 
 
-def _message(lines: list[str], news: News, sender: str, *, is_test: bool) -> dict[str, object]:
+def _message(
+    lines: list[str], news: Notification, sender: str, *, is_test: bool
+) -> dict[str, object]:
     return {
         "text": "\n".join([f"Podling on `{_plain(sender)}`:", *lines]),
         "version": VERSION,
@@ -56,5 +63,5 @@ def _lines(title: str, troubles: Set[Trouble]) -> Iterator[str]:
 
 
 def _plain(word: str) -> str:
-    """Leave nothing that could mention somebody or end the code span, in which no link is made."""
+    """Shorten a name, and replace the characters that a chat would take for a mention or markup."""
     return _UNSAFE.sub("?", word[:WORD_MAX])

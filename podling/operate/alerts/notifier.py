@@ -1,7 +1,8 @@
-"""Decides which troubles have lasted long enough, and what each webhook has yet to hear.
+"""Decides which troubles have lasted long enough for an alert, and what to send to each webhook.
 
-There is no queue of messages. The ledger says what each webhook knows, and a message is the
-difference from the present. So a storm is one message, and so is all that a webhook has missed.
+There is no queue of messages. The state records what each webhook was last told, and a message is
+the difference between that and the present. So many troubles at once give one message, and so does
+all that a webhook has missed while it was down.
 """
 
 from collections.abc import Collection, Iterable
@@ -12,52 +13,63 @@ from msgspec.structs import replace
 
 from podling.aiokit.timing import backoff
 from podling.diagnosis.problems import Trouble
-from podling.operate.alerts.examination import BLIND, Examination
+from podling.operate.alerts.check_results import UNCHECKED, CheckResult
 
 MISSED_MAX: Final = 100
-"""How many troubles that have come and gone are kept for a webhook that is down."""
+"""The most troubles that are kept for a webhook if they began and ended while it was down."""
 
 
-class Account(Struct, frozen=True):
-    """What one webhook knows."""
+class WebhookState(Struct, frozen=True):
+    """What one webhook has been told, and whether the last call to it failed."""
 
     told: frozenset[Trouble] = frozenset()
-    """What it believes to be wrong."""
+    """The troubles that the webhook was last told are firing."""
     missed: frozenset[Trouble] = frozenset()
-    """What was right again before it could be told."""
+    """The troubles that began and ended before the webhook could be told."""
     is_restored: bool = False
-    """Whether it has yet to hear of a restore, which has lost the record of what it knew."""
+    """Whether the webhook has yet to be told that the cluster was restored from a backup."""
     failure: str = ""
     """Why the last call failed."""
 
 
-class Ledger(Struct, frozen=True):
-    """All that must outlive a process. Without the timers, a message is only later."""
+class AlertState(Struct, frozen=True):
+    """The firing alerts, and what each webhook was told. This is stored, to survive a restart.
+
+    The timers are not stored, so a restart can only delay a message.
+    """
 
     firing: frozenset[Trouble] = frozenset()
-    accounts: dict[str, Account] = {}
-    """By the name of the webhook."""
+    accounts: dict[str, WebhookState] = {}
+    """The state of each webhook, by its name."""
 
-    def restored(self) -> Ledger:
-        return Ledger(accounts=dict.fromkeys(self.accounts, Account(is_restored=True)))
+    def restored(self) -> AlertState:
+        return AlertState(accounts=dict.fromkeys(self.accounts, WebhookState(is_restored=True)))
 
 
-class News(NamedTuple):
+class Notification(NamedTuple):
+    """The content of one message: the troubles that have begun, and those that have ended."""
+
     firing: frozenset[Trouble] = frozenset()
     resolved: frozenset[Trouble] = frozenset()
     is_restored: bool = False
 
 
 class Notifier:
-    """`patience` is the seconds for which a trouble must be there, or gone, to be news."""
+    """Tracks how long troubles last, and decides when each webhook gets a message.
 
-    def __init__(self, ledger: Ledger, patience: float) -> None:
+    A trouble fires once it has lasted for `patience` seconds, and is resolved once it has been gone
+    for as long.
+    """
+
+    def __init__(self, ledger: AlertState, patience: float) -> None:
         self.ledger = ledger
         self.patience = patience
-        self._last = BLIND
+        self._last = UNCHECKED
         self._examined: float | None = None
         self._wrong: dict[Trouble, float] = {}
-        """For how long each trouble that does not fire yet was seen. Short gaps do not reset it."""
+        """The seconds for which each trouble that is not firing yet was seen,
+        despite short gaps.
+        """
         self._right: dict[Trouble, float] = {}
         """For how long each known trouble has been gone without a break."""
         self._news_since: dict[str, float] = {}
@@ -68,12 +80,12 @@ class Notifier:
     def is_well(self) -> bool:
         return not self._last.troubles and not self.ledger.firing
 
-    def observe(self, examination: Examination, webhooks: Collection[str], now: float) -> None:
-        # Nobody knows what happened during a long gap, so two looks alone decide nothing.
+    def observe(self, result: CheckResult, webhooks: Collection[str], now: float) -> None:
+        # A long gap between two checks counts as a short one, since nothing was seen during it.
         step = 0.0 if self._examined is None else min(now - self._examined, self.patience / 2)
-        self._last, self._examined = examination, now
-        before, seen = self.ledger.firing, examination.troubles
-        gone = {*filter(examination.clears, before), *(self._wrong.keys() - seen)}
+        self._last, self._examined = result, now
+        before, seen = self.ledger.firing, result.troubles
+        gone = {*filter(result.clears, before), *(self._wrong.keys() - seen)}
         self._right = {each: self._right.get(each, -step) + step for each in gone}
         self._wrong |= {each: self._wrong.get(each, -step) + step for each in seen - before}
         begun, ended = self._lasting(self._wrong), self._lasting(self._right)
@@ -81,14 +93,17 @@ class Notifier:
             self._wrong.pop(each, None)
             self._right.pop(each, None)
         accounts = {name: self._account(name, before & ended, begun) for name in webhooks}
-        self.ledger = Ledger((before | begun) - ended, accounts)
+        self.ledger = AlertState((before | begun) - ended, accounts)
 
-    def due(self, now: float) -> dict[str, News]:
-        """Return what to send now, by webhook. Follow each with `sent` or `failed`."""
+    def due(self, now: float) -> dict[str, Notification]:
+        """Return the notification to send now to each webhook. Report back with `sent`
+        or `failed`.
+        """
         news = {name: self._news(each) for name, each in self.ledger.accounts.items()}
         self._news_since = {n: self._news_since.get(n, now) for n in news if any(news[n])}
-        # One fault shows in several ways within seconds, so those that are on their way can join.
-        changing = self._wrong.keys() ^ self._right.keys()  # In both is a blip that is over.
+        # One fault causes several troubles within seconds. So a message waits a little while any
+        # is about to fire or to be resolved. One with both timers has ended without ever firing.
+        changing = self._wrong.keys() ^ self._right.keys()
         wait = self.patience / 2 if changing else 0
         return {
             name: news[name]
@@ -97,7 +112,7 @@ class Notifier:
         }
 
     def sent(self, name: str, now: float) -> None:
-        self._put(name, Account(told=self.ledger.firing))
+        self._put(name, WebhookState(told=self.ledger.firing))
         self._next_call[name] = now + self.patience
         self._failures.pop(name, None)
         self._news_since.pop(name, None)
@@ -108,23 +123,25 @@ class Notifier:
         self._next_call[name] = now + backoff.delay(self.patience / 8, 5 * self.patience, failures)
 
     def note(self, name: str, failure: str) -> None:
-        """Record how a call has ended, for `podling alert list`."""
-        self._put(name, replace(self.ledger.accounts.get(name, Account()), failure=failure))
+        """Record why the last call to a webhook failed, or "", for `podling alert list`."""
+        self._put(name, replace(self.ledger.accounts.get(name, WebhookState()), failure=failure))
 
     def _lasting(self, timers: dict[Trouble, float]) -> frozenset[Trouble]:
         return frozenset(each for each, seconds in timers.items() if seconds >= self.patience)
 
-    def _account(self, name: str, ended: frozenset[Trouble], begun: Iterable[Trouble]) -> Account:
+    def _account(
+        self, name: str, ended: frozenset[Trouble], begun: Iterable[Trouble]
+    ) -> WebhookState:
         account = self.ledger.accounts.get(name)
         if account is None:
-            return Account()
+            return WebhookState()
         missed = (account.missed | (ended - account.told)).difference(begun)
         return replace(account, missed=frozenset(sorted(missed)[:MISSED_MAX]))
 
-    def _news(self, account: Account) -> News:
+    def _news(self, account: WebhookState) -> Notification:
         firing = self.ledger.firing
         resolved = (account.told - firing) | account.missed
-        return News((firing - account.told) | account.missed, resolved, account.is_restored)
+        return Notification((firing - account.told) | account.missed, resolved, account.is_restored)
 
-    def _put(self, name: str, account: Account) -> None:
+    def _put(self, name: str, account: WebhookState) -> None:
         self.ledger = replace(self.ledger, accounts=self.ledger.accounts | {name: account})

@@ -1,7 +1,8 @@
 """The stored formats of alerts, all in version 1, and the places that keep them.
 
-The webhooks are in a Secret, and the cluster's ledger is in a ConfigMap of the same name. Each
-machine also has a file with a copy of the webhooks, and a ledger for the times without a quorum.
+The webhooks are in a Secret, and the state of the cluster's alerts is in a ConfigMap of the same
+name. Each machine also has a file with a copy of the webhooks, and with the state of the alerts
+that it sends by itself when there is no quorum.
 """
 
 import base64
@@ -23,7 +24,7 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
-from podling.operate.alerts.notifier import Ledger
+from podling.operate.alerts.notifier import AlertState
 
 NAMESPACE, SECRET = ALERTS
 KEY: Final = "alerts.json"
@@ -31,7 +32,7 @@ ASK_SECONDS: Final = 10.0
 
 
 class Unreadable(LauncherError):
-    """A record is damaged, or has a newer format. The message does not quote it."""
+    """A stored record of alerts is damaged, or has a newer format."""
 
 
 class Webhook(Struct, frozen=True):
@@ -41,7 +42,7 @@ class Webhook(Struct, frozen=True):
 
     @property
     def site(self) -> str:
-        """The URL for display. Any part but the host may be the secret."""
+        """The URL's scheme and host, for display. The other parts may be secret."""
         parts = urlsplit(self.url)
         return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}/..."
 
@@ -53,20 +54,28 @@ class Settings(Struct, frozen=True):
     version: Literal[1] = 1
     webhooks: tuple[Webhook, ...] = ()
     patience: Annotated[float, Meta(ge=1)] = 60.0
-    """The seconds for which something must be wrong, or right again. All periods follow from it."""
+    """The seconds for which a trouble must last before it fires, or be gone before it
+    is resolved.
+    """
 
 
-class Shared(Struct, frozen=True):
+class ClusterRecord(Struct, frozen=True):
+    """The state of the cluster's alerts, which is stored in a ConfigMap."""
+
     version: Literal[1] = 1
     cluster_id: str = ""
-    """A restore changes the cluster's, which shows that this ledger is an old one."""
-    ledger: Ledger = Ledger()
+    """The ID of the cluster that wrote the record. It differs from the present one
+    after a restore.
+    """
+    ledger: AlertState = AlertState()
 
 
-class Remembered(Struct, frozen=True):
+class MachineRecord(Struct, frozen=True):
+    """A machine's own file, with which it can send alerts while the API is unavailable."""
+
     version: Literal[1] = 1
     settings: Settings = Settings()
-    ledger: Ledger = Ledger()
+    ledger: AlertState = AlertState()
 
 
 def decode[T](text: str | bytes, form: type[T], what: str) -> T:
@@ -76,22 +85,22 @@ def decode[T](text: str | bytes, form: type[T], what: str) -> T:
         raise Unreadable(f"{what} is damaged, or from a newer Podling") from None
 
 
-def recall(layout: Layout) -> Remembered:
-    """Return this machine's file, or an empty record, which the API's next answer replaces."""
+def recall(layout: Layout) -> MachineRecord:
+    """Read this machine's file of alerts. If it is missing or damaged, return an empty record."""
     with contextlib.suppress(OSError, Unreadable):
-        return decode(layout.alerts.read_bytes(), Remembered, str(layout.alerts))
-    return Remembered()
+        return decode(layout.alerts.read_bytes(), MachineRecord, str(layout.alerts))
+    return MachineRecord()
 
 
-def remember(layout: Layout, record: Remembered) -> None:
+def remember(layout: Layout, record: MachineRecord) -> None:
     write_private(layout.alerts, _encode(record), durable=True)
 
 
 class Records:
-    """The records in the API. Each comes with its resourceVersion, which is empty if it is absent.
+    """Reads and writes the webhooks and the state of alerts in the API.
 
-    The methods block. They raise ApiError, also if a record has changed since it was read, and
-    Unreachable.
+    Each record comes with its resourceVersion, which is "" if it is absent. The methods block. They
+    raise Unreachable and ApiError, the latter also if a record has changed since it was read.
     """
 
     def __init__(self, client: Callable[[], AdminClient]) -> None:
@@ -99,7 +108,9 @@ class Records:
         self._client = client
 
     def settings(self) -> tuple[Settings, str]:
-        """Also raises Unreadable."""
+        """Return the webhooks and their Secret's resourceVersion. Raises Unreadable if it is
+        damaged.
+        """
         if (secret := self._get(kinds.SECRET, SECRET)) is None:
             return Settings(), ""
         text = base64.b64decode((secret.get("data") or {}).get(KEY, ""))
@@ -107,23 +118,30 @@ class Records:
         return decode(text, Settings, what), meta.resource_version(secret)
 
     def save_settings(self, settings: Settings, version: str) -> None:
-        """The last webhook takes the Secret with it, so that the processes end."""
+        """Store the webhooks. If none is left, delete their Secret, which ends the
+        alert processes.
+        """
         if settings.webhooks:
             self._put(kinds.SECRET, base64.b64encode(_encode(settings)).decode(), version)
             return
         options = {"preconditions": {"resourceVersion": version}}
         self._client().request("DELETE", kinds.SECRET.path(NAMESPACE, SECRET), options)
 
-    def shared(self) -> tuple[Shared, str]:
-        """A damaged ledger counts as empty, since a repeated message is better than none."""
+    def shared(self) -> tuple[ClusterRecord, str]:
+        """Return the state of the cluster's alerts.
+
+        A damaged record counts as empty, since a repeated message is better than none.
+        """
         if (found := self._get(kinds.CONFIG_MAP, SECRET)) is None:
-            return Shared(), ""
+            return ClusterRecord(), ""
         version = meta.resource_version(found)
         with contextlib.suppress(Unreadable):
-            return decode((found.get("data") or {}).get(KEY, ""), Shared, "the ledger"), version
-        return Shared(), version
+            return decode(
+                (found.get("data") or {}).get(KEY, ""), ClusterRecord, "the state of alerts"
+            ), version
+        return ClusterRecord(), version
 
-    def save_shared(self, shared: Shared, version: str) -> str:
+    def save_shared(self, shared: ClusterRecord, version: str) -> str:
         return self._put(kinds.CONFIG_MAP, _encode(shared).decode(), version)
 
     def forget_shared(self) -> None:
@@ -132,7 +150,7 @@ class Records:
             self._client().request("DELETE", path, timeout=ASK_SECONDS)
 
     def leader(self) -> str:
-        """Return the name of the replica that runs the controllers."""
+        """Return the name of the control-plane replica that runs the controllers."""
         lease = self._get(kinds.LEASE, "kube-controller-manager") or {}
         return str((lease.get("spec") or {}).get("holderIdentity") or "")
 

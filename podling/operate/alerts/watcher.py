@@ -1,8 +1,9 @@
-"""Examines the cluster again and again, and makes the calls that its notifiers ask for.
+"""The loop that checks the cluster, and sends alerts and heartbeats to the webhooks.
 
-Every machine with a replica runs one watcher. That of the controllers' leader speaks for the
-cluster, and keeps its ledger in the API for the next one. Each of them reports a lost quorum by
-itself, and later its return. A call that succeeded just before a crash may be repeated.
+Every machine with a control-plane replica runs one watcher. The one beside the controllers' leader
+sends the cluster's alerts, and stores their state in the API for its successor. Each watcher
+reports a lost quorum by itself, and later its return. A call that succeeded just before a crash may
+be repeated.
 """
 
 import asyncio
@@ -17,39 +18,42 @@ from podling.cluster.layout import Layout
 from podling.diagnosis.problems import NO_QUORUM
 from podling.kube.objects.errors import ApiError
 from podling.operate.alerts import messages, records
-from podling.operate.alerts.examination import BLIND, Examination
+from podling.operate.alerts.check_results import UNCHECKED, CheckResult
 from podling.operate.alerts.notifier import Notifier
-from podling.operate.alerts.records import Records, Remembered, Shared
+from podling.operate.alerts.records import ClusterRecord, MachineRecord, Records
 
 log = logging.getLogger(__name__)
 
 ROUNDS: Final = 4
-"""How many examinations there are, at most, within the time that a trouble must last."""
+"""How many times the checks run within the time that a trouble must last to fire."""
 
 
 @dataclass(frozen=True, slots=True)
-class Post:
-    """Where a watcher stands."""
+class WatcherIdentity:
+    """The machine and the cluster for which a watcher sends alerts."""
 
     sender: str
     cluster_id: str
     replicas: Set[str] | None
-    """The replicas of this machine, or None if the cluster has no other machine."""
+    """The names of this machine's control-plane replicas, or None if it is the only machine."""
 
 
 class Watcher:
-    """It has a process to itself, so it may block. `call` is that of `delivery`."""
+    """Runs the checks periodically, and calls the webhooks with `call`, such as `delivery.call`.
+
+    It has a process to itself, so it may block the event loop.
+    """
 
     def __init__(
         self,
         layout: Layout,
-        post: Post,
+        identity: WatcherIdentity,
         api: Records,
-        examine: Callable[[], Examination],
+        examine: Callable[[], CheckResult],
         call: Callable[[str, object], Awaitable[str]],
     ) -> None:
         self._layout = layout
-        self._post = post
+        self._identity = identity
         self._api = api
         self._examine = examine
         self._call = call
@@ -57,18 +61,18 @@ class Watcher:
         self._settings = self._remembered.settings
         self._own = Notifier(self._remembered.ledger, self._settings.patience)
         self._shared: Notifier | None = None
-        self._stored = Shared(), ""
+        self._stored = ClusterRecord(), ""
         self._next_beat = 0.0
 
     async def run(self, is_wanted: Callable[[], bool]) -> None:
-        """Return when the last webhook is gone, or this process is no longer wanted."""
+        """Keep checking until the last webhook is removed, or `is_wanted` returns False."""
         while is_wanted():
             if not await self.look():
                 return
             await asyncio.sleep(self._settings.patience / ROUNDS)
 
     async def look(self) -> bool:
-        """Do one round, and return whether there are still webhooks."""
+        """Run the checks once and send what is due. Return whether there are still webhooks."""
         try:
             self._settings, _ = self._api.settings()
             if not self._settings.webhooks:
@@ -76,50 +80,58 @@ class Watcher:
                 self._layout.alerts.unlink(missing_ok=True)
                 return False
             self._remember()
-            shared, own = self._lead(), Examination()
+            shared, own = self._lead(), CheckResult()
         except (LauncherError, ApiError, OSError) as error:
             log.warning("cannot read the records of alerts: %s", error)
             shared, own = None, self._without_api()
         await self._report(self._own, own, self._remember)
         if shared is not None:
             found = self._examined()
-            found = BLIND if NO_QUORUM in found.troubles else found
+            found = UNCHECKED if NO_QUORUM in found.troubles else found
             if await self._report(shared, found, self._store):
                 await self._beat(shared)
         return True
 
     def _lead(self) -> Notifier | None:
-        """Return the cluster's notifier if it is this machine's turn."""
-        if self._post.replicas is not None and self._api.leader() not in self._post.replicas:
+        """Return the notifier of the cluster's alerts, or None if another machine
+        has the leader.
+        """
+        if (
+            self._identity.replicas is not None
+            and self._api.leader() not in self._identity.replicas
+        ):
             self._shared = None
             return None
         stored, version = self._api.shared()
         if self._shared is None or version != self._stored[1]:
-            is_old = stored.cluster_id != self._post.cluster_id
+            is_old = stored.cluster_id != self._identity.cluster_id
             ledger = stored.ledger.restored() if is_old else stored.ledger
             self._shared = Notifier(ledger, self._settings.patience)
             self._stored = stored, version
         return self._shared
 
-    def _without_api(self) -> Examination:
+    def _without_api(self) -> CheckResult:
         if NO_QUORUM in self._examined().troubles:
-            return Examination(frozenset({NO_QUORUM}))
-        if self._post.replicas is None:
-            return BLIND
+            return CheckResult(frozenset({NO_QUORUM}))
+        if self._identity.replicas is None:
+            return UNCHECKED
         # The leader's watcher reports what is the matter with this machine.
-        return Examination(hidden=frozenset({NO_QUORUM[1:]}))
+        return CheckResult(hidden=frozenset({NO_QUORUM[1:]}))
 
-    def _examined(self) -> Examination:
+    def _examined(self) -> CheckResult:
         try:
             return self._examine()
         except Exception:  # Whatever has broken the checks, somebody must hear of it.
             log.exception("the checks have failed")
-            return BLIND
+            return UNCHECKED
 
     async def _report(
-        self, notifier: Notifier, found: Examination, save: Callable[[], bool]
+        self, notifier: Notifier, found: CheckResult, save: Callable[[], bool]
     ) -> bool:
-        """Return False if another watcher has taken over."""
+        """Give a notifier the checks' result, and send its messages.
+
+        Return False, and send nothing, if another watcher has taken over.
+        """
         clock, webhooks = asyncio.get_running_loop().time, self._settings.webhooks
         notifier.patience = self._settings.patience
         notifier.observe(found, [each.name for each in webhooks], clock())
@@ -128,7 +140,7 @@ class Watcher:
         due = notifier.due(clock())
 
         async def send(webhook: records.Webhook) -> None:
-            message = messages.of(due[webhook.name], self._post.sender)
+            message = messages.of(due[webhook.name], self._identity.sender)
             if why := await self._call(webhook.url, message):
                 log.warning("cannot alert %r: %s", webhook, why)
                 notifier.failed(webhook.name, why, clock())
@@ -152,8 +164,10 @@ class Watcher:
         self._store()
 
     def _remember(self) -> bool:
-        """A full disk must not hold back the message about it."""
-        record = Remembered(settings=self._settings, ledger=self._own.ledger)
+        """Write this machine's file of alerts. A failure is only logged, so a full disk still
+        alerts.
+        """
+        record = MachineRecord(settings=self._settings, ledger=self._own.ledger)
         try:
             if record != self._remembered:
                 records.remember(self._layout, record)
@@ -163,9 +177,12 @@ class Watcher:
         return True
 
     def _store(self) -> bool:
-        """Return False if another watcher has written. Other failures hold back no message."""
+        """Store the state of the cluster's alerts. Return False if another watcher has taken over.
+
+        Other failures are only logged, so that they hold back no message.
+        """
         assert self._shared is not None
-        record = Shared(cluster_id=self._post.cluster_id, ledger=self._shared.ledger)
+        record = ClusterRecord(cluster_id=self._identity.cluster_id, ledger=self._shared.ledger)
         try:
             if record != self._stored[0]:
                 self._stored = record, self._api.save_shared(record, self._stored[1])

@@ -16,7 +16,7 @@ from podling.cluster.user_ids import user_namespace
 from podling.kube import kinds
 from podling.kube.objects import meta, own_volumes
 from podling.kube.objects.errors import NotFound
-from podling.kube.objects.volume_placement import Mark
+from podling.kube.objects.volume_state import Mark
 from podling.node.volume_marks import VolumeMarks
 from podling.operate.backups import backup_files, filling
 from podling.operate.backups.backup_files import BackupError

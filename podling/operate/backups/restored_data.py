@@ -12,7 +12,7 @@ from podling.controlplane.store.offline import current_keys
 from podling.controlplane.wal.disk import OsDisk
 from podling.kube.objects import own_volumes
 from podling.node.volume_marks import VolumeMarks
-from podling.operate.backups import filling, placement, saved_volumes
+from podling.operate.backups import filling, restore_plan, saved_volumes
 from podling.operate.backups.backup_files import Opened
 
 
@@ -31,7 +31,7 @@ def restore(
         is_mounted = cluster.shared_volumes and folder.startswith(own_volumes.SHARED)
         return (Path(cluster.shared_volumes) if is_mounted else layout.volumes) / folder
 
-    plan = placement.plan(
+    plan = restore_plan.plan(
         (each for each in saved_volumes.find(keys.records, {}) if each.folder in held.volumes),
         [node.name for node in cluster.nodes],
         lambda folder: os.path.lexists(path(folder)),
@@ -47,7 +47,7 @@ def restore(
             VolumeMarks(layout.volumes).remove(plan.filled[folder])
         user_namespace.call(layout, partial(filling.fill_volumes, backup.plain, targets))
         say(f"restored these volumes: {', '.join(sorted(held.volumes[each] for each in targets))}")
-    if (records := list(placement.rewritten(keys.records, plan.moved))) != list(keys.records):
+    if (records := list(restore_plan.rewritten(keys.records, plan.moved))) != list(keys.records):
         backup.snapshot.unlink()
         current_keys.save(OsDisk(), backup.snapshot, keys._replace(records=records))
     if kept:

@@ -1,4 +1,4 @@
-"""Notes when this machine last made a backup that has a volume. Other machines' are not known."""
+"""Records when this machine last backed up each volume, for `podling volume list`."""
 
 import contextlib
 from collections.abc import Iterable
@@ -23,7 +23,7 @@ def load(layout: Layout) -> dict[str, float]:
 
 
 def note(layout: Layout, folders: Iterable[str], began: float) -> None:
-    """Note a backup that is on disk. A failure to do so does not make it a worse one."""
+    """Record the time of a finished backup for its volumes. A failure to record it is ignored."""
     if saved := dict.fromkeys(map(key, folders), began):
         with contextlib.suppress(OSError):
             write_private(layout.last_backups, msgspec.json.encode(load(layout) | saved))

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 from podling.cluster.layout import Layout
 from podling.cluster.waiting import Deadline
 from podling.kube.objects import meta
-from podling.kube.objects.volume_placement import FINALIZER
+from podling.kube.objects.volume_state import FINALIZER
 from podling.launcher.chaos.injector import Injector
 from podling.tools.drill import evidence, findings, inspector, url_requests
 from podling.tools.drill.client import Client

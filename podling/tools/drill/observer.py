@@ -8,7 +8,7 @@ from podling.diagnosis import local_volumes
 from podling.diagnosis.pods.volumes import pinned_node
 from podling.kube import kinds
 from podling.kube.kinds import Kind
-from podling.kube.objects import conditions, meta, pod_state, volume_placement
+from podling.kube.objects import conditions, meta, pod_state, volume_state
 from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
 from podling.launcher import hollow_nodes
@@ -132,7 +132,7 @@ class Observer:
             claim = each["spec"].get("claimRef") or {}
             if claim.get("namespace") == self._namespace and (node := pinned_node(each)):
                 record.claim_nodes[claim["name"]] = node
-                if (placement := volume_placement.of(each)) and placement.holder:
+                if (stored := volume_state.of(each)) and stored.holder:
                     record.copied_claims.add(claim["name"])
         pods = self.api.request("GET", f"{kinds.POD.path()}?labelSelector=!{CLIENT_LABEL}")["items"]
         for pod in filter(pod_state.is_active, pods):

@@ -3,7 +3,7 @@
 import pytest
 
 from podling.diagnosis.local_volumes import Volume
-from podling.kube.objects import project_labels, volume_placement, volume_retention
+from podling.kube.objects import project_labels, volume_retention, volume_state
 from podling.kube.objects.volume_retention import ANNOTATION, SECONDS, Retention
 from tests.releases.record import HERE
 
@@ -28,12 +28,12 @@ def released_at(stored, now):
 def test_a_stored_record_keeps_its_volume_with_its_copy_until_its_time():
     kept = released_at(volume(), UNTIL - 1)
     assert kept == volume()
-    assert not volume_retention.is_due(kept) and volume_placement.is_managed(kept)
+    assert not volume_retention.is_due(kept) and volume_state.is_managed(kept)
     shown = Volume.of(kept)
     assert (shown.claim, shown.deleted_claim, shown.set_aside_until) == ("", "shop/data", UNTIL)
 
     ended = released_at(volume(), UNTIL)
-    assert volume_retention.is_due(ended) and not volume_placement.is_managed(ended)
+    assert volume_retention.is_due(ended) and not volume_state.is_managed(ended)
     assert Volume.of(ended) is None
 
 

@@ -2,11 +2,11 @@
 
 import msgspec
 
-from podling.kube.objects import own_volumes, volume_placement
-from podling.kube.objects.volume_placement import Placement, State
+from podling.kube.objects import own_volumes, volume_state
+from podling.kube.objects.volume_state import State, VolumeRecord
 
 NOW = 1_800_000_000.0
-RECORD = Placement(
+RECORD = VolumeRecord(
     format=1, cluster=7, identity="id", state=State.OPEN, holder="node-a", moment=NOW - 9.5
 )
 
@@ -28,10 +28,10 @@ def volume(claim="data", node="node-b", *, recorded=True, **record):
         "spec": spec,
         "status": {"phase": "Bound"},
     }
-    placement = msgspec.structs.replace(RECORD, **record) if recorded else None
-    return volume_placement.recorded(stored, placement)
+    volume_record = msgspec.structs.replace(RECORD, **record) if recorded else None
+    return volume_state.recorded(stored, volume_record)
 
 
 def changed(stored, **record):
-    placement = msgspec.structs.replace(volume_placement.of(stored), **record)
-    return volume_placement.recorded(stored, placement)
+    volume_record = msgspec.structs.replace(volume_state.of(stored), **record)
+    return volume_state.recorded(stored, volume_record)

@@ -1,10 +1,10 @@
-"""What is said about the copies of volumes, and which of it fails a check."""
+"""What `podling status` says about the copies of volumes, and which of it fails `--check`."""
 
 import pytest
 
 from podling.diagnosis import local_volumes, volume_safety
 from podling.diagnosis.volume_safety import Situation
-from podling.kube.objects.volume_placement import INTERVAL, State
+from podling.kube.objects.volume_state import INTERVAL, State
 from tests.podling.diagnosis.placed_volumes import NOW, volume
 
 MEMBERS = {"node-a", "node-b"}
@@ -61,7 +61,7 @@ def test_a_volume_that_cannot_be_mounted_or_lacks_its_copy_is_a_problem(
         (volume(node="node-c", recorded=False), {}, "waits", "join again as c"),
     ],
 )
-def test_a_lack_that_will_pass_is_intended_or_has_another_cause_fails_no_check(
+def test_a_copy_that_is_pending_turned_off_or_unreachable_does_not_fail_the_status_check(
     stored, facts, cause, words
 ):
     (found,) = volume_safety.concerns(given := situation(stored, **facts))
@@ -88,13 +88,13 @@ def test_a_copy_that_is_as_recent_as_it_should_be_is_no_concern(stored, facts, a
     )
 
 
-def test_the_only_machine_is_not_expected_to_have_a_copy():
+def test_a_volume_without_a_copy_is_no_problem_in_a_cluster_of_one_machine():
     stored = local_volumes.among([volume(**NO_COPY, problem="there is no other machine")])
     (found,) = volume_safety.concerns(Situation(stored, {"node-b"}, NOW))
     assert (found.cause, found.is_problem) == ("no-copy", False)
 
 
-def test_a_failed_drain_and_files_that_were_set_aside_are_named_but_expose_nothing():
+def test_a_failed_drain_and_set_aside_files_are_reported_without_failing_the_check():
     facts = {"cordoned": {"node-b"}, "aside": {"node-a": ["/aside/pv-data-1"]}}
     given = situation(volume(failure="no node fits", problem="a bad interval"), **facts)
     _, drain, aside = found = volume_safety.concerns(given)
@@ -104,14 +104,14 @@ def test_a_failed_drain_and_files_that_were_set_aside_are_named_but_expose_nothi
     assert volume_safety.verdict(given, found).startswith("the data survives")
 
 
-def test_nothing_is_promised_without_a_record_or_said_without_a_volume():
+def test_status_calls_data_safe_only_if_there_are_volumes_and_all_are_recorded():
     assert "not all data would survive" in volume_safety.verdict(
         situation(volume(recorded=False)), []
     )
     assert volume_safety.verdict(situation(), []) == ""
 
 
-def test_volumes_are_used_together_through_others_but_only_on_one_node():
+def test_volumes_that_share_pods_are_grouped_transitively_within_one_node():
     stored = [
         volume("a", together=("pv-b", "pv-deleted")),
         volume("b"),

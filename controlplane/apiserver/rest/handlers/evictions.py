@@ -79,7 +79,7 @@ class Evictions:
                 resource, namespace, name, _disrupted(options, call.now), call, subresource="status"
             )
             if await self._volumes.is_awaited(updated):
-                updated = await self._volumes.held(updated, replace(call, is_exempt=True))
+                updated = await self._volumes.with_finalizer(updated, replace(call, is_exempt=True))
             if options.resource_version:
                 version = meta.resource_version(updated)
                 options = replace(options, resource_version=version)

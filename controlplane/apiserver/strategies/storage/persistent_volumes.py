@@ -30,7 +30,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
     unless_empty,
     value,
 )
-from podling.kube.objects import meta, names, quantity, timestamps, volume_placement
+from podling.kube.objects import meta, names, quantity, timestamps, volume_state
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.filling import fill, fill_zero, section
 from podling.kube.objects.meta import Object
@@ -202,7 +202,7 @@ class PersistentVolumeStrategy(DeclaredStrategy):
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         before, after = old.get("spec") or {}, new.get("spec") or {}
         errors = super().validate_update(new, old)
-        if volume_placement.arrives(new, old):
+        if volume_state.arrives(new, old):
             before = before | {"csi": after["csi"], "nodeAffinity": None}
         if not same(_source(after, before), _source(before, before)):
             detail = "spec.persistentvolumesource is immutable after creation"

@@ -7,7 +7,7 @@ from functools import partial
 
 from podling.controlplane.controllers.indexes import NAMESPACE_INDEX, by_namespace
 from podling.controlplane.controllers.storage.copies.disks import Disks
-from podling.controlplane.controllers.storage.copies.groups import Group, Host, Volume, is_held
+from podling.controlplane.controllers.storage.copies.groups import Group, Host, Volume, is_blocked
 from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import (
@@ -16,7 +16,7 @@ from podling.kube.objects import (
     node_selection,
     own_volumes,
     pod_state,
-    volume_placement,
+    volume_state,
     volumes,
 )
 from podling.kube.objects.meta import Object
@@ -28,18 +28,20 @@ PASSING_TAINTS = "node.kubernetes.io/"
 
 @dataclass(frozen=True, slots=True)
 class CopyConfig:
-    """What a cluster of several machines provides for copies and moves."""
+    """What the controller needs to copy and move volumes between a cluster's machines."""
 
     disks: Disks
     cluster: int
-    obstacle: Callable[[Sequence[Object], str, Iterable[Object], Iterable[Object]], str]
-    """Takes pods, a node's name, all Nodes and the other pods. Returns why they do not fit."""
-    has_replica: Callable[[str], bool] = lambda node: True
+    why_unschedulable: Callable[[Sequence[Object], str, Iterable[Object], Iterable[Object]], str]
+    """Returns why pods cannot be scheduled on a node, given all Nodes and the other pods, or ""."""
+    has_control_plane: Callable[[str], bool] = lambda node: True
     is_on: bool = True
-    """If not, as in a strict cluster, the records are removed."""
+    """Whether volumes are copied and moved. If not, as in a strict cluster, their records go."""
 
 
 class Caches:
+    """The informers of volumes, claims, pods and nodes, and the lookups across them."""
+
     def __init__(self, informers: InformerFactory, config: CopyConfig) -> None:
         self._config = config
         self.volumes = informers.informer(kinds.PERSISTENT_VOLUME)
@@ -50,7 +52,9 @@ class Caches:
         self.sets = informers.informer(kinds.STATEFUL_SET)
         self.sets.add_index(NAMESPACE_INDEX, by_namespace)
         self.promised: dict[str, tuple[str, Sequence[Object]]] = {}
-        """By a group's first volume: where it is moving, and the pods that will follow it."""
+        """The target node and the pods of each move under way, by the name of the group's first
+        volume. Other moves leave room for these pods.
+        """
 
     def volumes_of(self, pod: Object) -> list[str]:
         claims = filter(None, map(self.claims.view, claim_keys(pod)))
@@ -58,7 +62,7 @@ class Caches:
 
     def is_managed(self, volume: Object) -> bool:
         claim = self.claims.view(volumes.claim_key(volume["spec"].get("claimRef") or {})) or {}
-        return volume_placement.is_managed(volume) and not volume_placement.is_ephemeral(claim)
+        return volume_state.is_managed(volume) and not volume_state.is_ephemeral(claim)
 
     def claim_of(self, volume: Object) -> Object:
         """Return the bound claim, or an empty object."""
@@ -70,7 +74,7 @@ class Caches:
         return self.pods.views(self.pods.keys_by_index(CLAIM_INDEX, key))
 
     def together(self, name: str) -> list[Object]:
-        """Return a volume and all that are used with it, on any node, in the order of names."""
+        """Return a volume and all others that share a pod with it, on any node, sorted by name."""
         found: dict[str, Object] = {}
         waiting = [name]
         while waiting:
@@ -79,17 +83,21 @@ class Caches:
                 continue
             found[name] = volume
             used = [other for pod in self.pods_of(volume) for other in self.volumes_of(pod)]
-            record = volume_placement.of(volume)
-            for other in record.together if record else ():
-                # Between two pods, as in a move, only the records remember who belongs together.
+            record = volume_state.of(volume)
+            recorded = record.together if record else ()
+            for other in recorded:
+                # While a volume has no pod, as during a move, only the records show its group.
                 if not used or not self.pods_of(self.volumes.view(other) or {"spec": {}}):
                     waiting.append(other)
             waiting += used
         return [found[name] for name in sorted(found)]
 
     def group(self, owner: str, found: Sequence[Object], pods: Iterable[Object]) -> Group:
-        """Make the group of those volumes that `owner` has. Each of them must have a record."""
-        nodes = {meta.name(each): volume_placement.owner(each) for each in found}
+        """Return the `Group` of those volumes in `found` that are on the node `owner`.
+
+        Each of them must have a record.
+        """
+        nodes = {meta.name(each): volume_state.owner(each) for each in found}
         own = [each for each in found if nodes[meta.name(each)] == owner]
         keys = {meta.key(claim) for each in own if (claim := self.claim_of(each))}
         pods = tuple(pod for pod in pods if not keys.isdisjoint(claim_keys(pod)))
@@ -101,23 +109,25 @@ class Caches:
             owner in members,
             {node: self._host(node, pods, siblings) for node in members if node != owner},
             {name: node for name, node in nodes.items() if node != owner},
-            partial(self._obstacle, own, pods),
+            partial(self._why_unschedulable, own, pods),
             tuple(followers(pods)),
         )
 
     def _volume(self, volume: Object) -> Volume:
-        claim, record = self.claim_of(volume), volume_placement.of(volume)
+        claim, record = self.claim_of(volume), volume_state.of(volume)
         assert record is not None
         replicates_itself = any(count > 1 for _, count in self._members(claim))
-        interval = None if replicates_itself else volume_placement.DEFAULT_INTERVAL
-        mistake = ""
+        interval = None if replicates_itself else volume_state.DEFAULT_INTERVAL
+        annotation_error = ""
         try:
-            interval = volume_placement.interval(claim, default=interval)
+            interval = volume_state.interval(claim, default=interval)
         except ValueError:
-            name = volume_placement.INTERVAL
-            mistake = f"its claim's annotation {name} is no duration, such as 90s or 5m, or `off`"
+            name = volume_state.INTERVAL
+            annotation_error = (
+                f"its claim's annotation {name} must be a duration such as 90s or 5m, or `off`"
+            )
         folder, pause = own_volumes.folder(volume["spec"]["csi"]), own_volumes.longest_pause(claim)
-        return Volume(meta.name(volume), folder, record, interval, pause, mistake)
+        return Volume(meta.name(volume), folder, record, interval, pause, annotation_error)
 
     def _members(self, claim: Object) -> Iterator[tuple[str, int]]:
         """Yield the prefix of the claims and the size of each StatefulSet that has this claim."""
@@ -134,7 +144,7 @@ class Caches:
                 for ordinal in range(min(count, len(self.claims))):
                     key = meta.join_key(meta.namespace(claim), f"{prefix}{ordinal}")
                     name = (self.claims.view(key) or {"spec": {}})["spec"].get("volumeName", "")
-                    yield volume_placement.owner(self.volumes.view(name) or {})
+                    yield volume_state.owner(self.volumes.view(name) or {})
 
     def _host(self, name: str, pods: Iterable[Object], siblings: Collection[str]) -> Host:
         node = self.nodes.view(name) or {"spec": {}}
@@ -142,12 +152,12 @@ class Caches:
         return Host(
             is_ready=conditions.status_of(node, "Ready") == "True",
             is_cordoned=bool(node["spec"].get("unschedulable")),
-            has_replica=self._config.has_replica(name),
+            has_control_plane=self._config.has_control_plane(name),
             has_sibling=name in siblings,
-            refusal=next((f"the pod {pod} may not run on {name}" for pod in barred), ""),
+            why_unsuitable=next((f"the pod {pod} may not run on {name}" for pod in barred), ""),
         )
 
-    def _obstacle(self, own: Sequence[Object], pods: Sequence[Object], node: str) -> str:
+    def _why_unschedulable(self, own: Sequence[Object], pods: Sequence[Object], node: str) -> str:
         names, moving = [*map(meta.name, own)], followers(pods)
         labels = meta.labels(self.nodes.view(node) or {})
         for name in {name for pod in moving for name in self.volumes_of(pod)} - {*names}:
@@ -166,18 +176,21 @@ class Caches:
             if pod_state.is_active(pod) and meta.uid(pod) not in leaving
         ]
         nodes = self.nodes.views(self.nodes.keys())
-        return self._config.obstacle([*coming, *moving], node, nodes, others)
+        return self._config.why_unschedulable([*coming, *moving], node, nodes, others)
 
 
 def claim_keys(pod: Object) -> list[str]:
-    """Return the keys of the claims that outlast a pod."""
+    """Return the keys of a pod's PersistentVolumeClaims, without those of ephemeral volumes."""
     sources = (each.get("persistentVolumeClaim") for each in pod["spec"].get("volumes") or ())
     return [meta.join_key(meta.namespace(pod), each["claimName"]) for each in sources if each]
 
 
 def followers(pods: Iterable[Object]) -> list[Object]:
-    """Return pods like those that will use the volumes after a move, counting no replacement."""
-    living = [pod for pod in pods if is_held(pod) or pod_state.is_active(pod)]
+    """Return the pods that must be able to run on the node to which their volumes move.
+
+    A pod and its replacement count once.
+    """
+    living = [pod for pod in pods if is_blocked(pod) or pod_state.is_active(pod)]
     # The finished pods of Jobs have not run together, and one of them stands for the next.
     lasting = [pod for pod in living if not _is_done(pod)] or living[:1]
     return [pod for pod in lasting if pod_state.node_name(pod)] or lasting

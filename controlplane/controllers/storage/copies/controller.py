@@ -13,7 +13,12 @@ from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.storage.copies import needs, plan
 from podling.controlplane.controllers.storage.copies.caches import Caches, CopyConfig
 from podling.controlplane.controllers.storage.copies.disks import Copied, Disk, DiskError
-from podling.controlplane.controllers.storage.copies.groups import STRANDING, Group, Seen, is_held
+from podling.controlplane.controllers.storage.copies.groups import (
+    STRANDING_SECONDS,
+    Group,
+    Observation,
+    is_blocked,
+)
 from podling.controlplane.controllers.storage.copies.needs import Fitness, Needs
 from podling.controlplane.controllers.storage.copies.steps import (
     POLL,
@@ -28,17 +33,21 @@ from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.objects import meta, own_volumes, pod_state, volume_placement, volumes
+from podling.kube.objects import meta, own_volumes, pod_state, volume_state, volumes
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import Placement
+from podling.kube.objects.volume_state import VolumeRecord
 
 WORKERS: Final = 64
-"""A copy keeps a worker for as long as it takes. The machines limit how many run at a time."""
+"""The number of groups handled at once. It is large because a copy occupies a worker throughout."""
 
 
 class VolumeCopyController(KeyController):
-    """Its keys are the name of each group's first volume, and the keys of held pods."""
+    """Copies local volumes to other machines, and moves and recovers them.
+
+    Its queue has the name of each group's first volume, and the keys of the evicted pods that wait
+    for a move.
+    """
 
     name = "volume-copies"
 
@@ -55,13 +64,15 @@ class VolumeCopyController(KeyController):
         caches, enqueue = self._caches, self._reconciler.enqueue
 
         def of_volume(volume: Object) -> list[str]:
-            """If it leaves its group, another volume becomes the first."""
-            others = record.together if (record := volume_placement.of(volume)) else ()
-            held = filter(is_held, caches.pods_of(volume))
-            return [meta.name(volume), *others, *map(meta.key, held)]
+            """Return the keys to reconcile when a volume changes: its whole group, and its blocked
+            pods.
+            """
+            others = record.together if (record := volume_state.of(volume)) else ()
+            blocked = filter(is_blocked, caches.pods_of(volume))
+            return [meta.name(volume), *others, *map(meta.key, blocked)]
 
         def of_pod(pod: Object) -> list[str]:
-            return [*caches.volumes_of(pod), *([meta.key(pod)] if is_held(pod) else [])]
+            return [*caches.volumes_of(pod), *([meta.key(pod)] if is_blocked(pod) else [])]
 
         def of_claim(claim: Object) -> Iterable[str]:
             return filter(None, [claim["spec"].get("volumeName")])
@@ -78,19 +89,19 @@ class VolumeCopyController(KeyController):
             await self._release_if_free(key)
             return DONE
         found = self._caches.together(key)
-        owner = volume_placement.owner(self._caches.volumes.view(key) or {})
-        own = [each for each in found if volume_placement.owner(each) == owner]
+        owner = volume_state.owner(self._caches.volumes.view(key) or {})
+        own = [each for each in found if volume_state.owner(each) == owner]
         if not own or meta.name(own[0]) != key:
             self._checked.pop(key, None)
             self._caches.promised.pop(key, None)
-            for first in own[:1]:
-                self._reconciler.enqueue(meta.name(first))
+            if own:
+                self._reconciler.enqueue(meta.name(own[0]))
             return DONE
         if not self._config.is_on or not all(map(self._record_of, own)):
             return await self._enroll(own)
         pods = {meta.uid(pod): pod for each in own for pod in self._caches.pods_of(each)}
         cached = self._caches.group(owner, found, pods.values())
-        has_settled = cached.writers or self._context.clock() > cached.arrived + STRANDING
+        has_settled = cached.writers or self._context.clock() > cached.arrived + STRANDING_SECONDS
         if has_settled and not cached.is_changing:
             self._caches.promised.pop(key, None)
         now = asyncio.get_running_loop().time()
@@ -101,7 +112,11 @@ class VolumeCopyController(KeyController):
         return await self._advance(key, cached, found)
 
     async def _advance(self, key: str, cached: Group, found: Sequence[Object]) -> Result:
-        """Take one step. It may stop pods or use up a copy, so it rests on no cache."""
+        """Plan and take a group's next step.
+
+        A step may stop pods or consume a copy, so it is planned from fresh reads and not from
+        caches.
+        """
         live = [await self._client.get(kinds.PERSISTENT_VOLUME, meta.name(each)) for each in found]
         if [*map(meta.resource_version, live)] != [*map(meta.resource_version, found)]:
             return RequeueAfter(POLL)  # The cache's update comes sooner, unless it lags.
@@ -112,10 +127,10 @@ class VolumeCopyController(KeyController):
         group = self._caches.group(cached.owner, live, pods)
         seen = await self._look(group)
         while isinstance(step := plan.decide(group, seen), Examine):
-            objections = {**seen.objections, step.node: await self._objection(group, step.node)}
+            unmet_needs = {**seen.unmet_needs, step.node: await self._unmet_need(group, step.node)}
             # A pull takes time, in which a machine may have gone.
-            seen = dataclasses.replace(await self._look(group), objections=objections)
-        if isinstance(step, Send) and (group.request or group.held):
+            seen = dataclasses.replace(await self._look(group), unmet_needs=unmet_needs)
+        if isinstance(step, Send) and (group.request or group.blocked_pods):
             self._caches.promised[key] = step.order.holder, group.followers
         write = await self._carry_out(group, step)
         for record in filter(None, write.records.values()):
@@ -124,28 +139,28 @@ class VolumeCopyController(KeyController):
         await self._write(live, write)
         return RequeueAfter(write.wait, repeats=True)
 
-    def _record_of(self, volume: Object) -> Placement | None:
-        record = volume_placement.of(volume)
+    def _record_of(self, volume: Object) -> VolumeRecord | None:
+        record = volume_state.of(volume)
         return record if record and record.cluster == self._config.cluster else None
 
     async def _enroll(self, own: Sequence[Object]) -> Result:
-        """Give new volumes their records, or take all away if the cluster makes no copies."""
+        """Give new volumes their records, or remove the records if the cluster makes no copies."""
         config = self._config
-        is_alone = [*config.disks.members()] == [volume_placement.owner(own[0])]
+        is_alone = [*config.disks.members()] == [volume_state.owner(own[0])]
         if config.is_on and is_alone and not any(map(self._record_of, own)):
             return RequeueAfter(plan.RETRY, repeats=True)
         for volume in own:
             identity = f"{self._context.rng.getrandbits(96):024x}"
-            new = Placement(
-                format=volume_placement.FORMAT, cluster=config.cluster, identity=identity
+            new = VolumeRecord(
+                format=volume_state.FORMAT, cluster=config.cluster, identity=identity
             )
             record = (self._record_of(volume) or new) if config.is_on else None
-            if record != volume_placement.of(volume):
-                changed = volume_placement.recorded(volume, record)
+            if record != volume_state.of(volume):
+                changed = volume_state.recorded(volume, record)
                 await self._client.update(kinds.PERSISTENT_VOLUME, changed)
         return DONE
 
-    async def _look(self, group: Group) -> Seen:
+    async def _look(self, group: Group) -> Observation:
         folders = [each.folder for each in group.volumes]
         disks: dict[str, Disk] = {}
         errors: dict[str, str] = {}
@@ -161,9 +176,9 @@ class VolumeCopyController(KeyController):
             await look(group.owner)
         else:
             errors[group.owner] = f"no machine of the cluster has the node {group.owner}"
-        return Seen(self._context.clock(), disks, errors)
+        return Observation(self._context.clock(), disks, errors)
 
-    async def _objection(self, group: Group, node: str) -> str:
+    async def _unmet_need(self, group: Group, node: str) -> str:
         disks, needed, own = self._config.disks, await self._needs(group.followers), Fitness()
         try:
             found = await disks.examine(node, needed)
@@ -173,7 +188,7 @@ class VolumeCopyController(KeyController):
             own = await disks.examine(
                 group.owner, needed if found.lacks else needed.without_pulls()
             )
-        return needs.objection(found, own)
+        return needs.unmet_need(found, own)
 
     async def _needs(self, pods: Sequence[Object]) -> Needs:
         handlers, secrets, namespace = {}, [], meta.namespace(pods[0])
@@ -218,16 +233,19 @@ class VolumeCopyController(KeyController):
         return Attempt(began, clock() - start, outcome)
 
     async def _write(self, found: Iterable[Object], write: Write) -> None:
-        """Raises Conflict, and does nothing further, once a volume is not as it was read."""
+        """Store the volumes' records, and then stop and release the pods that the step names.
+
+        Raises Conflict, and does nothing further, if a volume has changed since it was read.
+        """
         recorder = self._context.recorder
         for volume in (each for each in found if meta.name(each) in write.records):
-            changed = volume_placement.recorded(volume, write.records[meta.name(volume)])
+            changed = volume_state.recorded(volume, write.records[meta.name(volume)])
             claim = self._caches.claim_of(volume)
             if write.owner:
                 changed = await self._relocated(changed, claim, write.owner)
             if changed != volume:
                 await self._client.update(kinds.PERSISTENT_VOLUME, changed)
-            former = volume_placement.owner(volume)
+            former = volume_state.owner(volume)
             if write.owner:
                 text = f"Moved the volume from {former} to {write.owner}"
                 recorder.event(claim or volume, NORMAL, "VolumeMoved", text)
@@ -250,9 +268,9 @@ class VolumeCopyController(KeyController):
         return own_volumes.relocated(volume, node, labels.get(own_volumes.HOSTNAME, node))
 
     async def _release_if_free(self, key: str) -> None:
-        """Let a drain go on once none of a pod's volumes is recorded on its node."""
+        """Remove an evicted pod's finalizer once none of its volumes is left on its node."""
         pod = self._caches.pods.view(key)
-        if pod is None or not is_held(pod):
+        if pod is None or not is_blocked(pod):
             return
         for _, claim_name in volumes.claims_of(pod):
             with contextlib.suppress(NotFound, KeyError):
@@ -260,16 +278,16 @@ class VolumeCopyController(KeyController):
                 claim = await self._client.get(kind, claim_name, meta.namespace(pod))
                 name = claim["spec"]["volumeName"]
                 volume = await self._client.get(kinds.PERSISTENT_VOLUME, name)
-                is_here = volume_placement.owner(volume) == pod_state.node_name(pod)
+                is_here = volume_state.owner(volume) == pod_state.node_name(pod)
                 if is_here and self._record_of(volume) and self._caches.is_managed(volume):
                     return
         await self._release(pod)
 
     async def _release(self, pod: Object) -> None:
-        """A patch, because the kubelet keeps changing the pod while it stops."""
+        """Remove a pod's finalizer by a patch, since the kubelet keeps updating a stopping pod."""
         metadata = {
             "uid": meta.uid(pod),
-            "$deleteFromPrimitiveList/finalizers": [volume_placement.FINALIZER],
+            "$deleteFromPrimitiveList/finalizers": [volume_state.FINALIZER],
         }
         with contextlib.suppress(NotFound):
             await self._client.patch(

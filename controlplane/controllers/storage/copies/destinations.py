@@ -1,19 +1,20 @@
-"""Chooses the machine that gets a group's copy, or the group itself. Pure."""
+"""Chooses the machine to which a group of volumes is copied or moved. Pure."""
 
-from podling.controlplane.controllers.storage.copies.groups import Group, Seen
+from podling.controlplane.controllers.storage.copies.groups import Group, Observation
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import Request
+from podling.kube.objects.volume_state import Request
 
 
-class Nowhere(Exception):
-    """No machine fits. The message has the reason for each."""
+class NoMachineFits(Exception):
+    """No machine can take the volumes. The message has the reason for each machine."""
 
 
-def for_copy(group: Group, seen: Seen) -> str:
-    """Return the next copy's holder. Raises Nowhere."""
+def for_copy(group: Group, seen: Observation) -> str:
+    """Return the node that is to receive the volumes' next copy. Raises NoMachineFits."""
     reasons = {
-        node: host.refusal or _absence(group, seen, node) for node, host in group.hosts.items()
+        node: host.why_unsuitable or _why_absent(group, seen, node)
+        for node, host in group.hosts.items()
     }
     refused = {each.record.refused for each in group.volumes}
     return min(
@@ -21,24 +22,28 @@ def for_copy(group: Group, seen: Seen) -> str:
     )
 
 
-def for_move(group: Group, seen: Seen, wanted: str) -> str:
-    """Return the node to move to, which is `wanted` unless that is empty. Raises Nowhere."""
+def for_move(group: Group, seen: Observation, wanted: str) -> str:
+    """Return the node to move the volumes to: `wanted`, or the best one if that is empty.
+
+    Raises NoMachineFits.
+    """
     is_drain = group.request not in (Request.MOVE, Request.EVACUATE)
     if wanted and wanted not in group.hosts:
-        raise Nowhere(f"no machine of the cluster has the node {wanted}")
-    for pod in group.pods if is_drain else ():
-        if name := _written_host_path(pod):
-            raise Nowhere(f"the pod {meta.name(pod)} also writes to the hostPath {name}")
+        raise NoMachineFits(f"no machine of the cluster has the node {wanted}")
+    if is_drain:
+        for pod in group.pods:
+            if path := _written_host_path(pod):
+                raise NoMachineFits(f"the pod {meta.name(pod)} also writes to the hostPath {path}")
 
     def reason(node: str) -> str:
         if is_drain and group.hosts[node].has_sibling:
             return f"{node} has another member of the same StatefulSet"
-        if why := _absence(group, seen, node):
+        if why := _why_absent(group, seen, node):
             return why
         if group.hosts[node].is_cordoned:
             return f"{node} is cordoned"
-        why = seen.objections.get(node) or group.obstacle(node)
-        return why and f"the pods cannot run on {node}: {why}"
+        why = seen.unmet_needs.get(node) or group.why_unschedulable(node)
+        return f"the pods cannot run on {node}: {why}" if why else ""
 
     fitting = _fitting({node: reason(node) for node in ([wanted] if wanted else group.hosts)})
     return min(
@@ -46,18 +51,20 @@ def for_move(group: Group, seen: Seen, wanted: str) -> str:
     )
 
 
-def _absence(group: Group, seen: Seen, node: str) -> str:
-    return "" if group.hosts[node].is_ready and node in seen.disks else seen.silence(node)
+def _why_absent(group: Group, seen: Observation, node: str) -> str:
+    return "" if group.hosts[node].is_ready and node in seen.disks else seen.why_unreachable(node)
 
 
 def _fitting(reasons: dict[str, str]) -> list[str]:
     if fitting := [node for node, why in reasons.items() if not why]:
         return fitting
-    raise Nowhere("; ".join(reasons.values()) or "the cluster has no other machine with a node")
+    raise NoMachineFits(
+        "; ".join(reasons.values()) or "the cluster has no other machine with a node"
+    )
 
 
-def _rank(group: Group, seen: Seen, node: str) -> tuple[int, ...]:
-    """Prefer a machine that has a copy, since only the changes need to travel."""
+def _rank(group: Group, seen: Observation, node: str) -> tuple[int, ...]:
+    """Return a node's sort key. One with a copy comes first, since only changes must be sent."""
     host, disk = group.hosts[node], seen.disks[node]
     return (
         node != group.holder,
@@ -65,7 +72,7 @@ def _rank(group: Group, seen: Seen, node: str) -> tuple[int, ...]:
         disk.free < sum(each.record.size for each in group.volumes),
         host.is_cordoned,
         host.has_sibling,
-        not host.has_replica,
+        not host.has_control_plane,
         -disk.free,
     )
 

@@ -1,7 +1,8 @@
-"""What the controller asks of the machines' disks, and their answers. These also travel as JSON.
+"""The orders that the controller of volumes gives to machines, and their answers, sent as JSON.
 
-Any order may arrive late, twice, or from a leader that has been replaced. So each says what it
-expects to find, and changes nothing if it finds something else. What it did is on disk on return.
+An order may arrive late, twice, or from a leader that has been replaced. So each order says what it
+expects to find, and changes nothing if it finds something else. Its changes are durable when it
+returns.
 """
 
 from collections.abc import Sequence
@@ -10,11 +11,11 @@ from typing import Protocol
 import msgspec
 
 from podling.controlplane.controllers.storage.copies.needs import Fitness, Needs
-from podling.kube.objects.volume_placement import Directory, Mark, Version
+from podling.kube.objects.volume_state import Directory, Mark, Version
 
 
-class Held(msgspec.Struct, frozen=True):
-    """A whole copy of a volume. A machine has at most one for each PersistentVolume."""
+class Replica(msgspec.Struct, frozen=True):
+    """Identifies the copy of a volume that a machine stores. It has at most one for each volume."""
 
     cluster: int
     identity: str
@@ -22,28 +23,28 @@ class Held(msgspec.Struct, frozen=True):
 
 
 class Owned(msgspec.Struct, frozen=True):
-    """A volume's directory, which has a mark or was asked about."""
+    """The state of a volume's directory on a machine, and whether a pod uses it."""
 
     directory: Directory
     is_used: bool = False
-    """Whether a pod has it, and runs or could start a container without asking the API."""
+    """Whether a pod has mounted the directory, and runs or could restart without the API server."""
 
 
 class Disk(msgspec.Struct, frozen=True):
-    """What a machine has of the cluster's local volumes."""
+    """A machine's report on the volume directories and the copies that it stores."""
 
     node_runs: bool = True
-    """Whether its node process runs."""
+    """Whether the machine's node process is running."""
     free: int = 0
-    """The bytes that it can still take."""
+    """The free bytes that copies may still use."""
     owned: dict[str, Owned] = {}
-    """By directory, as `own_volumes.folder` names it."""
-    copies: dict[str, Held] = {}
-    """By the last part of the volume's directory, which a move does not change."""
+    """The machine's volume directories, by their paths as `own_volumes.folder` gives them."""
+    copies: dict[str, Replica] = {}
+    """The copies that the machine stores, by the names of their PersistentVolumes."""
     aside: tuple[str, ...] = ()
     """The absolute paths of the directories that were set aside, and are still there."""
     moments: dict[str, float] = {}
-    """For each copy, `Order.began` of the last order that has changed it."""
+    """For each copy, the Unix time of the last order that changed it."""
 
 
 class Source(msgspec.Struct, frozen=True):
@@ -52,45 +53,48 @@ class Source(msgspec.Struct, frozen=True):
     folder: str
     identity: str
     version: Version
-    """That of the record. The mark must have this epoch, and at least this serial number."""
+    """The volume's recorded version. Its directory must have this epoch, and no lower serial."""
     closed: int = 0
-    """For a complete copy, the turn to write into the mark before checking that no pod has it."""
+    """For the last copy before a move or shutdown, the generation to mark as closed;
+    otherwise 0.
+    """
 
 
 class Order(msgspec.Struct, frozen=True):
-    """One moment of some volumes, which replaces the copies of all of them or of none."""
+    """The order to copy some volumes at one point in time. All copies are updated, or none."""
 
     cluster: int
     owner: str
     holder: str
     sources: tuple[Source, ...]
     pause: float
-    """The longest pause of their pods, in seconds."""
+    """The most seconds for which the volumes' pods may be paused."""
     began: float = 0.0
-    """When it was given, in Unix time."""
+    """The Unix time at which the controller gave the order."""
 
 
 class Copied(msgspec.Struct, frozen=True):
+    """The result of an order to copy volumes."""
+
     versions: dict[str, Version]
-    """By directory. A volume that the holder has unchanged keeps its version."""
+    """The version of each copy, by the volume's directory. An unchanged one keeps its version."""
     sizes: dict[str, int]
     delay: float
-    """The least seconds from the order to the copy's moment.
+    """A lower bound of the seconds between the order and the point in time that was copied.
 
-    An age would make the copy look newer than it is, by the unknown time that the answer takes.
+    Reporting the copy's age instead would make it look newer than it is, by the unknown time that
+    the answer takes.
     """
 
 
 class Arrival(msgspec.Struct, frozen=True):
-    """The order to make a volume's directory from the copy, which is then no longer one."""
+    """The order to turn a machine's copy of a volume into the volume's directory."""
 
     folder: str
-    """The new directory. Anything that is there, and is not this order's result, is set aside."""
+    """The volume's new directory. Unrelated files that are already there are set aside."""
     identity: str
     version: Version
-    """The copy must have this epoch and at least this serial number. The mark gets the copy's
-    serial number and the next epoch.
-    """
+    """The oldest version that the copy may have. The new directory gets the next epoch."""
 
 
 class DiskError(OSError):
@@ -98,47 +102,54 @@ class DiskError(OSError):
 
 
 class HolderError(DiskError):
-    """The fault is the holder's, so another machine may do better."""
+    """The machine that was to receive a copy failed, so another machine may succeed."""
 
 
 class InUse(DiskError):
-    """A pod still has a volume of which a complete copy was ordered."""
+    """A pod still uses a volume, and the order needs a volume that no pod uses."""
 
 
 class Disks(Protocol):
-    """The machines, by the names of their nodes. The coroutines raise DiskError."""
+    """Gives orders about volumes to the machines, which are named by their nodes.
+
+    The coroutines raise DiskError.
+    """
 
     def members(self) -> Sequence[str]:
         """Return the nodes of the cluster's machines, whether they are up or not."""
         ...
 
     async def look(self, node: str, folders: Sequence[str] | None = None) -> Disk:
-        """Report on these directories and their copies, or on all. This fails within seconds."""
+        """Report on a machine's volume directories and copies: the named ones, or all.
+
+        This fails within seconds if the machine does not answer.
+        """
         ...
 
     async def examine(self, node: str, needs: Needs) -> Fitness:
-        """Report on what pods need. This pulls their images, so it may take minutes."""
+        """Report which of the pods' images and paths a machine lacks. Pulls may take minutes."""
         ...
 
     async def adopt(self, node: str, folder: str, identity: str) -> None:
-        """Give a directory the first mark of an identity, unless its mark has that identity."""
+        """Mark a directory as holding the volume with this identity, unless it is marked so."""
         ...
 
     async def copy(self, order: Order) -> Copied:
-        """This takes any time, but fails within a minute once a machine is silent."""
+        """Copy volumes to another machine. This fails within a minute once either
+        stops answering.
+        """
         ...
 
     async def arrive(self, node: str, arrival: Arrival) -> Version:
-        """Carry out the order, unless that was done before, and return the new mark's version."""
+        """Turn a copy into the volume's directory, and return its version. This is idempotent."""
         ...
 
-    async def drop_copy(self, node: str, name: str, held: Held, *, keeps: bool) -> None:
-        """Remove a copy if it is still `held`. With `keeps`, its files are set aside."""
+    async def drop_copy(self, node: str, name: str, replica: Replica, *, sets_aside: bool) -> None:
+        """Delete a copy, or set its files aside, unless it has changed since it was `replica`."""
         ...
 
-    async def drop_directory(self, node: str, folder: str, mark: Mark, *, keeps: bool) -> None:
-        """Remove a directory and then its mark, if that is still `mark` and no pod has it.
-
-        With `keeps`, the directory is set aside.
+    async def drop_directory(self, node: str, folder: str, mark: Mark, *, sets_aside: bool) -> None:
+        """Delete a volume's directory, or set it aside, unless its mark has changed or a pod uses
+        it.
         """
         ...

@@ -1,67 +1,73 @@
-"""The volumes of one node that pods use together, which are copied and moved as one. Pure."""
+"""Describes a group: the volumes on one node that share pods, and are copied and moved together."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 from podling.controlplane.controllers.storage.copies.disks import Disk
-from podling.kube.objects import meta, own_volumes, pod_state, timestamps, volume_placement
+from podling.kube.objects import meta, own_volumes, pod_state, timestamps, volume_state
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import Directory, Placement, Request, State
+from podling.kube.objects.volume_state import Directory, Request, State, VolumeRecord
 
-STRANDING = 30.0
-"""The seconds after a move in which a scheduler with an old cache may choose the former owner."""
+STRANDING_SECONDS = 30.0
+"""For how long after a move a scheduler with a stale cache may still choose the former node."""
 
 
 @dataclass(frozen=True, slots=True)
 class Volume:
     name: str
     folder: str
-    record: Placement
-    interval: float | None = volume_placement.DEFAULT_INTERVAL
-    """The seconds between its copies, or None if it gets none."""
+    record: VolumeRecord
+    interval: float | None = volume_state.DEFAULT_INTERVAL
+    """The seconds between two copies of the volume, or None if it is not copied."""
     pause: float = own_volumes.PAUSE
-    mistake: str = ""
-    """What is wrong with its claim's annotation."""
+    annotation_error: str = ""
+    """Why the copy interval on the volume's claim is invalid, or ""."""
 
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """A machine other than the owner, as a place for a group."""
+    """A machine to which a group of volumes could be copied or moved."""
 
     is_ready: bool = True
     is_cordoned: bool = False
-    has_replica: bool = True
+    has_control_plane: bool = True
     has_sibling: bool = False
-    """Whether it has a volume of another member of the same StatefulSet."""
-    refusal: str = ""
-    """Why the pods could never run there, whatever else does."""
+    """Whether the machine has a volume of another member of the same StatefulSet."""
+    why_unsuitable: str = ""
+    """Why the pods' node selectors or tolerations rule this machine out, or ""."""
 
 
 @dataclass(frozen=True, slots=True)
 class Group:
+    """The volumes on one node that share pods, and what the controller knows about them."""
+
     owner: str
     volumes: tuple[Volume, ...]
-    """In the order of their names."""
+    """The group's volumes, sorted by name."""
     pods: tuple[Object, ...] = ()
-    """The pods that claim any of them, in any phase and on any node."""
+    """The pods that claim any of the volumes, in any phase and on any node."""
     is_member: bool = True
-    """Whether the owner's machine belongs to the cluster."""
+    """Whether the machine that has the volumes still belongs to the cluster."""
     hosts: Mapping[str, Host] = field(default_factory=dict)
     partners: Mapping[str, str] = field(default_factory=dict)
-    """The node of each volume that is used with these, but has another owner."""
-    obstacle: Callable[[str], str] = lambda node: ""
+    """The node of each volume that the same pods use, but that is on another node."""
+    why_unschedulable: Callable[[str], str] = lambda node: ""
     """Returns why the scheduler would not put the pods on a node now, or ""."""
     followers: tuple[Object, ...] = ()
-    """Pods like those that will use the volumes after a move."""
+    """The pods that must be able to run on the node to which the volumes move."""
 
     @property
-    def held(self) -> list[Object]:
-        """The pods for which a drain waits until the volumes have moved."""
-        return [pod for pod in self.pods if is_held(pod) and pod_state.node_name(pod) == self.owner]
+    def blocked_pods(self) -> list[Object]:
+        """The evicted pods that a finalizer keeps until the volumes have moved."""
+        return [
+            pod for pod in self.pods if is_blocked(pod) and pod_state.node_name(pod) == self.owner
+        ]
 
     @property
     def writers(self) -> list[Object]:
-        """The owner's pods that nobody has told to stop."""
+        """The pods that use the volumes on their node, and that are not finished or
+        being deleted.
+        """
         return [
             pod
             for pod in self.pods
@@ -74,22 +80,23 @@ class Group:
 
     @property
     def stranded(self) -> list[Object]:
-        """The pods that were bound to the former owner, where they can never start.
+        """The pods that were scheduled to the volumes' former node, where they can never start.
 
-        Later ones name that node themselves, so replacing them would never end.
+        Pods created well after the move do not count. They name that node in their spec, so their
+        replacements would go there too.
         """
         return [
             pod
             for pod in self.pods
             if pod_state.is_active(pod)
             and pod_state.node_name(pod) not in ("", self.owner)
-            and created(pod) < self.arrived + STRANDING
+            and created(pod) < self.arrived + STRANDING_SECONDS
         ]
 
     @property
     def request(self) -> Request:
         asked = {each.record.request for each in self.volumes}
-        order = Request.RECOVER, Request.EVACUATE, Request.MOVE, Request.REST
+        order = Request.RECOVER, Request.EVACUATE, Request.MOVE, Request.FINAL_SYNC
         return next((each for each in order if each in asked), Request.NONE)
 
     @property
@@ -98,14 +105,14 @@ class Group:
 
     @property
     def holder(self) -> str:
-        """The node with the newest copy. It has one of all that were copied with it."""
+        """The node that has the newest copy of the group's volumes, or ""."""
         copied = (each.record for each in self.volumes if each.record.holder)
         return max(copied, key=lambda record: record.moment, default=_NO_COPY).holder
 
     @property
     def is_changing(self) -> bool:
-        """Whether it is asked to do more than be copied, so that its pods matter."""
-        return bool(self.request or self.held or self.target or self.stranded)
+        """Whether a request, a drain or a move is under way, or has left pods to clean up."""
+        return bool(self.request or self.blocked_pods or self.target or self.stranded)
 
     def are_all(self, *states: State) -> bool:
         return all(each.record.state in states for each in self.volumes)
@@ -115,48 +122,59 @@ class Group:
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
-    """The machines' answers. The owner's is the latest, so its marks are behind no copy here."""
+class Observation:
+    """What the machines have reported about a group's directories and copies.
+
+    The owner is asked last, so a copy that is newer than its directory shows a real rollback.
+    """
 
     now: float
     disks: Mapping[str, Disk]
     errors: Mapping[str, str] = field(default_factory=dict)
-    objections: Mapping[str, str] = field(default_factory=dict)
+    unmet_needs: Mapping[str, str] = field(default_factory=dict)
     """For each node that was examined for a move, what it lacks to run the pods, or ""."""
 
-    def silence(self, node: str) -> str:
+    def why_unreachable(self, node: str) -> str:
         return self.errors.get(node, f"the node {node} is not ready")
 
     def directory(self, group: Group, volume: Volume) -> Directory:
         return self.disks[group.owner].owned[volume.folder].directory
 
     def has_copy(self, node: str, volume: Volume) -> bool:
-        """Whether a machine has the recorded copy, or a later one."""
-        held = self.disks[node].copies.get(volume.name) if node in self.disks else None
+        """Return whether a node has the volume's recorded copy, or a newer one."""
+        replica = self.disks[node].copies.get(volume.name) if node in self.disks else None
         record = volume.record
-        return bool(held and held.identity == record.identity and held.version >= record.version)
+        return bool(
+            replica and replica.identity == record.identity and replica.version >= record.version
+        )
 
-    def misfit(self, group: Group, volume: Volume) -> str:
-        """Return why the owner's directory is not the volume, or "". The owner must have answered.
+    def mismatch(self, group: Group, volume: Volume) -> str:
+        """Return why the owner's directory does not hold the volume's data, or "" if it does.
 
-        A copy may be newer than the record says, if a leader died before it wrote that.
+        The owner must have answered. The directory is also compared with the copies, which are
+        newer than the record if a leader died before it could record them.
         """
         found, record = self.directory(group, volume), volume.record
-        if why := volume_placement.misfit(record, found):
+        if why := volume_state.mismatch(record, found):
             return why
         for disk in self.disks.values():
-            held, mark = disk.copies.get(volume.name), found.mark
-            if held and mark and held.identity == mark.identity and held.version > mark.version:
-                return volume_placement.OUTDATED
+            replica, mark = disk.copies.get(volume.name), found.mark
+            if (
+                replica
+                and mark
+                and replica.identity == mark.identity
+                and replica.version > mark.version
+            ):
+                return volume_state.OUTDATED
         return ""
 
 
-_NO_COPY = Placement(format=volume_placement.FORMAT, cluster=0, identity="")
+_NO_COPY = VolumeRecord(format=volume_state.FORMAT, cluster=0, identity="")
 
 
 def created(pod: Object) -> float:
     return timestamps.parse_time(meta.metadata(pod)["creationTimestamp"])
 
 
-def is_held(pod: Object) -> bool:
-    return meta.is_deleting(pod) and volume_placement.FINALIZER in meta.finalizers(pod)
+def is_blocked(pod: Object) -> bool:
+    return meta.is_deleting(pod) and volume_state.FINALIZER in meta.finalizers(pod)

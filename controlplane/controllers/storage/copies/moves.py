@@ -1,7 +1,7 @@
-"""Decides the steps that give a group of volumes another owner. Pure.
+"""Decides the steps that move a group of volumes to another node, or recover it there. Pure.
 
-The target makes its directories before any record names it as the owner, so a move can be given up
-until then. After the first such write there is no way back, or the group would be parted.
+The target makes its directories before any record names it as the owner, so a move can be cancelled
+until then. Once one record names it, the move must finish, or the group would be split.
 """
 
 from collections.abc import Mapping
@@ -17,7 +17,12 @@ from podling.controlplane.controllers.storage.copies.disks import (
     HolderError,
     InUse,
 )
-from podling.controlplane.controllers.storage.copies.groups import Group, Seen, Volume, created
+from podling.controlplane.controllers.storage.copies.groups import (
+    Group,
+    Observation,
+    Volume,
+    created,
+)
 from podling.controlplane.controllers.storage.copies.steps import (
     POLL,
     Arrive,
@@ -28,27 +33,27 @@ from podling.controlplane.controllers.storage.copies.steps import (
     Write,
 )
 from podling.kube.objects import meta, own_volumes, pod_state
-from podling.kube.objects.volume_placement import Placement, Request, State, Version
+from podling.kube.objects.volume_state import Request, State, Version, VolumeRecord
 
-PATIENCE: Final = 30.0
-"""The seconds for which a closed volume waits for pods that nobody stops."""
+WRITERS_SECONDS: Final = 30.0
+"""For how long a drain waits for the volume's other pods to be evicted before it gives up."""
 STOPPING_POLL: Final = 0.25
 
 
-def move(group: Group, seen: Seen) -> Step:
-    """Move without loss, for a request or a drain."""
+def move(group: Group, seen: Observation) -> Step:
+    """Return the next step of a lossless move, which a request or a drain has started."""
     asked = (each.record for each in group.volumes if each.record.request is Request.MOVE)
     wanted = next((record.destination for record in asked), "")
     if wanted == group.owner:
-        return Write(steps.changed(group.volumes, **steps.NO_WISH))
+        return Write(steps.changed(group.volumes, **steps.NO_REQUEST))
     for record in (each.record for each in group.volumes):
         if record.state in (State.NEW, State.UNFIT):
-            return steps.failed(group, record.problem or seen.silence(group.owner))
+            return steps.failed(group, record.problem or seen.why_unreachable(group.owner))
     target = group.target
     if not target or wanted not in ("", target):
         return _begin(group, seen, wanted)
     if target not in seen.disks:
-        return steps.failed(group, seen.silence(target))
+        return steps.failed(group, seen.why_unreachable(target))
     if any(each.record.target != target or each.record.is_mountable for each in group.volumes):
         return Write(_closed(steps.changed(group.volumes), target, seen.now))
     if group.owner in seen.disks and (waiting := _for_writers(group, seen)):
@@ -56,28 +61,32 @@ def move(group: Group, seen: Seen) -> Step:
     if group.are_all(State.COMPLETE) and all(e.record.holder == target for e in group.volumes):
         return Write(steps.changed(group.volumes, state=State.ARRIVING))
     if group.owner not in seen.disks:
-        return steps.failed(group, seen.silence(group.owner))
+        return steps.failed(group, seen.why_unreachable(group.owner))
     return Send(steps.order(group, group.volumes, target), partial(_completed, group))
 
 
-def _begin(group: Group, seen: Seen, wanted: str) -> Step:
+def _begin(group: Group, seen: Observation, wanted: str) -> Step:
     if group.owner not in seen.disks and not group.are_all(State.COMPLETE):
-        return steps.failed(group, seen.silence(group.owner))
-    for pod in group.writers if group.request is Request.MOVE else ():
-        if meta.controller_of(pod) is None:
-            why = f"nothing would replace the pod {meta.name(pod)}, so delete it first"
-            return steps.failed(group, why)
+        return steps.failed(group, seen.why_unreachable(group.owner))
+    if group.request is Request.MOVE:
+        for pod in group.writers:
+            if meta.controller_of(pod) is None:
+                why = f"nothing would replace the pod {meta.name(pod)}, so delete it first"
+                return steps.failed(group, why)
     try:
         target = destinations.for_move(group, seen, wanted)
-    except destinations.Nowhere as error:
+    except destinations.NoMachineFits as error:
         return steps.failed(group, str(error))
-    if group.followers and target not in seen.objections:
+    if group.followers and target not in seen.unmet_needs:
         return Examine(target)
-    if group.held or not group.writers or not group.are_all(State.OPEN):
+    if group.blocked_pods or not group.writers or not group.are_all(State.OPEN):
         return Write(_closed(steps.changed(group.volumes), target, seen.now))
 
     def then(attempt: Attempt) -> Write:
-        """A volume that changes too much for a copy can still move, with a longer outage."""
+        """Close the volumes after the first copy.
+
+        If that copy failed because they change too fast, they still move, with a longer outage.
+        """
         if isinstance(attempt.outcome, HolderError):
             return steps.failed(group, str(attempt.outcome))
         records = steps.noted(group.volumes, target, attempt)
@@ -86,7 +95,9 @@ def _begin(group: Group, seen: Seen, wanted: str) -> Step:
     return Send(steps.order(group, group.volumes, target), then)
 
 
-def _closed(records: Mapping[str, Placement], target: str, now: float) -> dict[str, Placement]:
+def _closed(
+    records: Mapping[str, VolumeRecord], target: str, now: float
+) -> dict[str, VolumeRecord]:
     return {
         name: replace(
             record,
@@ -99,17 +110,23 @@ def _closed(records: Mapping[str, Placement], target: str, now: float) -> dict[s
     }
 
 
-def _for_writers(group: Group, seen: Seen) -> Write | None:
-    """Stop the pods, or in a drain wait for their evictions."""
+def _for_writers(group: Group, seen: Observation) -> Write | None:
+    """Return the step that stops the volumes' pods or waits for their eviction, if
+    any still run.
+    """
     since = group.volumes[0].record.since
     for pod in group.writers:
         # The scheduler binds no pod of a closed volume, so this one would never follow it.
         if created(pod) > since:
-            return steps.failed(group, f"the new pod {meta.name(pod)} names the node {group.owner}")
+            return steps.failed(
+                group,
+                f"the new pod {meta.name(pod)} names the node {group.owner}, "
+                "so it could not follow the volume",
+            )
     if group.writers and group.request:
         return Write(stop=group.writers, wait=STOPPING_POLL)
-    if group.writers and not since <= seen.now < since + PATIENCE:
-        return steps.failed(group, f"the pod {meta.name(group.writers[0])} still uses it")
+    if group.writers and not since <= seen.now < since + WRITERS_SECONDS:
+        return steps.failed(group, f"the pod {meta.name(group.writers[0])} still uses the volume")
     return Write(wait=POLL) if group.writers else None
 
 
@@ -121,36 +138,38 @@ def _completed(group: Group, attempt: Attempt) -> Write:
         and pod_state.node_name(pod) == group.owner
         for pod in group.pods
     )
-    is_early = attempt.began < group.volumes[0].record.since + PATIENCE
+    is_early = attempt.began < group.volumes[0].record.since + WRITERS_SECONDS
     if isinstance(attempt.outcome, InUse) and (is_stopping or is_early):
         return Write(wait=STOPPING_POLL)
     return steps.failed(group, str(attempt.outcome))
 
 
-def recover(group: Group, seen: Seen) -> Step:
-    """Start from the copy, on request or because it is complete and its owner was removed."""
+def recover(group: Group, seen: Observation) -> Step:
+    """Return the step that starts volumes from their copy, because their own data is lost."""
     why, holder = "", group.holder
     if not _is_lost(group, seen):
-        why = f"the machine of {group.owner} is a member of the cluster"
+        why = f"the machine of {group.owner} is a member of the cluster, and may have newer data"
     elif holder not in group.hosts:
-        why = "it has no copy on a machine of the cluster"
+        why = "the volume has no copy on any machine of the cluster"
     elif holder not in seen.disks:
-        why = seen.silence(holder)
+        why = seen.why_unreachable(holder)
     elif copied := [each for each in group.volumes if seen.has_copy(holder, each)]:
         return Write(steps.changed(copied, state=State.ARRIVING, target=holder, failure=""))
     else:
-        why = f"{holder} no longer has its copy"
+        why = f"the volume's copy on {holder} has disappeared"
     return steps.failed(group, why) if group.request else Write(wait=POLL)
 
 
-def _is_lost(group: Group, seen: Seen) -> bool:
+def _is_lost(group: Group, seen: Observation) -> bool:
     if not group.is_member:
         return True
-    return group.owner in seen.disks and any(seen.misfit(group, each) for each in group.volumes)
+    return group.owner in seen.disks and any(seen.mismatch(group, each) for each in group.volumes)
 
 
-def arrive(group: Group, seen: Seen) -> Step:
-    """Have the target make the directories, and then name it as the owner."""
+def arrive(group: Group, seen: Observation) -> Step:
+    """Return the step in which the target turns its copies into the volumes, and becomes their
+    owner.
+    """
     target, own, is_lost = group.target, seen.disks.get(group.owner), _is_lost(group, seen)
     is_bound = target in group.partners.values()
     if target not in group.hosts:
@@ -161,7 +180,9 @@ def arrive(group: Group, seen: Seen) -> Step:
         if own is None and group.request is Request.RECOVER:
             return Write(wait=POLL)  # It has rejoined, and may have mounted the volumes.
         if own and not all(_is_closed(group, seen, each) for each in group.volumes):
-            return steps.failed(group, f"the machine of {group.owner} has the volume again")
+            return steps.failed(
+                group, f"the machine of {group.owner} is back, and has the volume again"
+            )
     moving = [
         each
         for each in group.volumes
@@ -188,12 +209,12 @@ def arrive(group: Group, seen: Seen) -> Step:
     return Arrive(target, arrivals, then)
 
 
-def _is_closed(group: Group, seen: Seen, volume: Volume) -> bool:
+def _is_closed(group: Group, seen: Observation, volume: Volume) -> bool:
     mark = seen.directory(group, volume).mark
-    return mark is not None and mark.closed >= volume.record.turn
+    return mark is not None and mark.closed >= volume.record.generation
 
 
-def _arrived(group: Group, seen: Seen, versions: Mapping[str, Version]) -> Write:
+def _arrived(group: Group, seen: Observation, versions: Mapping[str, Version]) -> Write:
     own, records = seen.disks.get(group.owner), {}
     for each in (volume for volume in group.volumes if volume.name in versions):
         # On a machine that was down, the user may have edited the files.
@@ -201,7 +222,7 @@ def _arrived(group: Group, seen: Seen, versions: Mapping[str, Version]) -> Write
         mark = seen.directory(group, each).mark if is_whole else None
         records[each.name] = replace(
             steps.reopened(each.record),
-            **steps.NO_WISH,
+            **steps.NO_REQUEST,
             version=versions[each.name],
             handed_over=mark.version if mark else None,
             arrived=seen.now,

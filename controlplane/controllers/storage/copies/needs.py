@@ -1,7 +1,7 @@
-"""What pods need of a machine that the scheduler knows nothing about: images and files. Pure.
+"""The images and host paths that pods need of a machine, which the scheduler does not check. Pure.
 
-A machine is judged against the present owner. What both lack does not stop a move, because the pods
-are no worse off afterward.
+The target of a move is compared with the volume's present machine. What both lack does not stop the
+move, because the pods are no worse off afterward.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -29,22 +29,22 @@ class Needs(msgspec.Struct, frozen=True):
     """The pull secrets that exist, by name. The pods of a group share a namespace."""
 
     def without_pulls(self) -> Needs:
-        """Return the same images, for a question that is only about their mappings."""
+        """Return the same images with pulling turned off, to ask only whether they are mapped."""
         return Needs(tuple(msgspec.structs.replace(e, pull_policy="Never") for e in self.images))
 
 
 class Fitness(msgspec.Struct, frozen=True):
-    """A machine's answer to `Needs`."""
+    """A machine's report on which of the needed images and paths it can provide."""
 
     lacks: dict[str, str] = {}
-    """A sentence for each image or path that it cannot provide."""
+    """For each image or path that the machine cannot provide, a sentence that says why."""
     unmapped: tuple[str, ...] = ()
     mapped: tuple[str, ...] = ()
-    """The images for which it has a mapping. An older release tells of neither kind."""
+    """The images for which the machine has a `podling image map` entry."""
 
 
 def of(pods: Iterable[Object], handlers: Mapping[str, str], secrets: Iterable[Object]) -> Needs:
-    """`handlers` has the handler of each RuntimeClass."""
+    """Return what the pods need of a machine. `handlers` has the handler of each RuntimeClass."""
     images, paths = list[NeededImage](), list[str]()
     for pod in pods:
         images += _images(pod, handlers.get(pod["spec"].get("runtimeClassName", ""), ""))
@@ -58,8 +58,8 @@ def pull_secrets(pod: Object) -> tuple[str, ...]:
     return tuple(e["name"] for e in pod["spec"].get("imagePullSecrets") or () if e.get("name"))
 
 
-def objection(target: Fitness, owner: Fitness) -> str:
-    """Return why pods that can run on the owner could not on the target, or ""."""
+def unmet_need(target: Fitness, owner: Fitness) -> str:
+    """Return why pods that can run on their present machine could not on the target, or ""."""
     for name in owner.mapped:
         if name in target.unmapped:
             return f'it lacks the mapping of the image "{name}"; see: podling image map --help'

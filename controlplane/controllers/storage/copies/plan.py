@@ -1,6 +1,6 @@
-"""Decides the next step for a group of volumes. Pure.
+"""Decides the next step for a group of volumes: to copy, move, recover or reopen them. Pure.
 
-The driver may die between any two writes, so the records of a group can be in different states.
+The controller may die between any two writes, so the records of a group can be in different states.
 Each rule therefore says what all of them should be, and repeats what is not done.
 """
 
@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from podling.controlplane.controllers.storage.copies import destinations, moves, steps
 from podling.controlplane.controllers.storage.copies.disks import DiskError
-from podling.controlplane.controllers.storage.copies.groups import Group, Seen, Volume
+from podling.controlplane.controllers.storage.copies.groups import Group, Observation, Volume
 from podling.controlplane.controllers.storage.copies.steps import (
     POLL,
     Adopt,
@@ -21,16 +21,16 @@ from podling.controlplane.controllers.storage.copies.steps import (
     Step,
     Write,
 )
-from podling.kube.objects.volume_placement import Placement, Request, State
+from podling.kube.objects.volume_state import Request, State, VolumeRecord
 
 RETRY: Final = 5.0
 RETRY_MAX: Final = 300.0
 UNCOPIED_CHECK: Final = 30.0
-"""The seconds between two checks of a directory, where copies are rarer than that."""
+"""The most seconds between two checks of a volume's directory, however rarely it is copied."""
 
 
 def idle_seconds(group: Group, now: float) -> float:
-    """Return for how long a group needs nothing but a check of its directories, or 0."""
+    """Return the seconds until a group's next copy is due, or 0 if it needs a step now."""
     if group.is_changing or not group.are_all(State.OPEN):
         return 0.0
     if any(each.record != _described(group, each) for each in group.volumes):
@@ -38,7 +38,7 @@ def idle_seconds(group: Group, now: float) -> float:
     return max(min(_due(each, now) for each in group.volumes) - now, 0.0)
 
 
-def decide(group: Group, seen: Seen) -> Step:
+def decide(group: Group, seen: Observation) -> Step:
     is_move = group.request in (Request.MOVE, Request.EVACUATE)
     if group.stranded:
         return Write(stop=group.stranded, wait=POLL)
@@ -50,37 +50,44 @@ def decide(group: Group, seen: Seen) -> Step:
         return moves.recover(group, seen)
     if group.owner in seen.disks and (correction := _corrected(group, seen)):
         return correction
-    if group.held and not is_move and group.request is Request.REST:
-        return Write(release=group.held)  # The drain of a machine that is down moves nothing.
-    if is_move or group.held:
+    if group.blocked_pods and not is_move and group.request is Request.FINAL_SYNC:
+        return Write(
+            release=group.blocked_pods
+        )  # The drain of a machine that is down moves nothing.
+    if is_move or group.blocked_pods:
         return moves.move(group, seen)
-    if group.request is Request.REST:
-        return _rest(group, seen)
+    if group.request is Request.FINAL_SYNC:
+        return _final_sync(group, seen)
     return _reopened(group, seen) or _copy(group, seen)
 
 
-def _found_copies(group: Group, seen: Seen) -> dict[str, Placement]:
-    """After a restore, record the copies of volumes whose owner has not joined, for a recovery."""
+def _found_copies(group: Group, seen: Observation) -> dict[str, VolumeRecord]:
+    """Return records that name the copies found for volumes whose machine is missing.
+
+    A restore drops the records, and a recovery needs them.
+    """
     found = {}
     for volume in (each for each in group.volumes if each.record.state is State.NEW):
         holders = [node for node, disk in seen.disks.items() if volume.name in disk.copies]
         moments = {node: seen.disks[node].moments.get(volume.name, 0.0) for node in holders}
         node = max(moments, key=moments.__getitem__, default="")
         if node and (not volume.record.holder or moments[node] > volume.record.moment):
-            held = seen.disks[node].copies[volume.name]
+            replica = seen.disks[node].copies[volume.name]
             found[volume.name] = replace(
                 _described(group, volume),
-                identity=held.identity,
-                version=held.version,
+                identity=replica.identity,
+                version=replica.version,
                 holder=node,
                 moment=moments[node],
-                turn=int(seen.now),  # It must exceed every turn in which the owner was closed.
+                generation=int(seen.now),  # This exceeds any that the owner has marked.
             )
     return found
 
 
-def _corrected(group: Group, seen: Seen) -> Step | None:
-    """Bring the records into line with the disks, and mark new volumes."""
+def _corrected(group: Group, seen: Observation) -> Step | None:
+    """Return the step that makes the records match the disks or marks new
+    directories, if needed.
+    """
     records = {each.name: _checked(group, seen, each) for each in group.volumes}
     if any(records[each.name] != each.record for each in group.volumes):
         return Write(records)
@@ -91,9 +98,9 @@ def _corrected(group: Group, seen: Seen) -> Step | None:
     return None
 
 
-def _checked(group: Group, seen: Seen, volume: Volume) -> Placement | None:
+def _checked(group: Group, seen: Observation, volume: Volume) -> VolumeRecord | None:
     record, mark = _described(group, volume), seen.directory(group, volume).mark
-    why = seen.misfit(group, volume)
+    why = seen.mismatch(group, volume)
     if record.state is State.NEW and record.holder:
         return None  # The owner has joined, and its files need not descend from that copy.
     if record.state is State.NEW:
@@ -111,7 +118,7 @@ def _checked(group: Group, seen: Seen, volume: Volume) -> Placement | None:
     return record
 
 
-def _described(group: Group, volume: Volume) -> Placement:
+def _described(group: Group, volume: Volume) -> VolumeRecord:
     names = {*(each.name for each in group.volumes), *group.partners} - {volume.name}
     is_copied = volume.interval is not None
     return replace(volume.record, together=tuple(sorted(names)), is_copied=is_copied)
@@ -120,26 +127,29 @@ def _described(group: Group, volume: Volume) -> Placement:
 def _adopted(group: Group, volumes: tuple[Volume, ...], error: DiskError | None) -> Write:
     if error is None:
         return Write(steps.changed(volumes, state=State.OPEN, problem=""))
-    if group.request or group.held:
+    if group.request or group.blocked_pods:
         return steps.failed(group, str(error))
     return Write(steps.changed(volumes, problem=str(error)), wait=RETRY)
 
 
-def _rest(group: Group, seen: Seen) -> Step:
-    """Make a complete copy, and keep it so while the owner's node is stopped."""
+def _final_sync(group: Group, seen: Observation) -> Step:
+    """Return the next step toward a complete copy of the volumes of a node that has stopped.
+
+    The volumes stay closed until that node runs again.
+    """
     own = seen.disks.get(group.owner)
     if own and own.node_runs:
-        ended = steps.changed(group.volumes, **steps.NO_WISH)
+        ended = steps.changed(group.volumes, **steps.NO_REQUEST)
         return Write({name: steps.reopened(record) for name, record in ended.items()})
     volumes = [each for each in group.volumes if each.interval is not None]
     if volumes and all(each.record.state is State.COMPLETE for each in volumes):
         return Write(wait=POLL)
     if own is None:
-        return steps.failed(group, seen.silence(group.owner))
+        return steps.failed(group, seen.why_unreachable(group.owner))
     if not volumes or not group.holder or group.is_any(State.NEW, State.UNFIT):
-        return steps.failed(group, "it has no copy that could be completed")
+        return steps.failed(group, "the volume has no copy to bring up to date, or is damaged")
     if group.holder not in seen.disks:
-        return steps.failed(group, seen.silence(group.holder))
+        return steps.failed(group, seen.why_unreachable(group.holder))
     if any(each.record.is_mountable for each in volumes):
         return Write(steps.changed(volumes, state=State.CLOSED, since=seen.now))
 
@@ -151,24 +161,29 @@ def _rest(group: Group, seen: Seen) -> Step:
     return Send(steps.order(group, volumes, group.holder), then)
 
 
-def _reopened(group: Group, seen: Seen) -> Write | None:
-    """Open what nothing keeps closed. A complete copy stays so until its volume can be used."""
+def _reopened(group: Group, seen: Observation) -> Write | None:
+    """Return the step that reopens closed volumes after a request has ended, if there are any.
+
+    A volume with a complete copy stays closed until its node runs, so that the copy stays complete.
+    """
     own = seen.disks.get(group.owner)
-    keeps = group.is_any(State.COMPLETE) and not (own and own.node_runs)
+    stays_complete = group.is_any(State.COMPLETE) and not (own and own.node_runs)
     records = {
-        name: record if keeps and record.state is State.COMPLETE else steps.reopened(record)
+        name: record
+        if stays_complete and record.state is State.COMPLETE
+        else steps.reopened(record)
         for name, record in steps.changed(group.volumes, target="").items()
     }
     if any(records[each.name] != each.record for each in group.volumes):
         return Write(records)
-    return Write(wait=POLL) if keeps else None
+    return Write(wait=POLL) if stays_complete else None
 
 
-def _copy(group: Group, seen: Seen) -> Step:
+def _copy(group: Group, seen: Observation) -> Step:
     if group.owner not in seen.disks:
         new = (each for each in group.volumes if each.record.state is State.NEW)
-        return Write(steps.changed(new, problem=seen.silence(group.owner)), wait=RETRY)
-    # One volume of a pod is of no use with another's copy of an earlier moment.
+        return Write(steps.changed(new, problem=seen.why_unreachable(group.owner)), wait=RETRY)
+    # A pod's volumes must be copied at the same point in time, so all wait for one.
     if not group.are_all(State.OPEN):
         return Write(wait=RETRY)
     if seconds := idle_seconds(group, seen.now):
@@ -176,7 +191,7 @@ def _copy(group: Group, seen: Seen) -> Step:
     volumes = [each for each in group.volumes if each.interval is not None]
     try:
         holder = destinations.for_copy(group, seen)
-    except destinations.Nowhere as error:
+    except destinations.NoMachineFits as error:
         return Write(steps.changed(volumes, problem=str(error)), wait=RETRY)
     return Send(
         steps.order(group, volumes, holder),
@@ -191,7 +206,7 @@ def _due(volume: Volume, now: float) -> float:
     ended = record.tried + record.took
     if ended > now + RETRY:  # The clock was set back.
         return now
-    if record.problem in ("", volume.mistake):
+    if record.problem in ("", volume.annotation_error):
         return max(record.tried + volume.interval, ended + min(volume.interval, RETRY))
-    # An attempt that fails slowly, as with too much to read in a pause, must not be all we do.
+    # Back off after a slow failure, so that the machine does not spend all its time on retries.
     return ended + min(max(RETRY, record.took * (1 if record.refused else 4)), RETRY_MAX)

@@ -1,4 +1,4 @@
-"""What the driver can be told to do for a group, and the changes of records that recur. Pure."""
+"""The steps that the plan can order for a group of volumes, and common changes of records. Pure."""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -16,20 +16,22 @@ from podling.controlplane.controllers.storage.copies.disks import (
 )
 from podling.controlplane.controllers.storage.copies.groups import Group, Volume
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import Placement, Request, State, Version
+from podling.kube.objects.volume_state import Request, State, Version, VolumeRecord
 
 POLL: Final = 1.0
-"""The seconds between two looks at something that pods wait for."""
-NO_WISH: Final[Mapping[str, Any]] = {"request": Request.NONE, "destination": "", "target": ""}
+"""The seconds between two checks of a group while its pods are waiting for it."""
+NO_REQUEST: Final[Mapping[str, Any]] = {"request": Request.NONE, "destination": "", "target": ""}
 
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """Write records by volume, then stop and release pods, and decide again after `wait`."""
+    """The step that stores volumes' records, stops and releases pods, and waits for
+    `wait` seconds.
+    """
 
-    records: Mapping[str, Placement | None] = field(default_factory=dict)
+    records: Mapping[str, VolumeRecord | None] = field(default_factory=dict)
     owner: str = ""
-    """The new owner of those volumes."""
+    """The node to which the volumes in `records` have moved, or ""."""
     stop: Iterable[Object] = ()
     release: Iterable[Object] = ()
     failure: str = ""
@@ -38,7 +40,7 @@ class Write:
 
 @dataclass(frozen=True, slots=True)
 class Attempt:
-    """How an order for a copy has ended."""
+    """When an attempt to copy volumes began, how long it took, and its result."""
 
     began: float
     took: float
@@ -66,7 +68,7 @@ class Arrive:
 
 @dataclass(frozen=True, slots=True)
 class Examine:
-    """Find out whether a node has what the pods need, and decide again with that."""
+    """The step that asks a node whether it has the images and paths that the pods need."""
 
     node: str
 
@@ -74,39 +76,39 @@ class Examine:
 type Step = Write | Adopt | Send | Arrive | Examine
 
 
-def changed(volumes: Iterable[Volume], **fields: Any) -> dict[str, Placement]:
+def changed(volumes: Iterable[Volume], **fields: Any) -> dict[str, VolumeRecord]:
     return {each.name: replace(each.record, **fields) for each in volumes}
 
 
-def reopened(record: Placement) -> Placement:
-    """Return a record that lets pods mount the volume, unless it is unfit or still new."""
+def reopened(record: VolumeRecord) -> VolumeRecord:
+    """Return the record of a closed volume as open again. Any other record is unchanged."""
     if record.state is State.ARRIVING:  # The target may have used up the copy.
         record = replace(record, holder="", moment=0.0, tried=0.0)
     if record.state in (State.CLOSED, State.COMPLETE, State.ARRIVING):
-        return replace(record, state=State.OPEN, turn=record.turn + 1, since=0.0)
+        return replace(record, state=State.OPEN, generation=record.generation + 1, since=0.0)
     return record
 
 
 def failed(group: Group, why: str) -> Write:
-    """End a request or a drain, and leave the volumes where they are.
+    """Return the step that cancels a request or a drain, and leaves the volumes where they are.
 
-    A complete copy stays so until the owner's node is seen to run.
+    A volume with a complete copy stays closed until its node is seen to run.
     """
     records = {
         name: record if record.state is State.COMPLETE else reopened(record)
-        for name, record in changed(group.volumes, **NO_WISH, failure=why).items()
+        for name, record in changed(group.volumes, **NO_REQUEST, failure=why).items()
     }
-    return Write(records, release=group.held, failure=why)
+    return Write(records, release=group.blocked_pods, failure=why)
 
 
 def order(group: Group, volumes: Iterable[Volume], holder: str) -> Order:
-    """Return the order for a copy, which is a complete one of those volumes that are closed."""
+    """Return the order to copy volumes to `holder`. The copy of a closed volume is complete."""
     sources = tuple(
         Source(
             each.folder,
             each.record.identity,
             each.record.version,
-            0 if each.record.is_mountable else each.record.turn,
+            0 if each.record.is_mountable else each.record.generation,
         )
         for each in volumes
     )
@@ -114,8 +116,8 @@ def order(group: Group, volumes: Iterable[Volume], holder: str) -> Order:
     return Order(group.volumes[0].record.cluster, group.owner, holder, sources, pause)
 
 
-def noted(volumes: Iterable[Volume], holder: str, attempt: Attempt) -> dict[str, Placement]:
-    """Return the records with what an attempt has achieved, or why it has failed."""
+def noted(volumes: Iterable[Volume], holder: str, attempt: Attempt) -> dict[str, VolumeRecord]:
+    """Return the volumes' records, updated with the result of an attempt to copy them."""
     outcome, times = attempt.outcome, {"tried": attempt.began, "took": attempt.took}
     if isinstance(outcome, DiskError):
         refused = holder if isinstance(outcome, HolderError) else ""
@@ -130,7 +132,7 @@ def noted(volumes: Iterable[Volume], holder: str, attempt: Attempt) -> dict[str,
             holder=holder,
             moment=attempt.began + outcome.delay,
             refused="",
-            problem=each.mistake,
+            problem=each.annotation_error,
         )
         for each in volumes
     }

@@ -1,4 +1,6 @@
-"""The driver that removes each machine's leftovers, or sets them aside."""
+"""The controller that deletes or sets aside the copies and directories that are no
+longer needed.
+"""
 
 import logging
 from collections.abc import Iterator, Mapping
@@ -8,10 +10,10 @@ from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.storage.copies import leftovers
 from podling.controlplane.controllers.storage.copies.caches import CopyConfig
-from podling.controlplane.controllers.storage.copies.disks import Disk, DiskError, Held
+from podling.controlplane.controllers.storage.copies.disks import Disk, DiskError, Replica
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.objects import conditions, meta, volume_placement
+from podling.kube.objects import conditions, meta, volume_state
 from podling.kube.objects.meta import Object
 
 log = logging.getLogger(__name__)
@@ -21,7 +23,7 @@ WORKERS: Final = 4
 
 
 class VolumeSweeper(KeyController):
-    """Its keys are the names of nodes."""
+    """Clears each machine of unneeded copies and directories. Its queue has the names of nodes."""
 
     name = "volume-sweeper"
 
@@ -71,15 +73,15 @@ class VolumeSweeper(KeyController):
     async def _drop(self, node: str, each: leftovers.Leftover) -> None:
         disks = self._config.disks
         try:
-            if isinstance(each.found, Held):
-                await disks.drop_copy(node, each.name, each.found, keeps=each.keeps)
+            if isinstance(each.found, Replica):
+                await disks.drop_copy(node, each.name, each.found, sets_aside=each.sets_aside)
             else:
-                await disks.drop_directory(node, each.name, each.found, keeps=each.keeps)
+                await disks.drop_directory(node, each.name, each.found, sets_aside=each.sets_aside)
         except DiskError as error:
             log.warning("cannot clear away %s: %s", each.name, error)
 
 
 def _places(volume: Object | None) -> object:
-    """Return what of a volume can make something a leftover."""
-    record = volume_placement.of(volume or {})
+    """Return the fields of a volume's record whose change can make a copy or directory unneeded."""
+    record = volume_state.of(volume or {})
     return record and (record.identity, record.version.epoch, record.holder, bool(record.tried))

@@ -1,4 +1,4 @@
-"""Captures this machine's volumes for the backup of another one."""
+"""Streams this machine's volumes to the machine that is making a backup."""
 
 import asyncio
 import contextlib

@@ -1,6 +1,7 @@
-"""The machine agent's requests about copies of volumes; see `operate.volumes.replication.messages`.
+"""The machine agent's HTTP routes for copying and moving volumes.
 
-The work is done in threads and other processes, because this event loop forwards the API's traffic.
+`operate.volumes.replication.messages` describes the requests. The work is done in threads and other
+processes, because this event loop forwards the API's traffic.
 """
 
 import asyncio
@@ -44,20 +45,20 @@ from podling.operate.volumes.replication.messages import (
 )
 
 DEADLINE: Final = web.RequestKey("deadline", asyncio.Timeout)
-"""The timeout of a request, which is lifted for work that may take any time."""
+"""The key of a request's timeout, which a handler lifts if its work has no time limit."""
 SIGN_SECONDS: Final = 0.25
-"""The time between signs of life, whose failure shows that the caller has gone."""
+"""The time between the empty lines of a response. A failed write shows that the caller is gone."""
 
 type _Say = Callable[[object], None]
 
 
 @dataclass(slots=True)
 class _Awaited:
-    """A transfer that the administrator has announced."""
+    """A transfer of a copy that the controller has announced, and for which this machine waits."""
 
     owner: str
-    """The group in the certificates of the machine that may send it."""
-    inlet: socket.socket
+    """The certificate group of the only machine that may send the copy."""
+    write_end: socket.socket
     tasks: TaskSet = field(default_factory=lambda: TaskSet("copy"))
 
 
@@ -102,7 +103,7 @@ class DiskRoutes:
         body, lines = await request.read(), asyncio.Queue[object]()
         request[DEADLINE].reschedule(None)
         if (connection := request.get_extra_info("socket")) is not None:
-            with contextlib.suppress(OSError):  # A caller that lost its power keeps no turn.
+            with contextlib.suppress(OSError):  # A dead caller must not keep the lock.
                 limit = int(messages.SILENCE_SECONDS * 1000)
                 connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, limit)
 
@@ -111,7 +112,7 @@ class DiskRoutes:
                 result = await self._carry_out(request.match_info["order"], body, lines.put_nowait)
                 lines.put_nowait(Reply(result))
             except (OSError, ValueError, LauncherError) as error:
-                lines.put_nowait(messages.refusal(error))
+                lines.put_nowait(messages.error_reply(error))
             finally:
                 lines.shutdown()
 
@@ -132,9 +133,8 @@ class DiskRoutes:
         layout, decode = self._layout, partial(msgspec.json.decode, body)
         match order:
             case "examine":
-                from podling.operate.volumes.agent import (
-                    pod_needs,  # Only a move needs the kubelet's code.
-                )
+                # This loads the kubelet's code, which only a move needs.
+                from podling.operate.volumes.agent import pod_needs
 
                 return pod_needs.examine(layout, self._node, decode(type=Needs))
             case "receive":
@@ -149,21 +149,25 @@ class DiskRoutes:
             case "drop-copy":
                 copy = decode(type=CopyDrop)
                 return _in_thread(
-                    lambda: arriving.drop(layout, copy.name, copy.held, keeps=copy.keeps)
+                    lambda: arriving.drop(
+                        layout, copy.name, copy.replica, sets_aside=copy.sets_aside
+                    )
                 )
             case _:
                 old = decode(type=DirectoryDrop)
                 return _in_thread(
-                    lambda: directories.drop(layout, old.folder, old.mark, keeps=old.keeps)
+                    lambda: directories.drop(
+                        layout, old.folder, old.mark, sets_aside=old.sets_aside
+                    )
                 )
 
     async def _receive(self, order: Order, say: _Say) -> object:
         loop, token = asyncio.get_running_loop(), ids.random_word(24)
         owner = roster.load(self._layout).named(order.owner.removeprefix("node-"))
-        inlet, outlet = socket.socketpair()
+        write_end, read_end = socket.socketpair()
 
         def receive() -> object:
-            with outlet, outlet.makefile("rb") as stream:
+            with read_end, read_end.makefile("rb") as stream:
 
                 def ask(bases: dict[str, Base]) -> Iterator[changes.Change]:
                     loop.call_soon_threadsafe(announce, Ticket(token, bases))
@@ -175,9 +179,9 @@ class DiskRoutes:
             with contextlib.suppress(asyncio.QueueShutDown):
                 say(Reply(ticket))
 
-        with inlet:
-            inlet.setblocking(False)
-            awaited = self._awaited[token] = _Awaited(MACHINE_UID + owner.uid, inlet)
+        with write_end:
+            write_end.setblocking(False)
+            awaited = self._awaited[token] = _Awaited(MACHINE_UID + owner.uid, write_end)
             async with awaited.tasks:
                 try:
                     return await _in_thread(receive)
@@ -190,18 +194,22 @@ class DiskRoutes:
             raise PermissionError("no such copy was announced for this machine")
         awaited = self._awaited.pop(token)
         request[DEADLINE].reschedule(None)
-        await asyncio.wait([awaited.tasks.spawn(_pass_on(request, awaited.inlet), name="changes")])
+        await asyncio.wait(
+            [awaited.tasks.spawn(_pass_on(request, awaited.write_end), name="changes")]
+        )
         return web.json_response({})
 
 
-async def _pass_on(request: web.Request, inlet: socket.socket) -> None:
-    """Whatever goes wrong, the administrator hears of it from `receive`."""
+async def _pass_on(request: web.Request, write_end: socket.socket) -> None:
+    """Forward a request's body to the receiving thread, which reports any failure to the
+    controller.
+    """
     with contextlib.suppress(OSError):
         try:
             while data := await request.content.readany():
-                await asyncio.get_running_loop().sock_sendall(inlet, data)
+                await asyncio.get_running_loop().sock_sendall(write_end, data)
         finally:
-            inlet.shutdown(socket.SHUT_WR)
+            write_end.shutdown(socket.SHUT_WR)
 
 
 def _in_thread[T](work: Callable[[], T]) -> Awaitable[T]:

@@ -26,7 +26,10 @@ PATH_SECONDS: Final = 10.0
 
 
 async def examine(layout: Layout, node: str, needs: Needs) -> Fitness:
-    """Raises OSError if the node does not run, and LauncherError."""
+    """Report which of the pods' images and host paths this machine lacks.
+
+    Raises OSError if the node is not running, and LauncherError.
+    """
     # A real image takes precedence over a mapping of its name.
     names = [each.name for each in needs.images if not real_images.is_real(each.name, each.last_id)]
     mapped = tuple(filter(ImageTable(images.ImageTable(layout)).mapped_name, names))
@@ -80,4 +83,4 @@ class _Runtime:
 
 
 def _unheard(kind: str, reason: str, message: str) -> None:
-    """There is no pod yet that could get these Events."""
+    """Discard an Event about a pull, since the pod that it would belong to does not exist yet."""

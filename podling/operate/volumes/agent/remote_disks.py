@@ -1,4 +1,4 @@
-"""The machines' disks, as the administrator reaches them through their agents."""
+"""Sends the volume controller's orders to the machines' agents over HTTPS."""
 
 import asyncio
 import contextlib
@@ -21,12 +21,12 @@ from podling.controlplane.controllers.storage.copies.disks import (
     Copied,
     Disk,
     DiskError,
-    Held,
     HolderError,
     Order,
+    Replica,
 )
 from podling.controlplane.controllers.storage.copies.needs import Fitness, Needs
-from podling.kube.objects.volume_placement import Mark, Version
+from podling.kube.objects.volume_state import Mark, Version
 from podling.operate.machines import agent_client
 from podling.operate.volumes.replication.messages import (
     SILENCE_SECONDS,
@@ -42,9 +42,9 @@ LOOK_SECONDS: Final = 3.0
 CONNECT_SECONDS: Final = 10.0
 LOOK_MAX: Final = 16 << 20
 FOLDERS_AT_ONCE: Final = 200
-"""This many directories fit into a request."""
+"""The most volume directories that one request asks about."""
 BLAME_SECONDS: Final = 1.0
-"""The time that the other machine gets to say why a transfer has ended."""
+"""When one side of a transfer fails, how long to wait for the other side's error too."""
 
 
 class _UnknownRequest(DiskError):
@@ -52,7 +52,7 @@ class _UnknownRequest(DiskError):
 
 
 class RemoteDisks:
-    """The real `Disks`. It must be closed."""
+    """The implementation of `Disks` that calls the machines' agents. Call `close` after use."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
@@ -119,18 +119,20 @@ class RemoteDisks:
             if isinstance(versions := await receiving, DiskError):
                 raise versions
         if versions != sent.versions:
-            raise HolderError(f"machine {holder.name}: it has stored another version than was sent")
+            raise HolderError(
+                f"machine {holder.name}: the stored copy is not the version that was sent"
+            )
         return sent
 
     async def arrive(self, node: str, arrival: Arrival) -> Version:
         async with self._request(self._machine(node), "/arrive", arrival) as answers:
             return await answers.result(Version)
 
-    async def drop_copy(self, node: str, name: str, held: Held, *, keeps: bool) -> None:
-        await self._order(node, "/drop-copy", CopyDrop(name, held, keeps))
+    async def drop_copy(self, node: str, name: str, replica: Replica, *, sets_aside: bool) -> None:
+        await self._order(node, "/drop-copy", CopyDrop(name, replica, sets_aside))
 
-    async def drop_directory(self, node: str, folder: str, mark: Mark, *, keeps: bool) -> None:
-        await self._order(node, "/drop-directory", DirectoryDrop(folder, mark, keeps))
+    async def drop_directory(self, node: str, folder: str, mark: Mark, *, sets_aside: bool) -> None:
+        await self._order(node, "/drop-directory", DirectoryDrop(folder, mark, sets_aside))
 
     async def _order(self, node: str, path: str, body: object) -> None:
         async with self._request(self._machine(node), path, body) as answers:
@@ -186,7 +188,7 @@ class RemoteDisks:
 
 
 class _Answers:
-    """The response of a machine, which is not trusted."""
+    """Decodes an agent's response, and turns a malformed one into a DiskError."""
 
     def __init__(
         self, machine: Machine, response: aiohttp.ClientResponse, kind: type[DiskError]

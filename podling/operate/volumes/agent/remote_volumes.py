@@ -1,4 +1,4 @@
-"""Volume directories across machines: the agent of the machine that has the disk does the work."""
+"""Creates and removes volume directories on other machines, by calling their agents."""
 
 from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.machines import roster
@@ -13,9 +13,7 @@ TIMEOUT = 20.0
 
 
 class RemoteVolumes(VolumeFolders):
-    """The provisioner's access to volume directories on any machine, from whichever replica
-    leads.
-    """
+    """Lets the provisioner create and remove a volume's directory on any machine."""
 
     def __init__(self, layout: Layout, *, shared: bool) -> None:
         """`shared` tells whether there is a directory that all machines mount."""

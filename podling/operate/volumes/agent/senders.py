@@ -1,6 +1,7 @@
-"""The processes that send copies for the machine agent (`operate.volumes.replication.sender`).
+"""Runs the child processes with which the machine agent sends copies of volumes.
 
-Starting one takes longer than most copies, so one waits for the next order, unless it has grown.
+Starting one takes longer than most copies, so one is kept for the next order unless it has grown
+too large. Their program is `operate.volumes.replication.sender`.
 """
 
 import asyncio
@@ -20,11 +21,11 @@ from podling.operate.volumes.replication.messages import Dispatch, Reply
 ROUTINE_COPIES: Final = 2
 IDLE_SECONDS: Final = 100.0
 IDLE_KIB: Final = 64 << 10
-"""The most private memory with which a process is kept."""
+"""The most private memory that a sender may have and still be kept for the next order."""
 
 
 class Senders:
-    """It must be closed."""
+    """The pool of processes that send copies of volumes. Call `close` to end the idle one."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
@@ -37,7 +38,10 @@ class Senders:
         await self._end_idle()
 
     async def send(self, dispatch: Dispatch) -> Copied:
-        """Raises OSError. A complete copy does not queue, because its pods are waiting."""
+        """Have a process send the volumes' changes, and return the result. Raises OSError.
+
+        Routine copies queue. The last copy of a move does not, because its pods are waiting.
+        """
         is_complete = any(each.closed for each in dispatch.order.sources)
         clock = asyncio.get_running_loop().time
         asked = clock()

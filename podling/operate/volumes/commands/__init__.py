@@ -1,4 +1,4 @@
-"""What commands do about the places of volumes, by way of their records. The code is blocking.
+"""The work of `podling volume`: it reads and writes the volumes' records, and blocks.
 
 records     finds volumes, writes requests into their records, and waits for the controller
 moves       `podling volume move`

@@ -9,7 +9,7 @@ from podling.diagnosis import volume_safety
 from podling.diagnosis.local_volumes import Volume, machine_of
 from podling.kube import kinds
 from podling.kube.objects.errors import ApiError, NotFound
-from podling.kube.objects.volume_placement import Request, State
+from podling.kube.objects.volume_state import Request, State
 from podling.operate.volumes.commands.records import Records, VolumeError
 
 START_SECONDS = 60.0
@@ -17,7 +17,10 @@ START_SECONDS = 60.0
 
 
 class Leaving:
-    """Its methods raise LauncherError and ApiError."""
+    """Moves the volumes off a machine that is being removed, and reports on those that stay.
+
+    Its methods raise LauncherError and ApiError.
+    """
 
     def __init__(self, records: Records, machine: Machine) -> None:
         self._records = records
@@ -26,7 +29,9 @@ class Leaving:
 
     @contextlib.contextmanager
     def emptied(self, *, leaves_volumes: bool) -> Iterator[None]:
-        """Move the volumes off a machine that is up. Remove the machine in this block."""
+        """Move all volumes off the machine if it is up, before the block that removes
+        the machine.
+        """
         self._left = self._volumes()
         may_move = self._left and not (leaves_volumes or self._records.cluster.strict)
         if not (may_move and self._records.is_up(self._machine)):
@@ -46,7 +51,10 @@ class Leaving:
             yield
 
     def aftermath(self) -> Iterator[str]:
-        """After the removal, wait for the volumes with complete copies, and say where each is."""
+        """Yield lines that say where each volume of the removed machine is now.
+
+        This first waits for the volumes with complete copies to start on other machines.
+        """
         node, now = self._machine.node_name, {each.name: each for each in self._left}
         complete = {name for name, each in now.items() if each.state is State.COMPLETE}
 
@@ -54,7 +62,7 @@ class Leaving:
             now.update((name, found[name]) for name in now.keys() & found.keys())
             return all(now[name].owner != node for name in complete)
 
-        self._records.step = "starting them from their complete copies"
+        self._records.step = "starting the machine's volumes from their complete copies"
         with contextlib.suppress(LauncherError):  # The removal has succeeded all the same.
             if complete:
                 self._records.wait(have_started, START_SECONDS)
@@ -62,9 +70,9 @@ class Leaving:
             if volume.owner != node:
                 yield f"{volume} is now on {machine_of(volume.owner)}, and has lost nothing"
         if not (staying := [each for each in now.values() if each.owner == node]):
-            yield "no volumes stay on its disk"
+            yield "no volumes stay on the removed machine's disk"
             return
-        yield "these volumes stay on its disk, and their pods wait:"
+        yield "these volumes stay on the removed machine's disk, so their pods cannot start:"
         yield from (f"  {each}: {volume_safety.after_removal(each)}" for each in staying)
 
     def _volumes(self) -> list[Volume]:
@@ -79,7 +87,9 @@ class Leaving:
 
     @contextlib.contextmanager
     def _cordoned(self) -> Iterator[None]:
-        """Keep new volumes off the node. A failure ends the cordon, unless it is the user's."""
+        """Cordon the node, so that it gets no new volumes. If the block fails, undo
+        our own cordon.
+        """
         api, path = self._records.api, kinds.NODE.path(name=self._machine.node_name)
 
         def cordon(value: bool | None) -> None:
@@ -88,7 +98,8 @@ class Leaving:
 
         is_ours = False
         with contextlib.suppress(NotFound):
-            if is_ours := not api.request("GET", path)["spec"].get("unschedulable"):
+            is_ours = not api.request("GET", path)["spec"].get("unschedulable")
+            if is_ours:
                 cordon(True)
         try:
             yield

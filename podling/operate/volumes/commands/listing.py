@@ -9,39 +9,41 @@ from pathlib import Path
 from podling.cluster.user_ids import user_namespace
 from podling.diagnosis.local_volumes import Volume, machine_of
 from podling.kube.objects import timestamps
-from podling.kube.objects.volume_placement import State
+from podling.kube.objects.volume_state import State
 from podling.operate.volumes import last_backups
 from podling.operate.volumes.commands.records import Records
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
+    """One volume in the output of `podling volume list`."""
+
     claim: str
     volume: str
     node: str
-    """It is empty for a shared volume."""
+    """The node that has the volume, or "" for a shared volume."""
     machine: str
-    """It is also empty in a cluster on one machine."""
+    """The machine that has the volume. It is "" for a shared volume, or with only one machine."""
     size: int | None
-    """The bytes on this disk now, or else at the moment of its copy."""
+    """The bytes that the volume takes on disk: when it was last copied, or else now."""
     state: str
     moving_to: str
     gets_copies: bool
     copy_machine: str
     copy_age_seconds: float | None
-    """The most seconds of writes that the copy lacks."""
+    """The age of the volume's copy: the most seconds of writes that a recovery would lose."""
     is_copy_complete: bool
     problem: str
     last_backup: str | None
     """The time of the last backup that this machine made with the volume."""
     deleted_claim: str
-    """The claim that it had, if that was deleted. `claim` is then empty."""
+    """The name of the volume's claim if that was deleted. `claim` is then empty."""
     set_aside_until: str | None
     """The time at which a project's deleted volume is erased."""
 
 
 def rows(records: Records, now: float) -> list[Row]:
-    """Raises LauncherError and ApiError."""
+    """Return a row for each of Podling's own volumes. Raises LauncherError and ApiError."""
     layout, volumes = records.layout, records.volumes()
     own = {"", *(node.name for node in records.cluster.nodes)}
     here = [e.folder for e in volumes if not e.holder and (e.owner in own or not e.record)]

@@ -2,7 +2,7 @@
 
 from podling.diagnosis import volume_safety
 from podling.diagnosis.local_volumes import Volume, machine_of
-from podling.kube.objects.volume_placement import Request, State
+from podling.kube.objects.volume_state import Request, State
 from podling.operate.volumes.commands.records import Records, VolumeError
 
 
@@ -24,11 +24,11 @@ def begin(records: Records, claim: str, place: str) -> Volume | None:
         raise VolumeError(f"{machine} does not have the data of {volume}. {remedy}")
     if (volume.request, volume.record.destination) == (Request.MOVE, node):
         return volume
-    if volume.target or volume.request not in (Request.NONE, Request.REST):
+    if volume.target or volume.request not in (Request.NONE, Request.FINAL_SYNC):
         raise VolumeError(f"{volume} is moving already; see: podling volume list")
     if node == volume.owner:
         return None
-    if volume.request is Request.REST:  # Another request would give up its complete copy.
+    if volume.request is Request.FINAL_SYNC:  # Another request would give up its complete copy.
         raise VolumeError(
             f"{volume} is on {machine}, which is down: run `podling up` there, or if it stays "
             f"away: podling machine remove {machine}"

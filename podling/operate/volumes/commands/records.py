@@ -22,17 +22,17 @@ from podling.cluster.waiting import Deadline, WaitTimeout, no_message
 from podling.diagnosis import local_volumes
 from podling.diagnosis.local_volumes import Volume
 from podling.kube import kinds
-from podling.kube.objects import meta, volume_placement
+from podling.kube.objects import meta, volume_state
 from podling.kube.objects.errors import ApiError, Conflict, NotFound
-from podling.kube.objects.volume_placement import Request, State
+from podling.kube.objects.volume_state import Request, State
 from podling.operate.machines.administration import REQUEST_SECONDS, check_administers
 
 POLL_SECONDS = 0.2
 ASK_SECONDS = 5.0
 RECORD_SECONDS = 20.0
-"""How long a new volume may be without a record."""
+"""How long a command waits for the controller to record a new volume."""
 OUTAGE_SECONDS = 60.0
-"""How long a wait outlasts an API that does not serve."""
+"""How long a waiting command keeps retrying while the API is unavailable."""
 
 
 class VolumeError(LauncherError):
@@ -40,7 +40,10 @@ class VolumeError(LauncherError):
 
 
 class Records:
-    """The constructor and all methods raise LauncherError and ApiError."""
+    """The client with which commands read volumes' records, make requests, and await the result.
+
+    The constructor and all methods raise LauncherError and ApiError.
+    """
 
     def __init__(self, layout: Layout, say: Callable[[str], None]) -> None:
         self.layout = layout
@@ -60,7 +63,7 @@ class Records:
         return local_volumes.among(stored, claims)
 
     def members(self) -> dict[str, Machine]:
-        """Return the machines that have nodes, by the names of those."""
+        """Return the cluster's machines that have a node, by the node's name."""
         if self.cluster.machine is None:
             return {}
         # This machine's own copy of the roster may not know of a removal yet.
@@ -68,7 +71,10 @@ class Records:
         return {each.node_name: each for each in stored.machines if each.has_node}
 
     def is_up(self, machine: Machine) -> bool:
-        """Ask its agent. One of a restored cluster has the same CA, but is not that machine."""
+        """Return whether the machine's agent answers, and still belongs to this cluster.
+
+        The agent of a restored cluster has the same CA, so its cluster ID is compared.
+        """
         try:
             answer = ApiProbe(self.api.tls).get(
                 machine.address, AGENT_PORT, "/v1/hello", ASK_SECONDS
@@ -103,7 +109,7 @@ class Records:
             return f"name the claim with its namespace, such as {next(like, f'default/{claim}')}"
         for each in self.api.request("GET", kinds.PERSISTENT_VOLUME_CLAIM.path())["items"]:
             if meta.key(each) == name:
-                if volume_placement.is_ephemeral(each):
+                if volume_state.is_ephemeral(each):
                     return f"{name} is an ephemeral volume, which ends with its pod"
                 if each["spec"].get("volumeName"):
                     return f"{name} is not bound to one of Podling's own volumes"
@@ -113,7 +119,7 @@ class Records:
         return f"there is no claim {name}; {hint}"
 
     def recorded(self, volume: Volume) -> Volume:
-        """Return the volume as soon as it has a record."""
+        """Wait until the controller has recorded the volume, and return it with that record."""
         if volume.record:
             return volume
         if why := self.why_none():
@@ -130,15 +136,15 @@ class Records:
             ) from None
 
     def ask(self, volume: Volume, request: Request, destination: str = "") -> None:
-        """Write a request, unless the volume has left its node meanwhile."""
+        """Write a request into a volume's record, unless the volume has meanwhile left its node."""
         path = kinds.PERSISTENT_VOLUME.path(name=volume.name)
         self._requests[volume.name] = request, destination
         while True:
             with contextlib.suppress(Conflict):
                 try:
                     stored = self.api.request("GET", path)
-                    if volume_placement.owner(stored) == volume.owner:
-                        asked = volume_placement.requested(stored, request, destination)
+                    if volume_state.owner(stored) == volume.owner:
+                        asked = volume_state.requested(stored, request, destination)
                         self.api.request("PUT", path, asked)
                 except NotFound:
                     raise VolumeError(f"{volume} was deleted") from None
@@ -147,7 +153,7 @@ class Records:
                 return
 
     def outcome(self, asked: Volume) -> list[Volume]:
-        """Wait for the end of a request, and return the volumes that have left the node with it.
+        """Wait until a volume's request has ended, and return all volumes that have moved with it.
 
         This has no time limit, because volumes have no limit of size.
         """
@@ -177,7 +183,10 @@ class Records:
     def wait[Found](
         self, condition: Callable[[dict[str, Volume]], Found | None], seconds: float = math.inf
     ) -> Found:
-        """Poll the volumes, which `condition` gets by their names. Raises WaitTimeout too."""
+        """Poll until `condition`, given all volumes by name, returns something, and return that.
+
+        Raises WaitTimeout after `seconds`.
+        """
 
         def poll() -> Found | None:
             return condition({each.name: each for each in self._patiently()})

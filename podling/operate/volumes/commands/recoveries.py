@@ -1,4 +1,7 @@
-"""Starts volumes from their copies. Its functions raise LauncherError and ApiError."""
+"""Plans `podling volume recover`, which starts volumes from their copies.
+
+Its functions raise LauncherError and ApiError.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -6,21 +9,23 @@ from dataclasses import dataclass
 from podling.diagnosis import local_volumes, volume_safety
 from podling.diagnosis.local_volumes import Volume, machine_of
 from podling.kube.objects import timestamps
-from podling.kube.objects.volume_placement import State
+from podling.kube.objects.volume_state import State
 from podling.operate.volumes.commands.records import Records, VolumeError
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
+    """The volumes that a recovery would start from their copies."""
+
     asked: Sequence[Volume]
-    """One volume for each set of those that are used together."""
+    """The volumes that get the request: one of each group that shares pods."""
     covered: Sequence[Volume]
-    """All volumes of these sets, and with `--all`, the lost ones that have no copy."""
+    """All volumes that the recovery affects. With `--all`, lost ones without a copy count too."""
     gone: Sequence[str]
-    """Their machines that have left the cluster, and so must be off."""
+    """The removed machines that had these volumes. The user must confirm that they are off."""
 
     def describe(self, now: float) -> Iterator[str]:
-        """Yield what the recovery costs each volume."""
+        """Yield a line for each volume that says which writes the recovery would lose."""
         for volume in self.covered:
             age, holder = volume.copy_age(now), machine_of(volume.holder)
             if age is None or volume.record is None:

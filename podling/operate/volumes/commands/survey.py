@@ -1,4 +1,4 @@
-"""Gathers the facts from which `volume_safety` judges the volumes of several machines."""
+"""Gathers what `podling status` needs to say whether volumes would survive a machine's loss."""
 
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -26,7 +26,10 @@ ASK_SECONDS = 5.0
 def situation(
     layout: Layout, cluster: Cluster, machines: Sequence[MachineState], now: float
 ) -> Situation:
-    """Raises ProbeError if the API does not answer."""
+    """Read the volumes, and ask the machines what they have set aside.
+
+    Raises ProbeError if the API does not answer.
+    """
     probe = ApiProbe.of(layout)
     with probe.session(ASK_SECONDS) as session:
 
@@ -55,7 +58,7 @@ def situation(
 
 
 def _is_silent(state: MachineState, machines: Sequence[MachineState]) -> bool:
-    """A machine that anybody reaches is not down, and must not be offered for removal."""
+    """Return whether no machine can reach this one. Only then may its removal be suggested."""
     links = (each.report.links.get(state.machine.name) for each in machines if each.report)
     is_reached = any(link and (link.flaw or not link.error) for link in links)
     return not (state.report or state.time or state.ready == "True" or is_reached)

@@ -1,19 +1,22 @@
-"""Carries out the orders of `controllers.storage.copies.disks` on this machine's disk.
+"""Keeps a replica of each local volume on another machine, and makes the volume from it.
 
-Everything here blocks, and runs in a thread or a child process of the machine agent.
+Users and messages call a volume's replica its *copy*, because their "replica" is a member of the
+control plane. The *owner* is the node that has the volume, and the *holder* is the node that has
+the copy. These modules carry out the orders of `controllers.storage.copies.disks`. They block, and
+run in a thread or a child process of the machine agent.
 
-messages     the orders and their answers, and how a copy is made
-changes      the stream of changes from a volume's owner to the holder of its copy
-turns        admits one operation at a time to a volume's directory, and to its copy
-directories  the owner's side: marks, pods, and setting files aside
-index        what the owner remembers of a copy
-difference   a capture that sends what differs from that index
-outlet       the connection to the holder, which is never waited for during a pause
-sender       the process that brings these together
-store        the holder's side: its files, and their recovery after a power cut
-receiving    checks and stages the changes, and commits them
-arriving     makes a volume's directory from a copy
-attributes   extended attributes, and whether this machine can keep them and the owners
+messages       the orders and their answers, and the sequence of a transfer
+changes        the messages in which a volume's changes are sent
+locks          allow one operation at a time on a volume's directory, and one on its copy
+directories    the owner's side: marks directories, finds their pods, and sets files aside
+index          the sizes and hashes from which the owner finds what has changed
+difference     a capture that sends only what differs from that index
+change_stream  sends the changes, and buffers them while pods are paused
+sender         the process that brings these together
+store          the holder's side: the copies' files, and their recovery after a power cut
+receiving      checks and stages the changes, and commits them
+arriving       turns a copy into the volume's directory
+attributes     extended attributes, and whether this machine can store them and the owners
 """
 
 import sys

@@ -1,8 +1,9 @@
-"""Makes a volume's directory from its copy, in a time that depends on its files, not its bytes.
+"""Turns a stored copy into the volume's directory, without copying any file's content.
 
-The tree is built from hard links to the copy's files. Once it is on disk, it is the copy, and those
-files go. Then the mark is written, and one rename ends the copy and begins the volume. So after a
-power cut there is either a copy or a marked directory. These functions raise OSError.
+The tree is built from hard links to the copy's files. Once that tree is durable, it counts as the
+copy, and the copy's own files are removed. Then the mark is written, and one rename makes the tree
+the volume's directory. So after a power cut there is either a copy or a marked directory. These
+functions raise OSError.
 """
 
 import contextlib
@@ -13,55 +14,59 @@ from msgspec.structs import replace
 from podling.aiokit.files import durable_files
 from podling.aiokit.files.file_trees import remove_tree
 from podling.cluster.layout import Layout
-from podling.controlplane.controllers.storage.copies.disks import Arrival, Held, InUse
-from podling.kube.objects.volume_placement import Mark, Version
+from podling.controlplane.controllers.storage.copies.disks import Arrival, InUse, Replica
+from podling.kube.objects.volume_state import Mark, Version
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from podling.node.volume_marks import VolumeMarks
 from podling.operate.volumes import room, unpacking
-from podling.operate.volumes.replication import attributes, directories, index, messages, turns
+from podling.operate.volumes.replication import attributes, directories, index, locks, messages
 from podling.operate.volumes.replication.store import Store
 from podling.operate.volumes.trees import Tree
 
 
 def arrive(layout: Layout, arrival: Arrival) -> Version:
-    """Carry out the order, unless that was done before, and return the mark's version."""
+    """Turn the copy into the volume's directory, and return its version. This is idempotent."""
     folder, name = arrival.folder, messages.name_of(arrival.folder)
     marks, store, path = VolumeMarks(layout.volumes), Store(layout, name), layout.volumes / folder
     least = Version(arrival.version.epoch + 1, arrival.version.serial)
-    with turns.taken(layout, "copies", [name]), turns.taken(layout, "directories", [name]):
+    with locks.acquired(layout, "copies", [name]), locks.acquired(layout, "directories", [name]):
         head, found = store.settle(), marks.directory(folder)
         if found.mark and found.mark.identity == arrival.identity and found.mark.version >= least:
             if found.mark.version.epoch > least.epoch:
-                raise OSError("its directory is newer than the order")
-            is_unfinished = head and head.is_tree and _fits(head.held, arrival)
+                raise OSError(
+                    "the volume's directory here is newer than the order to move it expects"
+                )
+            is_unfinished = head and head.is_tree and _fits(head.replica, arrival)
             if found.exists and not is_unfinished:
                 return found.mark.version
-        if head is None or not _fits(head.held, arrival):
-            raise OSError("it does not have the copy that the cluster has recorded")
+        if head is None or not _fits(head.replica, arrival):
+            raise OSError(
+                "this machine does not have the copy of the volume that the cluster has recorded"
+            )
         durable_files.make_folder(path.parent, 0o755)
         if path.parent.stat().st_dev != store.path.stat().st_dev:
             raise OSError(f"{path.parent} and {store.path} are on different file systems")
         _make_tree(store)
         has_files = len(store.items()) > 1
         index.keep_only(layout, folder)
-        version = Version(least.epoch, head.held.version.serial)
+        version = Version(least.epoch, head.replica.version.serial)
         with marks.locked():
             if directories.used(layout, [folder]):
-                raise InUse("a pod still has an earlier directory of the volume")
+                raise InUse("a pod still uses an earlier directory of the volume on this machine")
             directories.set_aside(layout, path, name)
             WrittenVolumes(layout.volumes).replace(path, head.written_by)
-            marks.write(folder, Mark(arrival.identity, version, is_resting=has_files))
+            marks.write(folder, Mark(arrival.identity, version, expects_data=has_files))
             directories.move(store.tree, path)
         store.settle()
         return version
 
 
-def drop(layout: Layout, name: str, held: Held, *, keeps: bool) -> None:
-    """Remove a copy or set it aside, if it is still `held`."""
+def drop(layout: Layout, name: str, replica: Replica, *, sets_aside: bool) -> None:
+    """Delete a copy, or set its files aside, unless it has changed since it was `replica`."""
     store = Store(layout, messages.checked_name(name))
-    with turns.taken(layout, "copies", [name]):
-        if (head := store.head()) and head.held == held:
-            if keeps:
+    with locks.acquired(layout, "copies", [name]):
+        if (head := store.head()) and head.replica == replica:
+            if sets_aside:
                 store.settle()
                 set_aside(layout, store)
                 store.settle()
@@ -70,14 +75,14 @@ def drop(layout: Layout, name: str, held: Held, *, keeps: bool) -> None:
 
 
 def set_aside(layout: Layout, store: Store) -> None:
-    """Make a directory for the user from a settled copy, which is then no longer one."""
+    """Turn a copy into an ordinary directory in `set-aside`. It must have no pending changes."""
     _make_tree(store)
     directories.set_aside(layout, store.tree, store.name)
 
 
-def _fits(held: Held, arrival: Arrival) -> bool:
-    is_same = (held.identity, held.version.epoch) == (arrival.identity, arrival.version.epoch)
-    return is_same and held.version >= arrival.version
+def _fits(replica: Replica, arrival: Arrival) -> bool:
+    is_same = (replica.identity, replica.version.epoch) == (arrival.identity, arrival.version.epoch)
+    return is_same and replica.version >= arrival.version
 
 
 def _make_tree(store: Store) -> None:

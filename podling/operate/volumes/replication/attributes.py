@@ -1,6 +1,6 @@
-"""Extended attributes, and whether this machine can keep them and the owners of a volume's files.
+"""Reads and writes files' extended attributes, and checks that this machine can store them.
 
-Labels such as SELinux's belong to a machine, and stay there.
+It checks the files' owners too. Labels such as SELinux's belong to one machine, and are not copied.
 """
 
 import contextlib
@@ -34,7 +34,7 @@ def read(tree: Tree, path: bytes) -> Attributes:
 
 
 def write(tree: Tree, item: Item) -> None:
-    """Set the attributes of a file or directory that has its owner, and leave its mode."""
+    """Set a file's or directory's extended attributes. Its owner must have been set already."""
     place = _place(tree, item.entry.path)
     os.chmod(place, 0o700)
     for name, value in sorted(item.attributes, reverse=True):  # An ACL may close it to `user.`.
@@ -42,8 +42,11 @@ def write(tree: Tree, item: Item) -> None:
     os.chmod(place, stat.S_IMODE(item.entry.mode))
 
 
-def check(items: Iterable[Item], trial: Path) -> None:
-    """Raise OSError unless these could be created here. `trial` is a free path on that disk."""
+def check(items: Iterable[Item], probe: Path) -> None:
+    """Raise OSError unless files with these owners and extended attributes can be created here.
+
+    `probe` is an unused path on the same file system, at which test files are made.
+    """
     owners, sets = set(), set()
     for item in items:
         owners.add((item.entry.uid, item.entry.gid))
@@ -51,35 +54,39 @@ def check(items: Iterable[Item], trial: Path) -> None:
             sets.add((stat.S_ISDIR(item.entry.mode), item.attributes))
     for uid, gid in sorted(owners - {(0, 0)}):
         with contextlib.ExitStack() as removing:
-            _create(trial, removing, is_directory=False)
+            _create(probe, removing, is_directory=False)
             with contextlib.suppress(OSError):
                 if os.geteuid() == 0:
-                    os.chown(trial, uid, gid)
+                    os.chown(probe, uid, gid)
                     continue
             raise OSError(
-                f"it cannot keep files of the user {uid} and the group {gid}, because Podling "
-                "runs there without root and without enough subordinate IDs"
+                f"this machine cannot keep files of the user {uid} and the group {gid}, because "
+                "Podling runs there without root and without enough subordinate IDs"
             )
     for is_directory, attributes in sets:
         with contextlib.ExitStack() as removing:
-            _create(trial, removing, is_directory=is_directory)
+            _create(probe, removing, is_directory=is_directory)
             for name, value in attributes:
-                _try(trial, name, value)
+                _try(probe, name, value)
 
 
-def _create(trial: Path, removing: contextlib.ExitStack, *, is_directory: bool) -> None:
-    (trial.mkdir if is_directory else trial.touch)(0o700)
-    removing.callback(trial.rmdir if is_directory else trial.unlink)
+def _create(probe: Path, removing: contextlib.ExitStack, *, is_directory: bool) -> None:
+    if is_directory:
+        probe.mkdir(0o700)
+        removing.callback(probe.rmdir)
+    else:
+        probe.touch(0o700)
+        removing.callback(probe.unlink)
 
 
-def _try(trial: Path, name: bytes, value: bytes) -> None:
+def _try(probe: Path, name: bytes, value: bytes) -> None:
     if not name.startswith(CARRIED):
-        raise ValueError(f"{name!r} is an attribute that copies do not hold")
+        raise ValueError(f"{name!r} is not an extended attribute that copies may have")
     try:
-        os.setxattr(trial, name, value)
-        trial.chmod(0o700)  # An ACL sets the mode.
+        os.setxattr(probe, name, value)
+        probe.chmod(0o700)  # An ACL sets the mode.
     except OSError as error:
-        raise OSError(f"it cannot keep the attribute {name!r}: {error.strerror}") from None
+        raise OSError(f"cannot store the extended attribute {name!r}: {error.strerror}") from None
 
 
 def _place(tree: Tree, path: bytes) -> bytes:

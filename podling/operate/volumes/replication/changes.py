@@ -1,7 +1,8 @@
-"""The changes that bring copies to a new moment, framed like `records`. Journals hold them too.
+"""The messages in which a volume's changes are sent to its copy, and stored in the copy's journal.
 
 A volume is named by its position in the order, and a file by a number that its owner has chosen.
 Each volume has a `Start` and a `Finish`, and nothing counts without the `Commit` after them all.
+The framing is that of `records`.
 """
 
 from collections.abc import Callable, Iterator
@@ -9,18 +10,18 @@ from typing import Annotated, Final
 
 import msgspec
 
-from podling.kube.objects.volume_placement import Version
+from podling.kube.objects.volume_state import Version
 from podling.operate.volumes import records
 from podling.operate.volumes.records import Entry, Size
 
 type Attributes = tuple[tuple[bytes, bytes], ...]
 type WrittenBy = tuple[tuple[str, str], ...]
-"""What `WrittenVolumes.within` returns."""
+"""Which program has written which database in a volume, as `WrittenVolumes.within` returns it."""
 _Number = Annotated[int, msgspec.Meta(ge=0, lt=2**62)]
 
 
 class Item(msgspec.Struct, array_like=True, frozen=True, gc=False):
-    """A name in a volume. Hard links have the same `file`, and no `link` in their entry."""
+    """A directory entry of a volume. Hard links to one file have the same number in `file`."""
 
     entry: Entry
     file: _Number = 0
@@ -33,7 +34,7 @@ class _Change(msgspec.Struct, array_like=True, tag=True, frozen=True, gc=False):
 
 class Start(_Change, frozen=True):
     base: str
-    """The token of the copy that the changes apply to, or "" if they describe everything."""
+    """The token of the copy to which the changes apply, or "" if the whole volume follows."""
     size: Size = 0
     """About how many bytes will follow, if that is known."""
 
@@ -61,7 +62,7 @@ class Gone(_Change, frozen=True):
 
 class Finish(_Change, frozen=True):
     version: Version
-    """That of the base, if nothing has changed."""
+    """The copy's version after these changes. It stays the same if nothing has changed."""
     written_by: WrittenBy = ()
 
 

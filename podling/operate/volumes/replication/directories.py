@@ -1,4 +1,4 @@
-"""The directories of the volumes that this machine owns or has owned, and their marks.
+"""Inspects, marks, closes and removes the volume directories of this machine.
 
 A directory that may have the only instance of some data is never deleted, but renamed to
 VOLUMES/set-aside/NAME-TIME. These functions raise OSError, and ValueError for an invalid name.
@@ -20,18 +20,21 @@ from podling.aiokit.files import durable_files
 from podling.aiokit.files.file_trees import is_mount_point, remove_tree
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Disk, InUse, Owned, Source
-from podling.kube.objects import volume_placement
-from podling.kube.objects.volume_placement import Mark, Placement, State
+from podling.kube.objects import volume_state
+from podling.kube.objects.volume_state import Mark, State, Version, VolumeRecord
 from podling.launcher.forking import process_lock
 from podling.node.volume_marks import VolumeMarks
 from podling.operate.volumes import room, writers
-from podling.operate.volumes.replication import index, messages, store, turns
+from podling.operate.volumes.replication import index, locks, messages, store
 
 ASIDE: Final = "set-aside"
 
 
 def look(layout: Layout, node: str, folders: Sequence[str] | None) -> Disk:
-    """Report on these directories and their copies, or on all. It waits for no operation."""
+    """Report on the named volume directories and their copies, or on all for None.
+
+    This does not wait for copies or moves that are under way.
+    """
     marks, owned = VolumeMarks(layout.volumes), {}
     names = store.names(layout) if folders is None else list(map(messages.name_of, folders))
     # An arrival writes the mark before the copy goes, so in this order one of them is seen.
@@ -40,94 +43,101 @@ def look(layout: Layout, node: str, folders: Sequence[str] | None) -> Disk:
     in_use = used(layout, folders)
     for folder in folders:
         found = marks.directory(folder)
-        if found.mark and not found.exists and not found.mark.is_resting:
+        if found.mark and not found.exists and not found.mark.expects_data:
             with marks.locked():
                 if (found := marks.directory(folder)).mark and not found.exists:
-                    marks.write(folder, replace(found.mark, is_resting=True))
+                    marks.write(folder, replace(found.mark, expects_data=True))
             found = marks.directory(folder)
         owned[folder] = Owned(found, folder in in_use)
     return Disk(
         node_runs=_runs(layout, node),
         free=room.free(layout.volumes if layout.volumes.exists() else layout.root),
         owned=owned,
-        copies={name: head.held for name, head in heads.items() if head},
+        copies={name: head.replica for name, head in heads.items() if head},
         aside=tuple(sorted(map(str, (layout.volumes / ASIDE).glob("*")))),
         moments={name: head.began for name, head in heads.items() if head},
     )
 
 
 def used(layout: Layout, folders: Collection[str]) -> set[str]:
-    """Return the volumes of the pods that run, or that a running kubelet could start."""
+    """Return those directories that a pod uses, which runs or which its kubelet could restart."""
     found = set[str]()
-    for pod, its in writers.pods(layout, folders).items() if folders else ():
+    if not folders:
+        return found
+    for pod, its_folders in writers.pods(layout, folders).items():
         try:
             is_alive = _runs(layout, pod[0]) or bool(writers.finder(layout, [pod])())
         except OSError:
             is_alive = True
-        found |= its if is_alive else set()
+        if is_alive:
+            found |= its_folders
     return found
 
 
 def adopt(layout: Layout, folder: str, identity: str) -> None:
     marks = VolumeMarks(layout.volumes)
-    with turns.taken(layout, "directories", [messages.name_of(folder)]), marks.locked():
+    with locks.acquired(layout, "directories", [messages.name_of(folder)]), marks.locked():
         found = marks.directory(folder)
         if found.mark and found.mark.identity == identity:
             return
         if not found.exists:
-            raise OSError("its directory is missing")
+            raise OSError("the volume's directory is missing")
         index.keep_only(layout, folder)
-        is_resting = not found.is_empty and not used(layout, [folder])
-        marks.write(folder, Mark(identity, is_resting=is_resting))
+        expects_data = not found.is_empty and not used(layout, [folder])
+        marks.write(folder, Mark(identity, expects_data=expects_data))
 
 
 def admit(layout: Layout, sources: Sequence[Source], raised: Collection[str] = ()) -> list[Mark]:
-    """Check that volumes may be sent, close them as ordered, and return their marks.
+    """Check that volumes may be copied, close those that the order closes, and return their marks.
 
-    The directories in `raised` get the next serial number. The caller has their turn.
+    The directories in `raised` get the next serial number. The caller must hold their locks.
     """
     marks, admitted = VolumeMarks(layout.volumes), []
     with marks.locked():
         in_use = used(layout, [each.folder for each in sources])
         for source in sources:
             found = marks.directory(source.folder)
-            record = Placement(
-                format=volume_placement.FORMAT,
+            record = VolumeRecord(
+                format=volume_state.FORMAT,
                 cluster=0,
                 identity=source.identity,
                 version=source.version,
                 state=State.OPEN,
             )
-            if reason := volume_placement.misfit(record, found):
+            if reason := volume_state.mismatch(record, found):
                 raise OSError(reason)
             if not (mark := found.mark) or not mark.identity:
-                raise OSError("its directory was restored, and is not recorded yet")
-            version = mark.version._replace(serial=mark.version.serial + (source.folder in raised))
-            is_resting = not found.is_empty and source.folder not in in_use
+                raise OSError("the volume was restored, and the cluster has not noticed that yet")
+            version = mark.version
+            if source.folder in raised:
+                version = Version(version.epoch, version.serial + 1)
+            expects_data = not found.is_empty and source.folder not in in_use
             admitted.append(
-                Mark(mark.identity, version, max(mark.closed, source.closed), is_resting)
+                Mark(mark.identity, version, max(mark.closed, source.closed), expects_data)
             )
         for source, mark in zip(sources, admitted, strict=True):
             marks.write(source.folder, mark)
     if any(each.closed and each.folder in in_use for each in sources):
-        raise InUse("a pod still has the volume")
+        raise InUse("a pod still uses the volume")
     return admitted
 
 
-def drop(layout: Layout, folder: str, mark: Mark, *, keeps: bool) -> None:
-    """Remove a directory or set it aside, and then remove its mark, unless either has changed."""
+def drop(layout: Layout, folder: str, mark: Mark, *, sets_aside: bool) -> None:
+    """Delete a volume's directory, or set it aside, unless its mark has changed or a
+    pod uses it.
+    """
     marks, name, path = (
         VolumeMarks(layout.volumes),
         messages.name_of(folder),
         layout.volumes / folder,
     )
-    with turns.taken(layout, "directories", [name]):
+    with locks.acquired(layout, "directories", [name]):
         trash = store.trash(layout) / name
         remove_tree(trash)
         with marks.locked():  # A rename leaves no time in which a pod could get half of it.
             if marks.read(folder) != mark or used(layout, [folder]):
                 return
-            if keeps:
+            if sets_aside:
                 set_aside(layout, path, name)
             elif os.path.lexists(path):
                 _discard(layout, path, trash)
@@ -151,7 +161,7 @@ def _discard(layout: Layout, path: Path, trash: Path) -> None:
 
 
 def set_aside(layout: Layout, path: Path, name: str) -> None:
-    """Move whatever is at `path` to where only the user sees it. An empty directory is removed."""
+    """Move whatever is at `path` into `set-aside`. An empty directory is removed instead."""
     with contextlib.suppress(OSError):
         path.rmdir()
     if os.path.lexists(path):

@@ -1,8 +1,9 @@
-"""What a volume's owner remembers of a copy, in VOLUMES/.indexes.1/DRIVER/NODE/NAME/TOKEN.
+"""The index of file sizes and block hashes from which a volume's owner finds what has changed.
 
-The holder stores the token with the copy, so an index is only ever used for the content that it
-describes. The next one is saved before the commit, and the holder's answer later says which counts.
-Losing an index costs one full transfer.
+It describes the volume's copy, and is stored in VOLUMES/.indexes.1/DRIVER/NODE/NAME/TOKEN. The copy
+has the same token, so an index is only ever used for the content that it describes. The next index
+is saved before the commit, and the copy's token later shows which one is valid. Losing an index
+costs one full transfer.
 """
 
 import contextlib
@@ -25,18 +26,20 @@ class File(msgspec.Struct, array_like=True, gc=False):
     size: int
     stamp: tuple[int, int, int] | None
     skipped: int
-    """This and `stamp` are those of `capture.Kept`."""
+    """The bytes in the file's holes. This and `stamp` come from `capture.Kept`."""
     sums: dict[int, bytes]
 
 
 class Index(msgspec.Struct):
     boot: str = ""
-    """A power cut may keep a file's times and lose its content, so times count for one boot."""
+    """The ID of the boot in which the index was made. A power cut can keep a file's times and lose
+    its content, so times are trusted only within one boot.
+    """
     device: int = 0
-    """That of the volume's directory, which may get another number at a boot."""
+    """The device number of the volume's file system, which can change at a reboot."""
     items: list[Item] = []
     changed: list[tuple[int, int]] = []
-    """For each item its inode and ctime, which is 0 if it may not show the next change."""
+    """Each item's inode and ctime. The ctime is 0 if it is too recent to reveal the next change."""
     files: list[File] = []
     written_by: WrittenBy = ()
 
@@ -50,14 +53,14 @@ def load(layout: Layout, folder: str, token: str) -> Index | None:
 
 def save(layout: Layout, folder: str, token: str, index: Index) -> None:
     content = msgspec.msgpack.encode(index)
-    room.check(layout.volumes, len(content) - room.FREE_BYTES * 3 // 4)  # See `outlet`.
+    room.check(layout.volumes, len(content) - room.FREE_BYTES * 3 // 4)  # May use the reserve.
     durable_files.make_folder(layout.volumes / FOLDER, 0o700)
     durable_files.make_folder(place(layout, folder), 0o700)
     durable_files.write(place(layout, folder) / token, content)
 
 
 def keep_only(layout: Layout, folder: str, token: str = "") -> None:
-    """Remove a volume's other indexes, or all."""
+    """Remove all of a volume's indexes, except the one with this token."""
     for each in place(layout, folder).glob("*"):
         if each.name != token:
             each.unlink()

@@ -22,16 +22,16 @@ import msgspec
 from podling.aiokit.system import os_errors
 from podling.controlplane.controllers.storage.copies.disks import (
     DiskError,
-    Held,
     HolderError,
     InUse,
     Order,
+    Replica,
 )
 from podling.kube.objects import own_volumes
-from podling.kube.objects.volume_placement import Mark
+from podling.kube.objects.volume_state import Mark
 
 SILENCE_SECONDS: Final = 30.0
-"""The time after which a machine that says or takes nothing counts as gone."""
+"""The seconds after which a machine that neither sends nor receives counts as gone."""
 _NAME: Final = re.compile(r"[^./\0][^/\0]{0,252}")
 _KINDS: Final[dict[str, type[DiskError]]] = {"holder": HolderError, "in-use": InUse}
 
@@ -43,29 +43,31 @@ class Adoption(msgspec.Struct, frozen=True):
 
 class CopyDrop(msgspec.Struct, frozen=True):
     name: str
-    held: Held
-    keeps: bool
+    replica: Replica = msgspec.field(name="held")
+    sets_aside: bool = msgspec.field(name="keeps")
 
 
 class DirectoryDrop(msgspec.Struct, frozen=True):
     folder: str
     mark: Mark
-    keeps: bool
+    sets_aside: bool = msgspec.field(name="keeps")
 
 
 class Base(msgspec.Struct, frozen=True):
-    """The copy that the holder has."""
+    """The copy that the receiving machine already has, against which changes are sent."""
 
-    held: Held
+    replica: Replica = msgspec.field(name="held")
     token: str
-    """Names the owner's index of it, or is empty if it can only be replaced as a whole."""
+    """The name of the sender's index of this copy, or "" if the whole volume must be sent again."""
 
 
 class Ticket(msgspec.Struct, frozen=True):
+    """The receiving machine's permission to send it one set of changes."""
+
     token: str
-    """Admits the changes, and becomes the token of each copy that they change."""
+    """The secret that authorizes the transfer. It also becomes the token of each changed copy."""
     bases: dict[str, Base]
-    """By the owner's directory."""
+    """The copies that the receiving machine already has, by the volume's directory."""
 
 
 class Dispatch(msgspec.Struct, frozen=True):
@@ -83,13 +85,13 @@ class Reply[T](msgspec.Struct, frozen=True, omit_defaults=True):
         return _KINDS.get(self.kind, DiskError)(prefix + self.message)
 
 
-def refusal(error: Exception) -> Reply[None]:
+def error_reply(error: Exception) -> Reply[None]:
     kind = next((name for name, each in _KINDS.items() if isinstance(error, each)), "")
     return Reply(message=os_errors.describe(error) or repr(error), kind=kind)
 
 
 def checked_name(name: str) -> str:
-    """Return a name that is safe as that of a file. Raises ValueError."""
+    """Return the name if it is safe as a file name, and otherwise raise ValueError."""
     if not _NAME.fullmatch(name):
         raise ValueError(f"{name!r} is not a valid name")
     return name
@@ -103,9 +105,13 @@ def name_of(folder: str) -> str:
 
 
 def names_in(order: Order) -> list[str]:
-    """Return the names of an order's volumes. Raises ValueError unless they are the owner's."""
+    """Return the names of an order's volumes. Raises ValueError unless all are on the
+    sending node.
+    """
     names = [name_of(each.folder) for each in order.sources]
     nodes = {each.folder.split("/")[1] for each in order.sources}
     if nodes != {order.owner} or order.owner == order.holder or len(set(names)) < len(names):
-        raise ValueError("an order must name distinct volumes of one node, and another node")
+        raise ValueError(
+            "a copy must be of distinct volumes on one node, and must go to another node"
+        )
     return names

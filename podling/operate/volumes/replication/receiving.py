@@ -1,7 +1,7 @@
-"""Checks and stages the changes that an owner sends, and commits them as `store` describes.
+"""Receives a volume's changes from its owner, checks and stages them, and commits them.
 
-The owner is not trusted. Whatever could make the application of a journal or an arrival fail is
-refused before the commit, while the earlier copy is still whole.
+The sender is not trusted. Whatever could later make the copy unusable is refused before the commit,
+while the earlier copy is still whole. `store` describes the commit.
 """
 
 import contextlib
@@ -16,10 +16,10 @@ import msgspec
 from podling.aiokit.files import durable_files
 from podling.aiokit.system import portable
 from podling.cluster.layout import Layout
-from podling.controlplane.controllers.storage.copies.disks import Held, Order, Source
-from podling.kube.objects.volume_placement import Version
+from podling.controlplane.controllers.storage.copies.disks import Order, Replica, Source
+from podling.kube.objects.volume_state import Version
 from podling.operate.volumes import records, room, unpacking
-from podling.operate.volumes.replication import arriving, attributes, messages, store, turns
+from podling.operate.volumes.replication import arriving, attributes, locks, messages, store
 from podling.operate.volumes.replication.changes import (
     Change,
     Commit,
@@ -42,13 +42,13 @@ _WRITER: Final = re.compile(r"[\w-][\w.-]{0,200}")
 def receive(
     layout: Layout, order: Order, token: str, ask: Callable[[dict[str, Base]], Iterator[Change]]
 ) -> dict[str, Version]:
-    """Replace the copies of all of an order's volumes or of none, and return their versions.
+    """Update the copies of all of an order's volumes, or of none, and return their versions.
 
-    `ask` gets the present copies, and returns the changes. Raises OSError and ValueError.
+    `ask` is given the present copies, and returns the changes. Raises OSError and ValueError.
     """
     stores = [Store(layout, name) for name in messages.names_in(order)]
     with (
-        turns.taken(layout, "copies", [each.name for each in stores]),
+        locks.acquired(layout, "copies", [each.name for each in stores]),
         contextlib.ExitStack() as closing,
     ):
         volumes = [_Volume(layout, *each) for each in zip(order.sources, stores, strict=True)]
@@ -58,7 +58,7 @@ def receive(
             if isinstance(change, Commit):
                 break
             if change.volume >= len(volumes):
-                raise ValueError("the changes name a volume that was not announced")
+                raise ValueError("the received changes are for a volume that was not in the order")
             volumes[change.volume].take(change)
         else:
             raise OSError("the transfer was cut off")
@@ -72,13 +72,13 @@ def receive(
 
 
 class _Volume:
-    """The changes of one volume, which are staged in its store's `next`."""
+    """Checks the incoming changes of one volume, and stages them in its copy's `next` directory."""
 
     def __init__(self, layout: Layout, source: Source, its_store: Store) -> None:
         self._layout, self._source, self.store = layout, source, its_store
         self.folder = source.folder
         head = its_store.settle()
-        self.base = Base(head.held, head.token) if head else None
+        self.base = Base(head.replica, head.token) if head else None
         self.is_staged = False
         self.growth = 0
         """The most bytes that applying the journal can take."""
@@ -100,11 +100,13 @@ class _Volume:
 
     def take(self, change: Start | Resize | Data | Put | Gone | Finish) -> None:
         if self._finish or isinstance(change, Start) == bool(self._start):
-            raise ValueError("the changes are out of order")
+            raise ValueError("the received changes of a volume are out of order")
         match change:
             case Start():
                 if change.base and not (self.base and self.base.token == change.base):
-                    raise ValueError("the changes are meant for another copy")
+                    raise ValueError(
+                        "the received changes are based on a copy that this machine does not have"
+                    )
                 store.make_folder(self._layout)
                 if change.size:
                     room.check(self._layout.volumes, change.size)
@@ -127,43 +129,47 @@ class _Volume:
     def stage(self, order: Order, token: str) -> Version:
         """Check the result, write it to disk unless nothing has changed, and return its version."""
         if not (self._start and self._finish):
-            raise ValueError("the changes lack a volume")
+            raise ValueError("the transfer has left out one of the ordered volumes")
         source, version = self._source, self._finish.version
-        held = Held(order.cluster, source.identity, version)
+        replica = Replica(order.cluster, source.identity, version)
         if version.epoch != source.version.epoch or version < source.version:
-            raise ValueError("the changes have another version than was announced")
-        if self.base and self.base.held.identity == held.identity:
-            if self.base.held == held and self._start.base and not self.is_staged:
+            raise ValueError("the received volume has another version than was ordered")
+        if self.base and self.base.replica.identity == replica.identity:
+            if self.base.replica == replica and self._start.base and not self.is_staged:
                 return version
-            if version <= self.base.held.version:
-                raise OSError("its copy is newer than the volume")
+            if version <= self.base.replica.version:
+                raise OSError("the stored copy is newer than the volume that was sent")
         elif self._start.base:
-            raise ValueError("the changes are meant for another volume")
+            raise ValueError("the received changes are based on the copy of another volume")
         self._open()
         for writer, below in self._finish.written_by:
             if below != ".":
                 unpacking.check_path(os.fsencode(below))
             if not _WRITER.fullmatch(writer) or "\0" in below:
-                raise ValueError(f"{writer!r} is no writer of a volume")
+                raise ValueError(
+                    f"{writer!r} is not a valid name for the program that wrote a database"
+                )
         self._check_items()
-        attributes.check(self._put, self.store.next / "trial")
+        attributes.check(self._put, self.store.next / "probe")
         content = msgspec.msgpack.encode([self._items[path] for path in sorted(self._items)])
         room.check(self.store.next, len(content))
         self._new.sync()
         self._journal.flush()
         portable.sync(self._journal.fileno())
         durable_files.write(self.store.next / "items", content)
-        head = Head(held, token, self._finish.written_by, began=order.began)
+        head = Head(replica, token, self._finish.written_by, began=order.began)
         durable_files.write(self.store.next / "head", msgspec.json.encode(head))
         return version
 
     def make_way(self) -> None:
-        """Set a copy of another identity aside, since nothing says which is the newer one."""
-        if self.base and self.base.held.identity != self._source.identity:
+        """Set the stored copy aside if it is of unrelated data, which must not be overwritten."""
+        if self.base and self.base.replica.identity != self._source.identity:
             arriving.set_aside(self._layout, self.store)
 
     def _open(self) -> None:
-        """Begin to stage. An unchanged volume never gets here, and so writes nothing."""
+        """Create the staging files at the first change, so that an unchanged volume
+        writes nothing.
+        """
         if self.is_staged:
             return
         self.is_staged = True
@@ -180,23 +186,23 @@ class _Volume:
         if isinstance(change, Resize):
             self._sizes[change.file] = change.size
         elif change.offset + len(change.data) > self._sizes.get(change.file, -1):
-            raise ValueError("a block is outside its file")
+            raise ValueError("a received block lies beyond the end of its file")
         if change.file not in self._old:
             self._new.apply(change)
             return
         if isinstance(change, Data):
             self.growth += len(change.data)
         elif change.size > self._old[change.file]:  # The file system may not allow that size.
-            with (self.store.next / "trial").open("wb") as trial:
-                os.unlink(trial.name)
-                trial.truncate(change.size)
+            with (self.store.next / "probe").open("wb") as probe:
+                os.unlink(probe.name)
+                probe.truncate(change.size)
         record = records.encode(change)
         room.check(self._journal.fileno(), len(record))
         self._journal.write(record)
 
     def _check_items(self) -> None:
         if not self._is_directory(b""):
-            raise ValueError("the changes lack the volume's directory")
+            raise ValueError("the received volume has no root directory")
         for item in self._put:
             entry, kind = item.entry, stat.S_IFMT(item.entry.mode)
             if entry.path:
@@ -210,12 +216,14 @@ class _Volume:
                 or (item.attributes and kind not in (stat.S_IFREG, stat.S_IFDIR))
                 or abs(entry.modified) >= 1 << 63
             ):
-                raise ValueError(f"{entry.path!r} is nothing that a copy can hold")
+                raise ValueError(
+                    f"{entry.path!r} has a name, type or attribute that copies do not allow"
+                )
         for path, item in self._items.items():
             if not self._is_directory(path.rpartition(b"/")[0]):
-                raise ValueError(f"{path!r} is in no directory")
+                raise ValueError(f"{path!r} was received without its parent directory")
             if item.file and self._sizes.get(item.file) != item.entry.size:
-                raise ValueError(f"{path!r} lacks its content")
+                raise ValueError(f"{path!r} was received without all of its content")
 
     def _is_directory(self, path: bytes) -> bool:
         return path in self._items and stat.S_ISDIR(self._items[path].entry.mode)

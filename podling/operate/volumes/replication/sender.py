@@ -20,52 +20,55 @@ from podling.aiokit.files import file_trees
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
-from podling.controlplane.controllers.storage.copies.disks import Copied, Held, Source
-from podling.kube.objects.volume_placement import Mark
+from podling.controlplane.controllers.storage.copies.disks import Copied, Replica, Source
+from podling.kube.objects.volume_state import OUTDATED, Mark
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from podling.operate.volumes import sending
 from podling.operate.volumes.capture import Writers
-from podling.operate.volumes.replication import directories, index, messages, outlet, turns
+from podling.operate.volumes.replication import change_stream, directories, index, locks, messages
+from podling.operate.volumes.replication.change_stream import ChangeStream
 from podling.operate.volumes.replication.changes import Commit, Finish, Start
 from podling.operate.volumes.replication.difference import Difference
 from podling.operate.volumes.replication.index import Index
 from podling.operate.volumes.replication.messages import Base, Dispatch, Reply
-from podling.operate.volumes.replication.outlet import Outlet
 
 type Connect = Callable[[], contextlib.AbstractContextManager[Callable[[bytes], None]]]
 
 
 def send(layout: Layout, dispatch: Dispatch, connect: Connect, writers: Writers) -> Copied:
-    """Send one moment of an order's volumes. Raises OSError, and ValueError for a bad order."""
+    """Send the changes of an order's volumes, as of one point in time, to their copies.
+
+    Raises OSError, and ValueError for an invalid order.
+    """
     began = time.clock_gettime(time.CLOCK_MONOTONIC)
     order, ticket = dispatch.order, dispatch.ticket
     messages.checked_name(ticket.token)
-    with turns.taken(layout, "directories", messages.names_in(order)):
+    with locks.acquired(layout, "directories", messages.names_in(order)):
         marks, found = directories.admit(layout, order.sources), {}
         for source, mark in zip(order.sources, marks, strict=True):
             if known := _index(layout, source, mark, ticket.bases.get(source.folder)):
                 found[source.folder] = known
         with (
             connect() as send_bytes,
-            contextlib.closing(Outlet(send_bytes, layout.volumes, writers)) as out,
+            contextlib.closing(ChangeStream(send_bytes, layout.volumes, writers)) as out,
         ):
             copied, moment = _transfer(layout, dispatch, found, out)
     return msgspec.structs.replace(copied, delay=moment - began)
 
 
 def _index(layout: Layout, source: Source, mark: Mark, base: Base | None) -> Index | None:
-    """Return the index of the holder's copy, if there is one, and remove the others."""
-    if base is None or base.held.identity != source.identity:
+    """Return the index that describes the other machine's copy, if any, and remove all others."""
+    if base is None or base.replica.identity != source.identity:
         index.keep_only(layout, source.folder)
         return None
-    if base.held.version > mark.version:
-        raise OSError("its directory is older than its copy")
+    if base.replica.version > mark.version:
+        raise OSError(OUTDATED)
     index.keep_only(layout, source.folder, base.token and messages.checked_name(base.token))
     return index.load(layout, source.folder, base.token) if base.token else None
 
 
 def _transfer(
-    layout: Layout, dispatch: Dispatch, found: dict[str, Index], out: Outlet
+    layout: Layout, dispatch: Dispatch, found: dict[str, Index], out: ChangeStream
 ) -> tuple[Copied, float]:
     order, bases = dispatch.order, dispatch.ticket.bases
     paths = {each.folder: layout.volumes / each.folder for each in order.sources}
@@ -84,7 +87,7 @@ def _transfer(
             written_by = tuple(WrittenVolumes(layout.volumes).within(paths[folder]))
             indexes[folder] = new = msgspec.structs.replace(new, written_by=written_by)
             is_same = not has_sent and written_by == old.written_by
-            if not (is_same and _is_current(bases[folder].held, source, order.cluster)):
+            if not (is_same and _is_current(bases[folder].replica, source, order.cluster)):
                 changed.add(folder)
             if folder in changed or new != old:
                 token = dispatch.ticket.token if folder in changed else bases[folder].token
@@ -93,7 +96,7 @@ def _transfer(
                     index.save(layout, folder, token, new)
     marks, versions = directories.admit(layout, order.sources, changed), {}
     for position, (folder, mark) in enumerate(zip(paths, marks, strict=True)):
-        versions[folder] = mark.version if folder in changed else bases[folder].held.version
+        versions[folder] = mark.version if folder in changed else bases[folder].replica.version
         out.write(Finish(position, versions[folder], indexes[folder].written_by))
     out.write(Commit())
     out.flush()
@@ -101,13 +104,17 @@ def _transfer(
     return Copied(versions, sizes, 0.0), difference.moment
 
 
-def _is_current(held: Held, source: Source, cluster: int) -> bool:
-    """Whether an unchanged copy can keep its version, which must not be behind the record's."""
-    return held.cluster == cluster and held.version >= source.version
+def _is_current(replica: Replica, source: Source, cluster: int) -> bool:
+    """Return whether an unchanged copy may keep its version: it is no older than the
+    recorded one.
+    """
+    return replica.cluster == cluster and replica.version >= source.version
 
 
 def _first(position: int, path: Path) -> Start:
-    """Announce a whole volume with its size, so that a holder without room refuses at once."""
+    """Return the `Start` of a full transfer, with the volume's size, so that a full disk refuses
+    early.
+    """
     sizes = {}
     with contextlib.suppress(OSError):  # Its pods are changing it.
         for parent, name, _ in file_trees.walk(path):
@@ -124,10 +131,10 @@ def _answer(layout: Layout, line: bytes) -> Reply[Copied] | Reply[None]:
         writers = sending.PodWriters(layout, [each.folder for each in order.sources], order.pause)
         token = dispatch.ticket.token
         return Reply(
-            send(layout, dispatch, lambda: outlet.connected(layout, holder, token), writers)
+            send(layout, dispatch, lambda: change_stream.connected(layout, holder, token), writers)
         )
     except (OSError, ValueError, LauncherError) as error:
-        return messages.refusal(error)
+        return messages.error_reply(error)
 
 
 def _main() -> None:

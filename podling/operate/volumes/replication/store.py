@@ -9,8 +9,8 @@
     .trash/NAME        a volume's directory that is being removed
 
 Creating the file in `.commits` is the commit, for all volumes of an order. Applying `next` can be
-repeated from its beginning, and ends with the rename of its head. So a copy is one whole moment
-whenever the power is cut, after `settle`.
+repeated from its beginning, and ends with the rename of its head. So whenever the power is
+cut, `settle` leaves either the whole old copy or the whole new one.
 """
 
 import contextlib
@@ -27,31 +27,40 @@ from podling.aiokit.files import durable_files
 from podling.aiokit.files.file_trees import remove_tree
 from podling.aiokit.system import os_errors, portable
 from podling.cluster.layout import Layout
-from podling.controlplane.controllers.storage.copies.disks import Held
+from podling.controlplane.controllers.storage.copies.disks import Replica
 from podling.operate.volumes import room
-from podling.operate.volumes.replication import changes, turns
+from podling.operate.volumes.replication import changes, locks
 from podling.operate.volumes.replication.changes import Data, Item, Resize, WrittenBy
 
 log = logging.getLogger(__name__)
 
 FOLDER: Final = ".copies.1"
 FEW_FILES: Final = 64
-"""More files than this are synced with their whole file system."""
+"""Up to this many changed files are synced one by one. For more, the file system is synced."""
 
 
 class Head(msgspec.Struct, frozen=True):
-    held: Held
+    """The metadata file of a stored copy."""
+
+    replica: Replica = msgspec.field(name="held")
     token: str
-    """See `index`. It is empty if the files may not be changed, as once an arrival has begun."""
+    """The name of the sender's index of this copy, or "" if only a full transfer may replace it."""
     written_by: WrittenBy = ()
     is_tree: bool = False
-    """Whether `tree` is complete. Then that is the copy, which ends when it is renamed."""
+    """Whether the copy has been rebuilt in `tree`, ready to be renamed to the
+    volume's directory.
+    """
     began: float = 0.0
-    """See `Order.began`. It outlasts the volume's record, which a restore drops."""
+    """The Unix time of the copy. It is stored here too, because a restore drops the volume's
+    record.
+    """
 
 
 class Files:
-    """Changes the numbered files in a directory. It must be closed, and raises OSError."""
+    """Resizes and writes the numbered content files of a copy.
+
+    Call `close` after use. Its methods raise OSError.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -89,7 +98,10 @@ class Files:
 
 
 class Store:
-    """The copy of one volume. Only `head` may be called without its turn. Raises OSError."""
+    """The files of one volume's copy on this machine.
+
+    All methods but `head` need the copy's lock. They raise OSError.
+    """
 
     def __init__(self, layout: Layout, name: str) -> None:
         self.name = name
@@ -98,19 +110,21 @@ class Store:
         self._commits = self.path.parent / ".commits"
 
     def head(self) -> Head | None:
-        """Return what the copy is, or None if there is none."""
+        """Return the copy's metadata, or None if there is no copy."""
         head = self._committed() or _read_head(self.path)
         return None if head and head.is_tree and not os.path.lexists(self.tree) else head
 
     def items(self) -> list[Item]:
-        """Return the volume's items. If the copy is damaged, the next one replaces all of it."""
+        """Return the copy's directory entries.
+
+        If the copy is damaged, this raises OSError, and makes the next transfer a full one.
+        """
         head = _read_head(self.path)
         assert head is not None
         try:
             items = _read_items(self.path)
-            for item in () if head.is_tree else items:
-                if item.file and os.stat(f"{self.files}/{item.file}").st_size != item.entry.size:
-                    raise ValueError(f"{item.entry.path!r} has the wrong size")
+            if not head.is_tree:
+                self._check_sizes(items)
         except (FileNotFoundError, ValueError) as error:
             self.write_head(msgspec.structs.replace(head, token=""))
             raise OSError(f"its copy is damaged: {os_errors.describe(error)}") from None
@@ -120,7 +134,7 @@ class Store:
         durable_files.write(self.path / "head", msgspec.json.encode(head))
 
     def settle(self) -> Head | None:
-        """Finish or remove what an earlier operation has left, and return the head."""
+        """Apply committed changes, discard uncommitted ones, and return the copy's metadata."""
         if self._committed():
             self._apply()
         remove_tree(self.next)
@@ -131,12 +145,19 @@ class Store:
         return head
 
     def remove(self) -> None:
-        """Remove the copy, even if the disk is too full to settle it."""
+        """Remove the copy without applying its pending changes, so that this works on
+        a full disk.
+        """
         committed = self._committed()
         for folder in (self.path, self.next) if committed else (self.path,):
             (folder / "head").unlink(missing_ok=True)
             durable_files.sync_folder(folder)
         remove_tree(self.path)
+
+    def _check_sizes(self, items: list[Item]) -> None:
+        for item in items:
+            if item.file and os.stat(f"{self.files}/{item.file}").st_size != item.entry.size:
+                raise ValueError(f"the file {item.entry.path!r} has the wrong size")
 
     def _committed(self) -> Head | None:
         head = _read_head(self.next)
@@ -166,7 +187,9 @@ class Store:
 
 
 def commit(layout: Layout, token: str, stores: Collection[Store]) -> None:
-    """Make the `next` of these copies count, which are on disk, and apply them."""
+    """Commit the staged changes of these copies atomically, and apply them. They
+    must be durable.
+    """
     durable_files.make_folder(commits := layout.volumes / FOLDER / ".commits", 0o700)
     (commits / token).touch(0o600)
     durable_files.sync_folder(commits)
@@ -188,17 +211,18 @@ def make_folder(layout: Layout) -> None:
 
 
 def recover(layout: Layout) -> None:
-    """Settle all copies, and remove what else a crash has left. Failures are only logged."""
+    """After a crash, finish or undo the pending changes of all copies. Failures are only logged."""
     folder, failed = layout.volumes / FOLDER, list[str]()
     commits = list(folder.glob(".commits/*"))
     for name in names(layout):
-        with _logged(name, failed), turns.taken(layout, "copies", [name]):
+        with _logged(name, failed), locks.acquired(layout, "copies", [name]):
             Store(layout, name).settle()
-    for each in () if failed else commits:
-        with _logged(each.name, failed):
-            each.unlink(missing_ok=True)
+    if not failed:  # A commit that could not be applied must still count at the next attempt.
+        for each in commits:
+            with _logged(each.name, failed):
+                each.unlink(missing_ok=True)
     for each in trash(layout).glob("*"):
-        with _logged(each.name, failed), turns.taken(layout, "directories", [each.name]):
+        with _logged(each.name, failed), locks.acquired(layout, "directories", [each.name]):
             remove_tree(each)
 
 

@@ -16,21 +16,28 @@ from podling.controlplane.controllers.storage.copies.disks import (
     Copied,
     Disk,
     DiskError,
-    Held,
     HolderError,
     InUse,
     Order,
     Owned,
+    Replica,
     Source,
 )
 from podling.controlplane.controllers.storage.copies.needs import Fitness, Needs
 from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
 from podling.kube.objects import own_volumes
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import Directory, Mark, Placement, State, Version, misfit
+from podling.kube.objects.volume_state import (
+    Directory,
+    Mark,
+    State,
+    Version,
+    VolumeRecord,
+    mismatch,
+)
 
 type Content = tuple[int, ...]
-type _Copy = tuple[Held, Content]
+type _Copy = tuple[Replica, Content]
 
 LATE = (1.0, 60.0)
 """The seconds after which an order arrives whose sender has long given up."""
@@ -97,10 +104,10 @@ class SimulatedDisks(VolumeFolders):
             owned = {}
             for folder in drive.marks if folders is None else folders:
                 if folder in drive.marks and folder not in drive.folders:
-                    drive.marks[folder] = replace(drive.marks[folder], is_resting=True)
+                    drive.marks[folder] = replace(drive.marks[folder], expects_data=True)
                 owned[folder] = Owned(drive.directory(folder), drive.is_used(folder))
             names = drive.copies if folders is None else [*map(_name, folders)]
-            copies = {name: held for name, (held, _) in drive.copies.items() if name in names}
+            copies = {name: replica for name, (replica, _) in drive.copies.items() if name in names}
             aside = tuple(map(str, range(len(drive.aside))))
             moments = {name: drive.moments[name] for name in copies}
             free = 0 if drive.is_full else 1 << 30
@@ -111,8 +118,8 @@ class SimulatedDisks(VolumeFolders):
     async def adopt(self, node: str, folder: str, identity: str) -> None:
         def adopt(drive: Drive) -> None:
             if folder not in drive.marks or drive.marks[folder].identity != identity:
-                is_resting = bool(drive.folders.get(folder)) and not drive.is_used(folder)
-                drive.marks[folder] = Mark(identity, is_resting=is_resting)
+                expects_data = bool(drive.folders.get(folder)) and not drive.is_used(folder)
+                drive.marks[folder] = Mark(identity, expects_data=expects_data)
 
         await self._call(node, adopt)
 
@@ -129,15 +136,15 @@ class SimulatedDisks(VolumeFolders):
             if any(drive.copies.get(name) != bases.get(name) for name in map(_name, captured)):
                 raise HolderError(f"the copy on {order.holder} has changed meanwhile")
             for folder, new in captured.items():
-                held, content = drive.copies.get(_name(folder), new)
-                drive.aside += [content] if held.identity != new[0].identity else []
+                replica, content = drive.copies.get(_name(folder), new)
+                drive.aside += [content] if replica.identity != new[0].identity else []
                 if drive.copies.get(_name(folder)) != new:
                     drive.copies[_name(folder)], drive.moments[_name(folder)] = new, order.began
 
         bases = await self._call(order.holder, lambda drive: dict(drive.copies), HolderError)
         captured = await self._call(order.owner, capture)
         await self._call(order.holder, store, HolderError)
-        versions = {folder: held.version for folder, (held, _) in captured.items()}
+        versions = {folder: replica.version for folder, (replica, _) in captured.items()}
         sizes = {folder: len(content) for folder, (_, content) in captured.items()}
         return Copied(versions, sizes, 0.0)
 
@@ -149,33 +156,36 @@ class SimulatedDisks(VolumeFolders):
             is_ours = mark and (mark.identity, mark.version.epoch) == (arrival.identity, epoch + 1)
             if mark and is_ours and mark.version.serial >= serial:
                 return mark.version
-            held, content = drive.copies.get(_name(folder), (None, ()))
-            is_wanted = held and (held.identity, held.version.epoch) == (arrival.identity, epoch)
-            if not held or not is_wanted or held.version.serial < serial:
+            replica, content = drive.copies.get(_name(folder), (None, ()))
+            is_wanted = replica and (replica.identity, replica.version.epoch) == (
+                arrival.identity,
+                epoch,
+            )
+            if not replica or not is_wanted or replica.version.serial < serial:
                 raise DiskError(f"{node} does not have that copy")
             if folder in drive.folders:
                 drive.aside.append(drive.folders[folder])
             del drive.copies[_name(folder)]
             drive.folders[folder] = content
-            version = Version(epoch + 1, held.version.serial)
-            drive.marks[folder] = Mark(held.identity, version, is_resting=bool(content))
+            version = Version(epoch + 1, replica.version.serial)
+            drive.marks[folder] = Mark(replica.identity, version, expects_data=bool(content))
             return version
 
         return await self._call(node, arrive)
 
-    async def drop_copy(self, node: str, name: str, held: Held, *, keeps: bool) -> None:
+    async def drop_copy(self, node: str, name: str, replica: Replica, *, sets_aside: bool) -> None:
         def drop(drive: Drive) -> None:
-            if drive.copies.get(name, (None,))[0] == held:
+            if drive.copies.get(name, (None,))[0] == replica:
                 content = drive.copies.pop(name)[1]
-                drive.aside += [content] if keeps else []
+                drive.aside += [content] if sets_aside else []
 
         await self._call(node, drop)
 
-    async def drop_directory(self, node: str, folder: str, mark: Mark, *, keeps: bool) -> None:
+    async def drop_directory(self, node: str, folder: str, mark: Mark, *, sets_aside: bool) -> None:
         def drop(drive: Drive) -> None:
             if drive.marks.get(folder) == mark and not drive.is_used(folder):
                 del drive.marks[folder]
-                if (content := drive.folders.pop(folder, None)) is not None and keeps:
+                if (content := drive.folders.pop(folder, None)) is not None and sets_aside:
                     drive.aside.append(content)
                 elif content is not None:
                     self.deleted.append((_name(folder), content))
@@ -209,23 +219,23 @@ class SimulatedDisks(VolumeFolders):
 
 def _captured(drive: Drive, order: Order, source: Source, base: _Copy | None) -> _Copy:
     folder, wanted = source.folder, source.version
-    record = Placement(format=0, cluster=0, identity=source.identity, version=wanted)
-    if why := misfit(replace(record, state=State.OPEN), drive.directory(folder)):
+    record = VolumeRecord(format=0, cluster=0, identity=source.identity, version=wanted)
+    if why := mismatch(replace(record, state=State.OPEN), drive.directory(folder)):
         raise DiskError(why)
     mark, content = drive.marks[folder], drive.folders[folder]
-    held = base[0] if base and base[0].identity == source.identity else None
-    if not mark.identity or (held and held.version > mark.version):
+    replica = base[0] if base and base[0].identity == source.identity else None
+    if not mark.identity or (replica and replica.version > mark.version):
         raise DiskError("its directory is not the volume")
-    is_resting = bool(content) and not drive.is_used(folder)
-    mark = replace(mark, closed=max(mark.closed, source.closed), is_resting=is_resting)
+    expects_data = bool(content) and not drive.is_used(folder)
+    mark = replace(mark, closed=max(mark.closed, source.closed), expects_data=expects_data)
     drive.marks[folder] = mark
     if source.closed and drive.is_used(folder):
         raise InUse("a pod still has the volume")
-    if held and held.version >= wanted and base == (held, content):
-        return held, content
+    if replica and replica.version >= wanted and base == (replica, content):
+        return replica, content
     version = Version(mark.version.epoch, mark.version.serial + 1)
     drive.marks[folder] = replace(mark, version=version)
-    return Held(order.cluster, mark.identity, version), content
+    return Replica(order.cluster, mark.identity, version), content
 
 
 def _name(folder: str) -> str:

@@ -13,10 +13,10 @@ from typing import Any
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.kube import kinds
-from podling.kube.objects import meta, pod_state, volume_placement
+from podling.kube.objects import meta, pod_state, volume_state
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import Placement, Request, State
+from podling.kube.objects.volume_state import Request, State, VolumeRecord
 from podling.tools.simulate.cluster.disks import SimulatedDisks
 from podling.tools.simulate.cluster.scenarios import specs
 from podling.tools.simulate.cluster.user import TIMEOUT, User
@@ -51,13 +51,13 @@ class Operator:
         spec = self.user.state.get(kinds.PERSISTENT_VOLUME_CLAIM, claim).get("spec", {})
         return self.user.state.get(kinds.PERSISTENT_VOLUME, spec.get("volumeName", ""))
 
-    def record(self, claim: str = CLAIMS[0]) -> Placement:
-        empty = Placement(format=volume_placement.FORMAT, cluster=0, identity="")
-        return volume_placement.of(self.volume(claim)) or empty
+    def record(self, claim: str = CLAIMS[0]) -> VolumeRecord:
+        empty = VolumeRecord(format=volume_state.FORMAT, cluster=0, identity="")
+        return volume_state.of(self.volume(claim)) or empty
 
     @property
     def owner(self) -> str:
-        return volume_placement.owner(self.volume())
+        return volume_state.owner(self.volume())
 
     async def until(self, what: str, holds: Callable[[], object], seconds: float = TIMEOUT) -> None:
         """Wait for a condition on the disks too. Raises Violation."""
@@ -82,7 +82,7 @@ class Operator:
     async def ask(self, request: Request, destination: str = "", claim: str = CLAIMS[0]) -> None:
         while True:
             with contextlib.suppress(Conflict):
-                asked = volume_placement.requested(self.volume(claim), request, destination)
+                asked = volume_state.requested(self.volume(claim), request, destination)
                 await self.user.client.update(kinds.PERSISTENT_VOLUME, asked)
                 break
             await asyncio.sleep(0.01)
@@ -123,7 +123,7 @@ class Operator:
     async def down(self, node: str, seconds: float = 60) -> None:
         self.stop_node(node)
         if node == self.owner:
-            await self.ask(Request.REST)
+            await self.ask(Request.FINAL_SYNC)
             with contextlib.suppress(Violation):
                 await self.until("the copy is complete", self._has_rested, seconds)
         self.power_off(node)

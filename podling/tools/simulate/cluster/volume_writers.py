@@ -14,9 +14,9 @@ import itertools
 from msgspec.structs import replace
 
 from podling.kube import kinds
-from podling.kube.objects import meta, own_volumes, pod_state, volume_placement, volumes
+from podling.kube.objects import meta, own_volumes, pod_state, volume_state, volumes
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import Request, State
+from podling.kube.objects.volume_state import Request, State
 from podling.tools.simulate.cluster.disks import Content, Drive, SimulatedDisks
 from podling.tools.simulate.cluster.user import User
 from podling.tools.simulate.traces import Violation
@@ -61,7 +61,7 @@ class Writers:
                     self._mount(drive, pod)
 
     def _observe(self, _: Object | None, volume: Object | None) -> None:
-        record = volume_placement.of(volume) if volume else None
+        record = volume_state.of(volume) if volume else None
         if volume and record and record.request is Request.RECOVER:
             # A request covers the group, and the copy of a complete volume lacks nothing.
             moment = float("inf") if record.state is State.COMPLETE else record.moment
@@ -79,15 +79,15 @@ class Writers:
             return
         folders = [own_volumes.folder(volume["spec"]["csi"]) for volume in read]
         for volume, folder in zip(read, folders, strict=True):
-            record, found = volume_placement.of(volume), drive.directory(folder)
-            if not found.exists or (record and volume_placement.refusal(record, found)):
+            record, found = volume_state.of(volume), drive.directory(folder)
+            if not found.exists or (record and volume_state.why_not_mountable(record, found)):
                 return
         if len({drive.folders[folder] for folder in folders}) > 1:
             raise Violation("one moment", f"the volumes of {meta.name(pod)} differ")
         for folder in folders:
             self._accept_loss(drive, folder)
             if folder in drive.marks:
-                drive.marks[folder] = replace(drive.marks[folder], is_resting=False)
+                drive.marks[folder] = replace(drive.marks[folder], expects_data=False)
         drive.mounts[meta.uid(pod)] = folders
 
     def _accept_loss(self, drive: Drive, folder: str) -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from podling.diagnosis.problems import Trouble
-from podling.operate.alerts.examination import summarize
+from podling.operate.alerts.check_results import summarize
 from tests.podling.diagnosis.cluster_picture import diagnosed
 from tests.podling.diagnosis.network.shop import app, service
 from tests.podling.diagnosis.pods.pod_picture import (

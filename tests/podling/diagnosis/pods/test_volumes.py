@@ -3,7 +3,7 @@
 import pytest
 
 from podling.diagnosis.pods.volumes import pinned_node
-from podling.kube.objects.volume_placement import State
+from podling.kube.objects.volume_state import State
 from tests.podling.diagnosis import placed_volumes
 from tests.podling.diagnosis.cluster_picture import made
 from tests.podling.diagnosis.pods.pod_picture import (

@@ -7,7 +7,7 @@ import pytest
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import MachineEntry
 from podling.kube.objects import own_volumes
-from podling.kube.objects.volume_placement import State
+from podling.kube.objects.volume_state import State
 from podling.launcher.checks import missing_volumes
 from tests.podling.cluster.state.sample import CLUSTER
 from tests.podling.diagnosis import placed_volumes

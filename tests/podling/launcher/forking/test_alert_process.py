@@ -1,4 +1,4 @@
-"""`podling down` keeps the sender of alerts from reporting it."""
+"""`podling down` stops the alert process, so that the shutdown raises no alert."""
 
 import os
 import signal
@@ -8,7 +8,7 @@ from podling.cluster.layout import Layout
 from podling.launcher.forking import alert_process, process_lock
 
 
-def test_it_is_ended_and_none_starts_while_the_cluster_stops(tmp_path):
+def test_the_alert_process_is_killed_and_cannot_restart_while_the_cluster_stops(tmp_path):
     (layout := Layout(tmp_path)).create()
     with alert_process.silenced(layout):
         assert not layout.busy(alert_process.NAME).exists()

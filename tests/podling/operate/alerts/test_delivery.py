@@ -8,20 +8,20 @@ import pytest
 from podling.operate.alerts import delivery, messages
 from tests.inbox import SECRET
 
-MESSAGE = messages.trial("vm1")
+MESSAGE = messages.for_test("vm1")
 
 
 @pytest.mark.parametrize(
     ("status", "why"),
     [(200, ""), (500, "it answered 500"), (307, "it answered 307, and redirects are not followed")],
 )
-async def test_only_success_is_a_delivery(inbox, status, why):
+async def test_only_a_2xx_response_counts_as_a_delivered_alert(inbox, status, why):
     inbox.status = status
     assert await delivery.call(inbox.url, MESSAGE) == why
     assert len(inbox.messages) + inbox.refused == 1
 
 
-async def test_a_server_that_is_silent_or_gone_is_a_failure_without_the_url():
+async def test_the_error_for_an_unreachable_webhook_does_not_reveal_its_url():
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url = f"http://127.0.0.1:{silent.getsockname()[1]}/{SECRET}"
         assert await delivery.call(url, MESSAGE, 0.05) == "it did not answer within 0.05 s"
@@ -31,7 +31,7 @@ async def test_a_server_that_is_silent_or_gone_is_a_failure_without_the_url():
 @pytest.mark.parametrize(
     "url", ["", "hooks.test/a", "ftp://a/", "http://", "http://a:x/", "http://[/", "http://a/\n"]
 )
-def test_what_is_no_web_address_is_refused(url):
+def test_a_webhook_that_is_not_a_valid_http_url_is_refused(url):
     assert not delivery.is_valid(url)
 
 

@@ -1,4 +1,4 @@
-"""Who is told what, and when."""
+"""When alerts fire and are resolved, and what each webhook receives."""
 
 from random import Random
 
@@ -6,30 +6,30 @@ import msgspec
 import pytest
 
 from podling.diagnosis.problems import NOT_CHECKED, Trouble
-from podling.operate.alerts.examination import BLIND, Examination
-from podling.operate.alerts.notifier import Ledger, News, Notifier
+from podling.operate.alerts.check_results import UNCHECKED, CheckResult
+from podling.operate.alerts.notifier import AlertState, Notification, Notifier
 
 WEB, DB, QUEUE = (Trouble("crash", "Deployment", "shop", name) for name in ("web", "db", "queue"))
 STEP = 15
 
 
 def seen(*troubles):
-    return Examination(frozenset(troubles))
+    return CheckResult(frozenset(troubles))
 
 
 class Run:
     """A notifier with one webhook, and an examination every 15 seconds."""
 
     def __init__(self):
-        self.notifier = Notifier(Ledger(), 60)
+        self.notifier = Notifier(AlertState(), 60)
         self.now = 0
         self.is_up = True
         self.heard = []
         self.failures = 0
 
-    def look(self, examination, seconds=STEP):
+    def look(self, result, seconds=STEP):
         for _ in range(seconds // STEP):
-            self.notifier.observe(examination, ["chat"], self.now)
+            self.notifier.observe(result, ["chat"], self.now)
             for name, news in self.notifier.due(self.now).items():
                 if self.is_up:
                     self.heard.append((self.now, news))
@@ -42,7 +42,7 @@ class Run:
 
     def restart(self):
         stored = msgspec.json.encode(self.notifier.ledger)
-        self.notifier = Notifier(msgspec.json.decode(stored, type=Ledger), 60)
+        self.notifier = Notifier(msgspec.json.decode(stored, type=AlertState), 60)
         return self
 
     @property
@@ -50,46 +50,46 @@ class Run:
         return [news for _, news in self.heard]
 
 
-def test_a_trouble_is_told_after_a_minute_and_so_is_its_end():
+def test_an_alert_fires_after_a_minute_and_is_resolved_a_minute_after_it_ends():
     run = Run().look(seen(WEB), 600).look(seen(), 600)
-    assert run.heard == [(60, News({WEB})), (660, News(resolved={WEB}))]
+    assert run.heard == [(60, Notification({WEB})), (660, Notification(resolved={WEB}))]
 
 
-def test_short_troubles_that_are_far_apart_are_no_news():
+def test_short_failures_that_are_far_apart_raise_no_alert():
     run = Run()
     for _ in range(5):
         run.look(seen(WEB), 60).look(seen(), 75)
     assert not run.heard
 
 
-def test_a_flapping_trouble_is_one_message():
+def test_a_flapping_failure_sends_only_one_alert():
     run = Run()
     for _ in range(40):
         run.look(seen(WEB)).look(seen(), 45)
-    assert run.news == [News({WEB})] and not run.notifier.is_well
+    assert run.news == [Notification({WEB})] and not run.notifier.is_well
 
 
-def test_two_looks_that_are_far_apart_decide_nothing():
+def test_two_failed_checks_an_hour_apart_raise_no_alert():
     run = Run().look(seen(WEB))
     run.now += 3600
     assert not run.look(seen(WEB)).heard
 
 
-def test_troubles_that_begin_and_end_close_together_share_their_messages():
+def test_alerts_that_begin_or_end_close_together_are_sent_in_one_message():
     run = Run().look(seen(DB), 30).look(seen(DB, WEB), 300).look(seen(WEB), 30).look(seen(), 300)
-    assert run.news == [News({DB, WEB}), News(resolved={DB, WEB})]
+    assert run.news == [Notification({DB, WEB}), Notification(resolved={DB, WEB})]
 
 
-@pytest.mark.parametrize("unsure", [BLIND, Examination(hidden=frozenset({WEB[1:]}))])
-def test_what_could_not_be_seen_is_not_right_again(unsure):
+@pytest.mark.parametrize("unsure", [UNCHECKED, CheckResult(hidden=frozenset({WEB[1:]}))])
+def test_an_alert_is_not_resolved_while_the_checks_cannot_see_its_object(unsure):
     run = Run().look(seen(WEB), 90).look(unsure, 600)
     assert not any(news.resolved for news in run.news) and not run.notifier.is_well
     assert WEB in run.look(seen(), 90).news[-1].resolved and run.notifier.is_well
 
 
-def test_checks_that_keep_failing_are_a_trouble():
-    assert not Run().notifier.is_well and not Run().look(BLIND).notifier.is_well
-    assert Run().look(BLIND, 90).news == [News({NOT_CHECKED})]
+def test_checks_that_repeatedly_cannot_run_raise_an_alert():
+    assert not Run().notifier.is_well and not Run().look(UNCHECKED).notifier.is_well
+    assert Run().look(UNCHECKED, 90).news == [Notification({NOT_CHECKED})]
 
 
 def test_a_webhook_that_was_down_hears_all_that_it_missed_in_one_message():
@@ -98,19 +98,19 @@ def test_a_webhook_that_was_down_hears_all_that_it_missed_in_one_message():
     run.look(seen(WEB), 600).look(seen(DB), 3000)
     assert 10 < run.failures < 20
     run.is_up = True
-    assert run.restart().look(seen(DB), 600).news[1:] == [News({WEB, DB}, {WEB, QUEUE})]
+    assert run.restart().look(seen(DB), 600).news[1:] == [Notification({WEB, DB}, {WEB, QUEUE})]
 
 
-def test_a_new_webhook_hears_only_what_is_wrong_now():
+def test_a_new_webhook_receives_only_the_alerts_that_are_firing_now():
     notifier = Run().look(seen(WEB, DB), 90).look(seen(DB), 180).notifier
     notifier.observe(seen(DB), ["new"], 1000)
-    assert notifier.due(1000) == {"new": News({DB})}
+    assert notifier.due(1000) == {"new": Notification({DB})}
 
 
-def test_a_restore_is_told_once_and_starts_afresh():
+def test_a_restore_is_announced_once_and_resets_all_alerts():
     run = Run().look(seen(WEB, DB), 90)
     run.notifier = Notifier(run.notifier.ledger.restored(), 60)
-    assert run.look(seen(DB), 600).news[1:] == [News(is_restored=True), News({DB})]
+    assert run.look(seen(DB), 600).news[1:] == [Notification(is_restored=True), Notification({DB})]
 
 
 @pytest.mark.parametrize("seed", range(40))
@@ -122,7 +122,7 @@ def test_through_restarts_and_failures_each_alert_is_told_once_and_resolved(seed
         if rng.random() < 0.03:
             run.restart()
         before = run.notifier.ledger.firing
-        found = BLIND if rng.random() < 0.1 else seen(*present)
+        found = UNCHECKED if rng.random() < 0.1 else seen(*present)
         after = run.look(found).notifier.ledger.firing
         assert after - before <= found.troubles
         assert all(map(found.clears, before - after))

@@ -7,15 +7,18 @@ import msgspec
 import pytest
 
 from podling.operate.alerts import records
-from podling.operate.alerts.records import Remembered, Settings, Shared
+from podling.operate.alerts.records import ClusterRecord, MachineRecord, Settings
 from tests import releases
 
 STORED = json.loads((Path(releases.__file__).parent / "formats/alerts-1.json").read_text())
 
 
-@pytest.mark.parametrize("form", [Settings, Shared, Remembered])
-def test_format_1_is_read_whole_and_a_newer_one_is_refused(form):
-    stored = STORED[form.__name__.lower()]
+@pytest.mark.parametrize(
+    ("name", "form"),
+    [("settings", Settings), ("shared", ClusterRecord), ("remembered", MachineRecord)],
+)
+def test_format_1_is_read_whole_and_a_newer_one_is_refused(name, form):
+    stored = STORED[name]
     assert json.loads(msgspec.json.encode(records.decode(json.dumps(stored), form, ""))) == stored
     with pytest.raises(records.Unreadable, match="newer"):
         records.decode(json.dumps(stored | {"version": 2}), form, "it")

@@ -10,9 +10,9 @@ from podling.cluster.clients.admin_client import AdminClient
 from podling.diagnosis.problems import NO_QUORUM, Trouble
 from podling.kube import kinds
 from podling.operate.alerts import records
-from podling.operate.alerts.examination import Examination
+from podling.operate.alerts.check_results import CheckResult
 from podling.operate.alerts.records import Records, Settings, Webhook
-from podling.operate.alerts.watcher import Post, Watcher
+from podling.operate.alerts.watcher import Watcher, WatcherIdentity
 from tests.inbox import SECRET
 
 CRASH = Trouble("crash", "Deployment", "shop", "web")
@@ -44,8 +44,8 @@ class Stage:
         self.served.api.call("POST", path, lease)
 
     def watcher(self, name="", cluster_id="1"):
-        post = Post(name, cluster_id, {name} if name else None)
-        return Watcher(self.served.layout, post, self.api, self._examine, self._call)
+        identity = WatcherIdentity(name, cluster_id, {name} if name else None)
+        return Watcher(self.served.layout, identity, self.api, self._examine, self._call)
 
     def run(self, *watchers):
         """Let a minute pass, and return what was told."""
@@ -56,7 +56,7 @@ class Stage:
         return told
 
     def _examine(self):
-        return Examination(frozenset(self.troubles))
+        return CheckResult(frozenset(self.troubles))
 
     async def _call(self, url, message):
         if url == "beat":
@@ -74,7 +74,7 @@ def stage(served):
         yield Stage(served, runner.get_loop())
 
 
-def test_the_leader_alone_tells_and_the_next_one_resolves(stage):
+def test_only_the_leader_sends_an_alert_and_its_successor_resolves_it(stage):
     watchers = stage.watcher("a"), stage.watcher("b")
     stage.lead("a")
     stage.troubles = {CRASH}
@@ -85,26 +85,26 @@ def test_the_leader_alone_tells_and_the_next_one_resolves(stage):
     assert stage.run(*watchers) == ["b -crash"] and stage.beats == 1
 
 
-def test_a_watcher_that_slept_through_another_s_term_repeats_nothing(stage):
+def test_a_former_leader_does_not_repeat_an_alert_that_another_has_sent(stage):
     first, second = stage.watcher(), stage.watcher()
     stage.run(first)
     stage.troubles = {CRASH}
     assert stage.run(second) + stage.run(first) == [" +crash"]
 
 
-def test_heartbeats_are_rarer_than_rounds(stage):
+def test_heartbeats_are_sent_less_often_than_the_checks_run(stage):
     stage.run(stage.watcher())
     assert stage.beats == 2
 
 
-def test_checks_that_found_no_quorum_resolve_nothing(stage):
+def test_alerts_are_not_resolved_while_there_is_no_quorum(stage):
     stage.troubles = {CRASH}
     stage.run(watcher := stage.watcher())
     stage.troubles = {NO_QUORUM}
     assert stage.run(watcher) == [" +not-checked"]
 
 
-def test_a_machine_that_restarts_without_a_quorum_remembers_the_url_and_what_it_told(stage):
+def test_a_machine_that_restarts_without_a_quorum_alerts_about_that_only_once(stage):
     assert stage.run(stage.watcher("a")) == []
     stage.served.front.close()
     stage.troubles = {NO_QUORUM, CRASH}
@@ -117,34 +117,34 @@ def test_a_machine_that_restarts_without_a_quorum_remembers_the_url_and_what_it_
     assert stage.served.layout.alerts.stat().st_mode & 0o077 == 0
 
 
-def test_checks_that_raise_stop_the_heartbeat_and_are_told(stage):
+def test_checks_that_crash_stop_the_heartbeat_and_raise_an_alert(stage):
     stage.troubles = None
     assert stage.run(stage.watcher()) == [" +not-checked"] and not stage.beats
 
 
 @pytest.mark.parametrize(("status", "told"), [(500, [" +crash"]), (409, [])])
-def test_a_ledger_that_cannot_be_written_holds_back_only_a_deposed_watcher(stage, status, told):
+def test_a_failure_to_store_the_alert_state_blocks_alerts_only_on_a_conflict(stage, status, told):
     stage.run(watcher := stage.watcher())
     stage.served.front.answers[f"PUT {LEDGER}"] = status, {}
     stage.troubles = {CRASH}
     assert stage.run(watcher) + stage.run(watcher) == told
 
 
-def test_a_restore_is_told(stage):
+def test_webhooks_are_told_that_the_cluster_was_restored(stage):
     stage.troubles = {CRASH}
     stage.run(stage.watcher())
     stage.troubles = set()
     assert stage.run(stage.watcher(cluster_id="2")) == [" restored"]
 
 
-def test_nothing_stays_after_the_last_webhook(stage):
+def test_removing_the_last_webhook_deletes_the_stored_state_of_alerts(stage):
     stage.run(watcher := stage.watcher())
     stage.api.save_settings(Settings(), stage.api.settings()[1])
     stage.loop.run_until_complete(watcher.run(lambda: True))
     assert not stage.served.layout.alerts.exists() and not stage.api.shared()[1]
 
 
-def test_the_commands_never_print_the_secret_part(served, inbox):
+def test_the_alert_commands_never_print_the_secret_part_of_a_webhook_url(served, inbox):
     def run(*arguments, status=0):
         result = CliRunner().invoke(alert, arguments, obj=served.layout)
         said = f"{result.output}{result.exception or ''}"

@@ -11,7 +11,7 @@ from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.store.key_values import KeyValue
 from podling.controlplane.store.offline import current_keys
 from podling.controlplane.wal.disk import OsDisk
-from podling.kube.objects import own_volumes, volume_placement
+from podling.kube.objects import own_volumes, volume_state
 from podling.operate.backups import restored_data
 from podling.operate.backups.backup_files import Opened
 from podling.operate.backups.contents import Contents
@@ -50,7 +50,7 @@ def test_another_node_s_volume_is_left_only_if_its_machine_can_join_again(
 ):
     clusters = (replace(CLUSTER, machine=each) for each in (machine, former))
     [stored] = restore(tmp_path, [volume(node="node-b")], *clusters)
-    found = volume_placement.owner(stored), filled(Layout.at(tmp_path / "cluster").volumes)
+    found = volume_state.owner(stored), filled(Layout.at(tmp_path / "cluster").volumes)
     assert found == (("node-b", []) if machine and former else ("node-1", [LOCAL]))
 
 
@@ -73,4 +73,4 @@ def test_a_volume_that_is_on_this_disk_or_not_in_the_backup_stays_with_its_node(
     (layout := Layout.at(tmp_path / "cluster")).create()
     (layout.volumes / "local.podling.io/node-b/pv-data").mkdir(parents=True)
     stored = restore(tmp_path, [volume()], CLUSTER, unsaved=[volume("unsaved")])
-    assert [*map(volume_placement.owner, stored)] == ["node-b"] * 2 and not filled(tmp_path)
+    assert [*map(volume_state.owner, stored)] == ["node-b"] * 2 and not filled(tmp_path)

@@ -8,8 +8,8 @@ import pytest
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import MachineEntry, NodeEntry
-from podling.kube.objects import volume_placement
-from podling.kube.objects.volume_placement import Mark
+from podling.kube.objects import volume_state
+from podling.kube.objects.volume_state import Mark
 from podling.node.volume_marks import VolumeMarks
 from podling.operate.backups import archive, backup_files, replacement
 from podling.operate.backups.saved_volumes import VOLUMES
@@ -36,7 +36,7 @@ def test_a_restore_drops_the_record_and_the_mark_of_what_it_fills(source, tmp_pa
     (marks := VolumeMarks(target.volumes)).write(FOLDER, Mark("old"))
     spec = ClusterSpec(user_ids="single")
     archive.restore(target, tmp_path / "backup", spec, set(), new_keys=False)
-    assert volume_placement.of(stores.read(target)[1][KEY]) is None
+    assert volume_state.of(stores.read(target)[1][KEY]) is None
     assert (marks.read(FOLDER) is None) == has_data
 
 

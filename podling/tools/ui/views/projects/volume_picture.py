@@ -7,7 +7,7 @@ from podling.diagnosis import volume_safety
 from podling.diagnosis.local_volumes import Volume, machine_of
 from podling.diagnosis.volume_safety import Concern, Situation
 from podling.kube.objects.meta import Object
-from podling.kube.objects.volume_placement import State
+from podling.kube.objects.volume_state import State
 
 VOLUMES_MAX: Final = 200
 _URGENCY: Final = ("bad", "warning", "good", "idle")

@@ -3,7 +3,7 @@
 import pytest
 
 from podling.kube.objects import meta, own_volumes
-from podling.kube.objects.volume_placement import FINALIZER, State
+from podling.kube.objects.volume_state import FINALIZER, State
 from tests.controlplane.apiserver.api import PODS
 from tests.kube.objects.placed import placed, record
 from tests.machines.claims import CLAIM, CLAIMED
@@ -13,7 +13,7 @@ VOLUMES = "/api/v1/persistentvolumes"
 
 
 @pytest.mark.parametrize(
-    ("volume", "is_cordoned", "query", "is_held"),
+    ("volume", "is_cordoned", "query", "is_blocked"),
     [
         (placed(record()), True, "", True),
         (placed(record()), True, "?dryRun=All", False),
@@ -23,8 +23,8 @@ VOLUMES = "/api/v1/persistentvolumes"
         (placed(record(), "node-b"), True, "", False),
     ],
 )
-async def test_an_eviction_from_a_cordoned_node_holds_a_pod_with_a_recorded_volume(
-    api, volume, is_cordoned, query, is_held
+async def test_a_pod_with_a_local_volume_gets_a_finalizer_when_evicted_from_a_cordoned_node(
+    api, volume, is_cordoned, query, is_blocked
 ):
     node = {"metadata": {"name": "node-a"}, "spec": {"unschedulable": is_cordoned}}
     await api.create("/api/v1/nodes", node)
@@ -37,7 +37,7 @@ async def test_an_eviction_from_a_cordoned_node_holds_a_pod_with_a_recorded_volu
     evicted = await api.post(f"{PODS}/a/eviction{query}", {"metadata": {"name": "a"}})
 
     assert evicted.status == 201
-    assert (FINALIZER in meta.finalizers((await api.get(f"{PODS}/a")).json)) == is_held
+    assert (FINALIZER in meta.finalizers((await api.get(f"{PODS}/a")).json)) == is_blocked
 
 
 @pytest.mark.parametrize(
@@ -49,7 +49,9 @@ async def test_an_eviction_from_a_cordoned_node_holds_a_pod_with_a_recorded_volu
         (State.ARRIVING, "node-b/other", 422),
     ],
 )
-async def test_only_the_end_of_a_move_changes_a_volume_s_node(api, state, handle, status):
+async def test_a_volume_may_change_its_node_only_in_the_last_step_of_a_move(
+    api, state, handle, status
+):
     await api.create(VOLUMES, placed(record(state=state, target="node-b")))
     spec = {"csi": {"volumeHandle": handle}, "nodeAffinity": own_volumes.node_affinity("node-b")}
     assert (await api.patch(f"{VOLUMES}/v", {"spec": spec})).status == status

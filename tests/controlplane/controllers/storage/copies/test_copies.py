@@ -6,8 +6,8 @@ import copy
 import pytest
 
 from podling.kube import kinds
-from podling.kube.objects import meta, volume_placement
-from podling.kube.objects.volume_placement import Mark, Request, State
+from podling.kube.objects import meta, volume_state
+from podling.kube.objects.volume_state import Mark, Request, State
 from podling.tools.simulate.cluster import volume_mishaps
 from podling.tools.simulate.cluster.scenarios import specs
 from tests.controlplane.controllers.storage.copies.operated import (
@@ -26,7 +26,7 @@ def age(operator, claim="data"):
 
 
 @operated()
-async def test_a_copy_is_under_a_minute_old_and_goes_with_its_volume(operator):
+async def test_a_copy_stays_under_a_minute_old_until_it_is_deleted_with_its_volume(operator):
     ages = []
     for _ in range(20):
         await asyncio.sleep(5)
@@ -44,7 +44,7 @@ async def test_a_copy_is_under_a_minute_old_and_goes_with_its_volume(operator):
 
 
 @operated()
-async def test_an_annotation_sets_the_interval_and_off_keeps_the_last_copy(operator):
+async def test_an_annotation_changes_the_copy_interval_or_turns_copying_off(operator):
     await annotate(operator, "data", "5s")
     await asyncio.sleep(25)
     assert max(age(operator), age(operator, "wal")) < 8
@@ -55,12 +55,12 @@ async def test_an_annotation_sets_the_interval_and_off_keeps_the_last_copy(opera
     assert (age(operator) > 90, operator.record().is_copied) == (True, False)
     assert len(operator.disks.drives[operator.record().holder].copies) == 2
     assert age(operator, "wal") < 40
-    assert "no duration" in operator.record("wal").problem
+    assert "must be a duration" in operator.record("wal").problem
 
 
 @pytest.mark.parametrize("mishap", ["full", "off", "removed", "emptied"])
 @operated()
-async def test_a_holder_that_fails_is_replaced(operator, mishap):
+async def test_a_copy_goes_to_another_machine_when_the_one_that_stores_it_fails(operator, mishap):
     holder, third = others(operator)
     drive = operator.disks.drives[holder]
     drive.is_full = mishap in ("full", "emptied")
@@ -89,7 +89,7 @@ async def test_a_copy_that_is_gone_is_no_longer_recorded(operator):
 
 
 @operated(deploys=False)
-async def test_the_holder_is_a_machine_where_the_pod_could_run(operator):
+async def test_a_volume_is_copied_to_a_machine_where_its_pod_could_run(operator):
     for node in ("node-1", "node-3"):
         await operator.user.client.patch(kinds.NODE, node, {"metadata": {"labels": {"a": "b"}}})
     await operator.deploy(nodeSelector={"a": "b"})
@@ -98,14 +98,14 @@ async def test_the_holder_is_a_machine_where_the_pod_could_run(operator):
 
 
 @operated(deploys=False, nodes=1, max_nodes=1)
-async def test_one_machine_records_nothing(operator):
+async def test_a_cluster_of_one_machine_does_not_annotate_volumes_for_copying(operator):
     await operator.deploy()
     await asyncio.sleep(60)
-    assert volume_placement.of(operator.volume()) is None
+    assert volume_state.of(operator.volume()) is None
 
 
 @operated(deploys=False)
-async def test_members_of_a_stateful_set_are_copied_only_on_request(operator):
+async def test_volumes_of_a_stateful_set_with_several_pods_are_copied_only_on_request(operator):
     claims = [{"metadata": {"name": "data"}, "spec": specs.claim()}]
     for name, count in ("many", 2), ("one", 1):
         spec = specs.workload(name, replicas=count, volumeClaimTemplates=claims)
@@ -128,7 +128,7 @@ async def test_members_of_a_stateful_set_are_copied_only_on_request(operator):
     ],
 )
 @operated()
-async def test_a_damaged_volume_is_neither_mounted_nor_sent(operator, damage, problem):
+async def test_a_damaged_volume_is_neither_mounted_nor_copied(operator, damage, problem):
     owner, holder = operator.owner, operator.record().holder
     drive = operator.disks.drives[owner]
     await operator.until_copied()
@@ -154,7 +154,7 @@ async def test_a_damaged_volume_is_neither_mounted_nor_sent(operator, damage, pr
 
 
 @operated()
-async def test_a_directory_that_comes_back_is_the_volume_again(operator):
+async def test_a_volume_is_usable_again_when_its_missing_directory_reappears(operator):
     owner = operator.owner
     drive = operator.disks.drives[owner]
     operator.power_off(owner)
@@ -169,7 +169,9 @@ async def test_a_directory_that_comes_back_is_the_volume_again(operator):
 
 @pytest.mark.parametrize("how", ["restored", "unrecorded"])
 @operated()
-async def test_files_that_the_user_declares_to_be_the_volume_set_the_copy_aside(operator, how):
+async def test_the_old_copy_is_set_aside_when_the_user_replaces_the_files_of_a_volume(
+    operator, how
+):
     await operator.until_copied()
     before, volume = operator.record(), operator.volume()
     drives = operator.disks.drives
@@ -178,7 +180,7 @@ async def test_files_that_the_user_declares_to_be_the_volume_set_the_copy_aside(
             Mark("")
         )
     else:
-        patch = {"metadata": {"annotations": {volume_placement.ANNOTATION: None}}}
+        patch = {"metadata": {"annotations": {volume_state.ANNOTATION: None}}}
         await operator.user.client.patch(kinds.PERSISTENT_VOLUME, meta.name(volume), patch)
 
     await operator.until("it is set aside", lambda: drives[before.holder].aside, 40)

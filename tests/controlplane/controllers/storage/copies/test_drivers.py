@@ -1,4 +1,6 @@
-"""The drivers alone. Nothing that deletes, copies or moves data rests on a cache."""
+"""The controllers of copies, which must never delete, copy or move data because of a
+stale cache.
+"""
 
 import asyncio
 import contextlib
@@ -10,17 +12,17 @@ from podling.aiokit.system.ids import random_uuid
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.storage.copies.caches import CopyConfig
 from podling.controlplane.controllers.storage.copies.controller import VolumeCopyController
-from podling.controlplane.controllers.storage.copies.disks import Held
+from podling.controlplane.controllers.storage.copies.disks import Replica
 from podling.controlplane.controllers.storage.copies.sweeper import VolumeSweeper
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
-from podling.kube.objects import meta, volume_placement
+from podling.kube.objects import meta, volume_state
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.own_volumes import HOSTNAME, node_affinity
 from podling.kube.objects.timestamps import format_time
-from podling.kube.objects.volume_placement import FINALIZER, Mark, Request, State, Version
+from podling.kube.objects.volume_state import FINALIZER, Mark, Request, State, Version
 from podling.tools.simulate.api_link import ApiLink
 from podling.tools.simulate.cluster.disks import Drive, SimulatedDisks
 from tests.kube.objects.placed import VERSION, placed, record
@@ -78,7 +80,7 @@ async def drive(driver, a, b, cached=(), unseen=(), result=kinds.PERSISTENT_VOLU
 
 
 def holder(cluster=7):
-    return Drive(copies={"v": (Held(cluster, "id", VERSION), CONTENT)}, moments={"v": 0})
+    return Drive(copies={"v": (Replica(cluster, "id", VERSION), CONTENT)}, moments={"v": 0})
 
 
 def owner(version=VERSION):
@@ -100,54 +102,56 @@ def user(**fields):
 
 @pytest.mark.parametrize(("cluster", "aside"), [(7, []), (6, [CONTENT])])
 @in_virtual_time
-async def test_a_copy_without_a_volume_is_deleted_only_if_it_is_this_cluster_s(cluster, aside):
+async def test_an_orphaned_copy_is_deleted_only_if_this_cluster_made_it(cluster, aside):
     await drive(VolumeSweeper, Drive(is_up=False), b := holder(cluster))
     assert (b.copies, b.aside) == ({}, aside)
 
 
 @in_virtual_time
-async def test_the_copy_of_a_volume_that_the_cache_lacks_stays():
+async def test_a_copy_is_not_deleted_because_a_stale_cache_lacks_its_volume():
     await drive(VolumeSweeper, owner(), b := holder(), unseen=[volume(holder="node-b")])
     assert b == holder()
 
 
 @pytest.mark.parametrize(("version", "aside"), [(FORMER, []), (Version(1, 6), [CONTENT])])
 @in_virtual_time
-async def test_a_former_directory_is_deleted_only_if_it_is_as_it_was_handed_over(version, aside):
+async def test_the_old_directory_of_a_moved_volume_is_deleted_only_if_it_is_unchanged(
+    version, aside
+):
     moved = volume("node-b", handed_over=FORMER, tried=1)
     await drive(VolumeSweeper, a := owner(version), Drive(), [moved])
     assert (a.folders, a.aside) == ({}, aside)
 
 
 @in_virtual_time
-async def test_a_copy_is_recorded_with_a_moment_that_is_not_after_it_was_made():
+async def test_the_recorded_time_of_a_copy_is_never_later_than_its_real_time():
     began = clock()
     [stored] = await drive(VolumeCopyController, owner(), b := Drive(), [volume()])
-    found, (held, content) = volume_placement.of(stored), b.copies["v"]
-    assert (found.holder, found.version, content) == ("node-b", held.version, CONTENT)
+    found, (replica, content) = volume_state.of(stored), b.copies["v"]
+    assert (found.holder, found.version, content) == ("node-b", replica.version, CONTENT)
     assert began < found.moment <= b.moments["v"] + 0.01
 
 
 @in_virtual_time
-async def test_the_record_of_another_cluster_counts_for_nothing():
+async def test_a_volume_record_written_by_another_cluster_is_replaced():
     foreign = volume(cluster=6, holder="node-b")
     [stored] = await drive(VolumeCopyController, owner(), b := holder(6), [foreign])
-    found = volume_placement.of(stored)
+    found = volume_state.of(stored)
     assert (found.cluster, b.aside) == (7, [CONTENT]) and found.identity != "id"
 
 
 @pytest.mark.parametrize("has_pod", [True, False])
 @in_virtual_time
-async def test_a_move_heeds_a_pod_that_the_cache_lacks(has_pod):
+async def test_a_move_takes_account_of_a_pod_that_is_not_in_the_cache_yet(has_pod):
     cached, bare = (CLAIM, volume(request=Request.MOVE)), user()
     [stored] = await drive(VolumeCopyController, owner(), Drive(), cached, [bare] * has_pod)
-    found = volume_placement.owner(stored), volume_placement.of(stored).request
+    found = volume_state.owner(stored), volume_state.of(stored).request
     assert found == ("node-a" if has_pod else "node-b", Request.NONE)
     assert stored["spec"]["nodeAffinity"] == node_affinity("node-a" if has_pod else "node-b.lan")
 
 
 @in_virtual_time
-async def test_no_copy_is_made_by_a_record_that_has_changed_since_it_was_cached():
+async def test_a_volume_is_not_copied_on_the_basis_of_a_stale_cached_record():
     unfit = volume(state=State.UNFIT)
     await drive(VolumeCopyController, owner(), b := Drive(), [volume()], [unfit])
     assert not b.copies
@@ -155,18 +159,18 @@ async def test_no_copy_is_made_by_a_record_that_has_changed_since_it_was_cached(
 
 @pytest.mark.parametrize("at", ["node-a", "node-b"])
 @in_virtual_time
-async def test_a_drain_waits_for_a_pod_until_its_volume_has_left_its_node(at):
+async def test_an_evicted_pod_keeps_its_finalizer_until_its_volume_has_left_the_node(at):
     stopping = {"deletionTimestamp": format_time(clock() + 30), "deletionGracePeriodSeconds": 30}
-    held = user(metadata=stopping | {"finalizers": [FINALIZER, "example.com/other"]})
+    evicted = user(metadata=stopping | {"finalizers": [FINALIZER, "example.com/other"]})
     (a := owner()).mounts = {"pod": [FOLDER]}
-    cached = CLAIM, volume(at), held
+    cached = CLAIM, volume(at), evicted
     [stored] = await drive(VolumeCopyController, a, Drive(), cached, result=kinds.POD)
     assert (FINALIZER in meta.finalizers(stored)) == (at == "node-a")
 
 
 @in_virtual_time
-async def test_a_volume_keeps_its_identity_when_a_new_one_joins_its_group():
+async def test_a_volume_keeps_its_identity_when_its_pod_gets_a_second_volume():
     kind, new = volume(name="w")
-    cached = volume(together=("w",)), (kind, volume_placement.recorded(new, None))
-    found = map(volume_placement.of, await drive(VolumeCopyController, owner(), Drive(), cached))
+    cached = volume(together=("w",)), (kind, volume_state.recorded(new, None))
+    found = map(volume_state.of, await drive(VolumeCopyController, owner(), Drive(), cached))
     assert [each.identity == "id" for each in found] == [True, False]

@@ -3,8 +3,8 @@
 import pytest
 
 from podling.controlplane.controllers.storage.copies import leftovers
-from podling.controlplane.controllers.storage.copies.disks import Disk, Held, Owned
-from podling.kube.objects.volume_placement import Directory, Mark, Version
+from podling.controlplane.controllers.storage.copies.disks import Disk, Owned, Replica
+from podling.kube.objects.volume_state import Directory, Mark, Version
 from tests.kube.objects.placed import VERSION, placed, record
 
 OLD, FORMER = Version(2, 4), Version(1, 5)
@@ -14,29 +14,31 @@ def fate(disk, volume):
     found = [
         *leftovers.find("node-b", disk, {"v": volume} if volume else {}, 7, ["node-a", "node-b"])
     ]
-    return "stays" if not found else "set aside" if found[0].keeps else "deleted"
+    return "stays" if not found else "set aside" if found[0].sets_aside else "deleted"
 
 
 @pytest.mark.parametrize(
-    ("held", "volume", "expected"),
+    ("replica", "volume", "expected"),
     [
-        (Held(7, "id", OLD), placed(record(holder="node-c")), "deleted"),
-        (Held(7, "id", VERSION), placed(record(holder="node-c")), "stays"),
-        (Held(7, "id", OLD), placed(record(holder="node-b")), "stays"),
-        (Held(7, "id", OLD), placed(record(holder="node-c", target="node-b")), "stays"),
-        (Held(7, "id", OLD), placed(record()), "stays"),
-        (Held(7, "id", OLD), placed(record(is_copied=False)), "stays"),
-        (Held(7, "id", FORMER), placed(record(handed_over=FORMER)), "stays"),
-        (Held(7, "id", FORMER), placed(record(handed_over=FORMER, is_copied=False)), "deleted"),
-        (Held(7, "other", OLD), placed(record(holder="node-c")), "set aside"),
-        (Held(7, "id", OLD), placed(None), "set aside"),
-        (Held(6, "id", OLD), placed(None, "node-gone"), "stays"),
-        (Held(7, "id", OLD), None, "deleted"),
-        (Held(6, "id", OLD), None, "set aside"),
+        (Replica(7, "id", OLD), placed(record(holder="node-c")), "deleted"),
+        (Replica(7, "id", VERSION), placed(record(holder="node-c")), "stays"),
+        (Replica(7, "id", OLD), placed(record(holder="node-b")), "stays"),
+        (Replica(7, "id", OLD), placed(record(holder="node-c", target="node-b")), "stays"),
+        (Replica(7, "id", OLD), placed(record()), "stays"),
+        (Replica(7, "id", OLD), placed(record(is_copied=False)), "stays"),
+        (Replica(7, "id", FORMER), placed(record(handed_over=FORMER)), "stays"),
+        (Replica(7, "id", FORMER), placed(record(handed_over=FORMER, is_copied=False)), "deleted"),
+        (Replica(7, "other", OLD), placed(record(holder="node-c")), "set aside"),
+        (Replica(7, "id", OLD), placed(None), "set aside"),
+        (Replica(6, "id", OLD), placed(None, "node-gone"), "stays"),
+        (Replica(7, "id", OLD), None, "deleted"),
+        (Replica(6, "id", OLD), None, "set aside"),
     ],
 )
-def test_a_copy(held, volume, expected):
-    assert fate(Disk(copies={"v": held}), volume) == expected
+def test_an_unneeded_copy_is_deleted_only_if_superseded_and_otherwise_set_aside(
+    replica, volume, expected
+):
+    assert fate(Disk(copies={"v": replica}), volume) == expected
 
 
 HANDED = Owned(Directory(Mark("id", FORMER)))
@@ -58,5 +60,7 @@ HANDED = Owned(Directory(Mark("id", FORMER)))
         (Owned(Directory(Mark("id"), exists=False)), None, "set aside"),
     ],
 )
-def test_a_directory(owned, volume, expected):
+def test_an_unneeded_directory_is_deleted_only_if_superseded_and_otherwise_set_aside(
+    owned, volume, expected
+):
     assert fate(Disk(owned={"local.podling.io/node-b/v": owned}), volume) == expected

@@ -7,7 +7,7 @@ import pytest
 from podling.controlplane.controllers.storage.copies.needs import Fitness
 from podling.kube import kinds
 from podling.kube.objects import meta, volumes
-from podling.kube.objects.volume_placement import ANNOTATION, Request, State
+from podling.kube.objects.volume_state import ANNOTATION, Request, State
 from podling.tools.simulate.cluster.scenarios import specs
 from tests.controlplane.controllers.simulated import events
 from tests.controlplane.controllers.storage.copies.operated import (
@@ -25,7 +25,7 @@ NO_IMAGE = Fitness({"app": "the image cannot be pulled"})
 
 
 @operated()
-async def test_a_drain_returns_when_the_other_machine_has_everything(operator):
+async def test_a_drain_finishes_only_when_the_new_machine_has_all_of_the_data(operator):
     owner, (holder, _), uid = operator.owner, others(operator), meta.uid(operator.volume())
     drives = operator.disks.drives
 
@@ -50,7 +50,7 @@ async def test_a_drain_returns_when_the_other_machine_has_everything(operator):
     ],
 )
 @operated()
-async def test_a_drain_passes_over_a_machine_that_lacks_what_the_owner_has(
+async def test_a_drain_skips_a_machine_that_cannot_provide_the_images_of_the_pods(
     operator, of_owner, of_holder, is_fit
 ):
     owner, (holder, third), drives = operator.owner, others(operator), operator.disks.drives
@@ -61,10 +61,10 @@ async def test_a_drain_passes_over_a_machine_that_lacks_what_the_owner_has(
 
 @operated()
 async def test_an_eviction_from_a_node_that_is_not_cordoned_moves_nothing(operator):
-    owner, turn = operator.owner, operator.record().turn
+    owner, generation = operator.owner, operator.record().generation
     await operator.user.evict(meta.name(pods_on(operator, owner)[0]))
     await asyncio.sleep(20)
-    assert (operator.owner, operator.record().turn) == (owner, turn)
+    assert (operator.owner, operator.record().generation) == (owner, generation)
 
 
 @pytest.mark.parametrize(
@@ -77,11 +77,13 @@ async def test_an_eviction_from_a_node_that_is_not_cordoned_moves_nothing(operat
         ("tainted", "a taint that they do not tolerate"),
         ("no image", "the image cannot be pulled"),
         ("off", "does not answer"),
-        ("other pod", "the pod other still uses it"),
+        ("other pod", "the pod other still uses the volume"),
     ],
 )
 @operated(nodes=2, max_nodes=2)
-async def test_a_drain_that_cannot_move_a_volume_leaves_it(operator, obstacle, reason):
+async def test_a_drain_that_cannot_move_a_volume_leaves_it_usable_on_its_node(
+    operator, obstacle, reason
+):
     owner, holder, user = operator.owner, operator.record().holder, operator.user
     (pod,) = pods_on(operator, owner)
     operator.disks.drives[holder].is_full = obstacle == "full"
@@ -110,7 +112,9 @@ async def test_a_drain_that_cannot_move_a_volume_leaves_it(operator, obstacle, r
 
 @pytest.mark.parametrize("is_written", [True, False])
 @operated(deploys=False)
-async def test_a_drain_does_not_part_a_pod_from_a_host_path_that_it_writes(operator, is_written):
+async def test_a_drain_does_not_move_the_volume_of_a_pod_that_writes_to_a_host_path(
+    operator, is_written
+):
     await operator.user.create(kinds.PERSISTENT_VOLUME_CLAIM, "data", specs.claim())
     spec = specs.pod(volumes=[*DATA, {"name": "host", "hostPath": {"path": "/srv"}}])
     mount = {"name": "host", "mountPath": "/srv", "readOnly": not is_written}
@@ -125,7 +129,9 @@ async def test_a_drain_does_not_part_a_pod_from_a_host_path_that_it_writes(opera
 
 
 @operated(deploys=False)
-async def test_an_ephemeral_volume_is_not_recorded_and_does_not_hold_the_others_back(operator):
+async def test_an_ephemeral_volume_does_not_block_the_move_of_the_other_volumes_of_its_pod(
+    operator,
+):
     await operator.user.create(kinds.PERSISTENT_VOLUME_CLAIM, "data", specs.claim())
     scratch = {"name": "tmp", "ephemeral": {"volumeClaimTemplate": {"spec": specs.claim()}}}
     await operator.user.create(kinds.POD, "db", specs.pod(volumes=[*DATA, scratch]))
@@ -153,7 +159,7 @@ async def test_a_drain_does_not_bring_two_members_of_a_stateful_set_together(ope
 
 
 @operated(deploys=False, nodes=2, max_nodes=2)
-async def test_two_pods_are_not_moved_into_the_room_for_one(operator):
+async def test_a_drain_moves_only_one_of_two_pods_to_a_node_with_room_for_one(operator):
     user = operator.user
     await user.change(kinds.NODE, "node-2", unschedulable=True)
     await user.create(kinds.POD, "large", specs.pod(cpu="2", nodeName="node-2"))
@@ -173,7 +179,7 @@ async def test_two_pods_are_not_moved_into_the_room_for_one(operator):
 
 
 @operated()
-async def test_a_move_takes_the_volumes_of_a_pod_to_the_node_that_it_names(operator):
+async def test_a_move_takes_all_volumes_of_a_pod_to_the_requested_node(operator):
     owner, (holder, third) = operator.owner, others(operator)
     assert await operator.request(Request.MOVE, owner) == ""
     assert "has the node node-9" in await operator.request(Request.MOVE, "node-9")
@@ -192,7 +198,7 @@ async def test_a_move_takes_the_volumes_of_a_pod_to_the_node_that_it_names(opera
 
 
 @operated()
-async def test_volumes_stay_together_while_they_have_no_pod(operator):
+async def test_volumes_of_one_workload_move_together_while_it_is_scaled_to_zero(operator):
     _, third = others(operator)
     await operator.user.change(kinds.DEPLOYMENT, "db", replicas=0)
     await asyncio.sleep(40)
@@ -202,7 +208,7 @@ async def test_volumes_stay_together_while_they_have_no_pod(operator):
 
 
 @operated(deploys=False)
-async def test_only_an_evacuation_stops_a_pod_that_nothing_replaces(operator):
+async def test_only_the_removal_of_a_machine_stops_a_pod_without_a_controller(operator):
     await operator.user.create(kinds.PERSISTENT_VOLUME_CLAIM, "data", specs.claim())
     await operator.user.create(kinds.POD, "db", specs.pod(volumes=DATA))
     await operator.until("it has a copy", lambda: operator.record().holder)
@@ -214,7 +220,7 @@ async def test_only_an_evacuation_stops_a_pod_that_nothing_replaces(operator):
 
 
 @operated()
-async def test_a_pod_that_names_its_node_keeps_its_volumes_there(operator):
+async def test_the_volumes_of_a_pod_that_is_pinned_by_node_name_do_not_move(operator):
     owner, user = operator.owner, operator.user
     await user.change(kinds.DEPLOYMENT, "db", template={"spec": {"nodeName": owner}})
     await asyncio.sleep(10)
@@ -225,7 +231,7 @@ async def test_a_pod_that_names_its_node_keeps_its_volumes_there(operator):
 
 
 @operated()
-async def test_a_machine_that_was_shut_down_leaves_a_complete_copy(operator):
+async def test_removing_a_machine_after_a_clean_shutdown_loses_no_writes(operator):
     owner, (holder, _) = operator.owner, others(operator)
     await operator.down(owner)
     await operator.bring_back(owner)
@@ -243,7 +249,7 @@ async def test_a_machine_that_was_shut_down_leaves_a_complete_copy(operator):
 
 
 @operated()
-async def test_a_lost_machine_s_volume_waits_until_the_user_recovers_it(operator):
+async def test_the_volume_of_a_lost_machine_waits_until_the_user_recovers_it(operator):
     owner, (holder, _) = operator.owner, others(operator)
     await operator.until_copied()
     await asyncio.sleep(10)
@@ -264,7 +270,7 @@ async def test_a_lost_machine_s_volume_waits_until_the_user_recovers_it(operator
 
 
 @operated(nodes=2, max_nodes=2)
-async def test_the_last_machine_can_recover_a_volume(operator):
+async def test_a_volume_can_be_recovered_when_only_one_machine_is_left(operator):
     owner, holder = operator.owner, operator.record().holder
     operator.power_off(owner)
     await operator.remove(owner)
@@ -277,7 +283,7 @@ async def test_the_last_machine_can_recover_a_volume(operator):
 
 @pytest.mark.parametrize("rejoins", [False, True])
 @operated(nodes=2, max_nodes=2)
-async def test_after_a_restore_a_copy_stands_in_for_a_machine_that_has_not_joined(
+async def test_after_a_restore_the_volume_of_a_missing_machine_can_start_from_its_copy(
     operator, rejoins
 ):
     owner, before, user = operator.owner, operator.record(), operator.user
@@ -301,7 +307,7 @@ async def test_after_a_restore_a_copy_stands_in_for_a_machine_that_has_not_joine
 
 
 @operated(deploys=False)
-async def test_the_finished_pods_of_jobs_do_not_keep_each_other_from_a_node(operator):
+async def test_the_cpu_requests_of_finished_jobs_do_not_add_up_to_block_a_move(operator):
     await operator.user.create(kinds.PERSISTENT_VOLUME_CLAIM, "data", specs.claim())
     for name in "ab":
         job = specs.job()

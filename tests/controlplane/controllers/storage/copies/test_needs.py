@@ -4,7 +4,7 @@ from podling.controlplane.controllers.storage.copies import needs
 from podling.controlplane.controllers.storage.copies.needs import NeededImage, Needs
 
 
-def test_all_images_of_a_pod_are_needed_and_the_paths_that_nothing_creates():
+def test_a_pod_needs_all_its_images_and_the_host_paths_that_must_already_exist():
     spec = {
         "runtimeClassName": "light",
         "imagePullSecrets": [{"name": "login"}],

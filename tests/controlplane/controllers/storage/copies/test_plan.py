@@ -9,15 +9,15 @@ from podling.controlplane.controllers.storage.copies.disks import (
     Copied,
     Disk,
     DiskError,
-    Held,
     HolderError,
     InUse,
     Owned,
+    Replica,
 )
-from podling.controlplane.controllers.storage.copies.groups import Group, Host, Seen, Volume
+from podling.controlplane.controllers.storage.copies.groups import Group, Host, Observation, Volume
 from podling.controlplane.controllers.storage.copies.steps import Arrive, Attempt, Send, Write
 from podling.kube.objects.timestamps import format_time
-from podling.kube.objects.volume_placement import (
+from podling.kube.objects.volume_state import (
     FINALIZER,
     Directory,
     Mark,
@@ -33,7 +33,7 @@ ARRIVING = {"state": State.ARRIVING, "target": "b"}
 COMPLETE = {"state": State.COMPLETE}
 CLOSED = {"state": State.CLOSED, "target": "b", "since": NOW - 5}
 RECOVER = {"request": Request.RECOVER}
-REST = {"request": Request.REST}
+FINAL_SYNC = {"request": Request.FINAL_SYNC}
 NEW = {"state": State.NEW}
 SILENT = DiskError("it does not answer")
 
@@ -53,10 +53,10 @@ def seen(closed=3, *, off="", node_runs=True, is_used=False, exists=True, copies
     owned = Owned(Directory(Mark("id", VERSION, closed), exists), is_used)
     disks = {
         "a": Disk(node_runs, owned={f"local.podling.io/a/{name}": owned for name in "vw"}),
-        "b": Disk(copies={name: Held(7, "id", VERSION) for name in copies}),
+        "b": Disk(copies={name: Replica(7, "id", VERSION) for name in copies}),
         "c": Disk(),
     }
-    return Seen(NOW, {node: disk for node, disk in disks.items() if node not in off})
+    return Observation(NOW, {node: disk for node, disk in disks.items() if node not in off})
 
 
 def pod(node="a", age=100, **metadata):
@@ -64,7 +64,7 @@ def pod(node="a", age=100, **metadata):
     return {"metadata": metadata, "spec": {"nodeName": node, "containers": []}}
 
 
-def held(grace=0):
+def evicted(grace=0):
     return pod(deletionTimestamp="x", deletionGracePeriodSeconds=grace, finalizers=[FINALIZER])
 
 
@@ -78,21 +78,21 @@ def assert_given_up(write, why):
 
 
 @pytest.mark.parametrize(("off", "node_runs"), [("", True), ("", False), ("a", True)])
-def test_the_old_directory_is_deleted_only_if_its_node_ran_to_the_end(off, node_runs):
+def test_the_old_directory_may_be_deleted_only_if_its_node_ran_throughout_the_move(off, node_runs):
     step = plan.decide(group(ARRIVING), seen(off=off, node_runs=node_runs))
     assert (step.node, step.arrivals["w"].folder) == ("b", "local.podling.io/b/w")
 
     write = step.then({"v": NEXT, "w": NEXT})
 
     moved = write.records["w"]
-    assert (write.owner, moved.version, moved.turn, moved.holder) == ("b", NEXT, 4, "")
+    assert (write.owner, moved.version, moved.generation, moved.holder) == ("b", NEXT, 4, "")
     assert moved.handed_over == (VERSION if node_runs and not off else None)
 
 
-def test_a_failed_arrival_leaves_the_volume_with_its_owner_and_forgets_the_copy():
+def test_a_move_that_fails_in_its_last_step_reopens_the_volume_on_its_old_node():
     write = plan.decide(group(ARRIVING), seen()).then(SILENT)
     assert_given_up(write, "does not answer")
-    assert (write.records["v"].holder, write.records["v"].turn) == ("", 4)
+    assert (write.records["v"].holder, write.records["v"].generation) == ("", 4)
 
 
 @pytest.mark.parametrize(
@@ -104,22 +104,22 @@ def test_a_failed_arrival_leaves_the_volume_with_its_owner_and_forgets_the_copy(
         ({}, seen(exists=False)),
     ],
 )
-def test_an_arrival_is_repeated_if_there_is_no_way_back(facts, disks):
+def test_the_last_step_of_a_move_is_retried_if_the_move_cannot_be_cancelled(facts, disks):
     write = plan.decide(group(ARRIVING, **facts), disks).then(SILENT)
     assert (states(write), write.failure) == ([("arriving", "b")] * 2, "")
     assert write.records["v"].holder == "b"
 
 
 @pytest.mark.parametrize("off", ["", "a"])
-def test_a_volume_stays_if_the_move_of_its_partner_was_given_up(off):
+def test_a_volume_stays_if_the_move_of_another_volume_of_its_pod_was_cancelled(off):
     assert_given_up(plan.decide(group({}, ARRIVING), seen(off=off)), "was interrupted")
 
 
-def test_a_move_ends_if_its_target_is_removed():
+def test_a_move_is_cancelled_if_its_target_machine_is_removed():
     assert_given_up(plan.decide(group(ARRIVING, hosts={"c": Host()}), seen()), "was removed")
 
 
-def test_no_volume_arrives_before_all_are_recorded_as_arriving():
+def test_the_last_step_of_a_move_waits_until_it_is_recorded_for_all_volumes():
     write = plan.decide(group(ARRIVING, COMPLETE | {"target": "b"}), seen())
     assert states(write) == [("arriving", "b")] * 2
     write = plan.decide(group(ARRIVING, {}, is_member=False), seen(off="a"))
@@ -132,47 +132,47 @@ def test_a_machine_that_rejoins_during_a_recovery_keeps_its_volumes():
     assert_given_up(plan.decide(recovering, seen(closed=2)), "has the volume again")
 
 
-def test_a_recovery_waits_for_the_pods_that_have_the_unfit_directory():
+def test_a_recovery_first_stops_the_pods_that_still_use_the_damaged_directory():
     recovering = group(ARRIVING | RECOVER, pods=(pod(),))
     assert plan.decide(recovering, seen(exists=False, is_used=True)).stop == [pod()]
     assert isinstance(plan.decide(recovering, seen(exists=False)), Arrive)
 
 
-def test_a_recovery_takes_the_newest_copy_and_leaves_a_volume_without_one():
+def test_a_recovery_uses_the_newest_copy_and_skips_a_volume_that_has_none():
     lost = group(RECOVER, {"holder": "c", "moment": NOW - 40}, is_member=False)
     assert states(plan.decide(lost, seen(off="a"))) == [("arriving", "b")] * 2
     assert [*plan.decide(lost, seen(off="a", copies="v")).records] == ["v"]
-    assert "no longer has its copy" in plan.decide(lost, seen(off="a", copies="")).failure
+    assert "copy on b has disappeared" in plan.decide(lost, seen(off="a", copies="")).failure
     assert "is not ready" in plan.decide(lost, seen(off="ab")).failure
     assert "no copy" in plan.decide(replace(lost, hosts={}), seen(off="a")).failure
 
 
-def test_only_complete_copies_of_all_volumes_start_by_themselves():
+def test_volumes_of_a_removed_machine_start_elsewhere_only_if_all_copies_are_complete():
     write = plan.decide(group(COMPLETE, is_member=False), seen(off="a"))
     assert states(write) == [("arriving", "b")] * 2
     assert not plan.decide(group(COMPLETE, {}, is_member=False), seen(off="a")).records
     assert not plan.decide(group(COMPLETE), seen(off="a")).records
 
 
-def test_a_complete_copy_stays_so_until_the_node_runs_even_if_a_request_fails():
+def test_a_volume_with_a_complete_copy_stays_closed_until_its_node_runs_again():
     assert not plan.decide(group(COMPLETE), seen(node_runs=False)).records
     assert states(plan.decide(group(COMPLETE), seen())) == [("open", "")] * 2
     moved = group(COMPLETE | {"request": Request.MOVE, "destination": "x"})
     assert states(plan.decide(moved, seen(off="a"))) == [("complete", "")] * 2
 
 
-def test_the_drain_of_a_machine_that_is_down_leaves_its_complete_copy():
-    drained = group(COMPLETE | {"request": Request.REST}, pods=(held(),))
-    assert plan.decide(drained, seen(off="a")) == Write(release=[held()])
+def test_draining_a_machine_that_is_down_releases_its_pods_and_moves_no_volume():
+    drained = group(COMPLETE | {"request": Request.FINAL_SYNC}, pods=(evicted(),))
+    assert plan.decide(drained, seen(off="a")) == Write(release=[evicted()])
 
 
-def test_a_copy_that_is_ahead_of_the_owner_makes_it_unfit():
+def test_a_volume_is_marked_unusable_if_its_copy_is_newer_than_its_directory():
     disks = seen()
-    disks.disks["c"] = Disk(copies={"w": Held(7, "id", Version(2, 6))})
+    disks.disks["c"] = Disk(copies={"w": Replica(7, "id", Version(2, 6))})
     assert states(plan.decide(group({}), disks)) == [("open", ""), ("unfit", "")]
 
 
-def test_no_volume_is_copied_while_its_partner_is_unfit():
+def test_a_volume_is_not_copied_while_another_volume_of_its_pod_is_damaged():
     disks, due = seen(closed=0), {"tried": 0}
     assert isinstance(plan.decide(group(due), disks), Send)
     disks.disks["a"].owned["local.podling.io/a/w"] = Owned(Directory(None, exists=False))
@@ -180,7 +180,7 @@ def test_no_volume_is_copied_while_its_partner_is_unfit():
     assert plan.decide(group(due, unfit), disks) == Write(wait=plan.RETRY)
 
 
-def test_only_a_copy_of_a_closed_volume_is_complete_and_its_moment_is_never_too_late():
+def test_a_copy_counts_as_complete_only_if_its_volume_was_closed_to_pods():
     def copied(fields, **facts):
         step = plan.decide(group(fields, **facts), seen())
         folders = [each.folder for each in step.order.sources]
@@ -189,7 +189,7 @@ def test_only_a_copy_of_a_closed_volume_is_complete_and_its_moment_is_never_too_
         return step.order.sources[0].closed, noted.state, noted.moment
 
     assert copied({"tried": 0}) == (0, "open", NOW + 2)
-    assert copied(CLOSED, pods=(held(),)) == (3, "complete", NOW + 2)
+    assert copied(CLOSED, pods=(evicted(),)) == (3, "complete", NOW + 2)
 
 
 @pytest.mark.parametrize(
@@ -197,24 +197,24 @@ def test_only_a_copy_of_a_closed_volume_is_complete_and_its_moment_is_never_too_
     [(InUse, 10, 0, True), (InUse, 99, 300, True), (InUse, 99, 0, False), (DiskError, 1, 9, False)],
 )
 def test_a_move_waits_only_for_pods_that_are_stopping(error, seconds, grace, waits):
-    step = plan.decide(group(CLOSED, pods=(held(grace),)), seen())
+    step = plan.decide(group(CLOSED, pods=(evicted(grace),)), seen())
     write = step.then(Attempt(NOW + seconds, 0, error("no")))
-    assert (write.failure, [*write.release]) == (("", []) if waits else ("no", [held(grace)]))
+    assert (write.failure, [*write.release]) == (("", []) if waits else ("no", [evicted(grace)]))
 
 
 def test_a_move_closes_all_volumes_before_it_sends_the_last_changes():
-    write = plan.decide(group(CLOSED, {}, pods=(held(),)), seen())
+    write = plan.decide(group(CLOSED, {}, pods=(evicted(),)), seen())
     assert states(write) == [("closed", "b")] * 2
 
 
 @pytest.mark.parametrize(("error", "state"), [(DiskError, "closed"), (HolderError, "open")])
-def test_a_volume_that_is_too_busy_for_a_copy_can_move_if_its_target_has_room(error, state):
+def test_a_move_survives_a_failed_first_copy_unless_its_target_is_at_fault(error, state):
     step = plan.decide(group({"request": Request.EVACUATE}, pods=(pod(),)), seen())
     assert step.then(Attempt(NOW, 1, error("no"))).records["v"].state == state
 
 
 @pytest.mark.parametrize(("node", "age", "is_stopped"), [("c", 100, 1), ("c", 1, 0), ("", 100, 0)])
-def test_a_pod_that_waits_at_the_former_owner_is_replaced(node, age, is_stopped):
+def test_a_pod_scheduled_to_the_former_node_of_a_moved_volume_is_replaced(node, age, is_stopped):
     moved = group({"arrived": NOW - 50}, pods=(pod(node, age),))
     assert len([*plan.decide(moved, seen()).stop]) == is_stopped
 
@@ -229,20 +229,20 @@ def test_a_pod_that_waits_at_the_former_owner_is_replaced(node, age, is_stopped)
         ({"tried": NOW + 3600}, 0),
     ],
 )
-def test_the_next_copy_is_due(fields, seconds):
+def test_the_time_of_the_next_copy_depends_on_how_the_last_attempt_went(fields, seconds):
     assert plan.idle_seconds(group(fields), NOW) == seconds
 
 
 @pytest.mark.parametrize(
-    "worse", [Host(is_cordoned=True), Host(has_replica=False), Host(has_sibling=True)]
+    "worse", [Host(is_cordoned=True), Host(has_control_plane=False), Host(has_sibling=True)]
 )
-def test_a_first_copy_prefers_a_plain_machine_with_a_replica(worse):
+def test_a_first_copy_prefers_an_uncordoned_machine_of_the_control_plane(worse):
     new = group({"holder": ""}, hosts={"b": worse, "c": Host()})
     assert destinations.for_copy(new, seen(copies="")) == "c"
     assert destinations.for_copy(group({}, hosts=new.hosts), seen()) == "b"
 
 
-def test_a_complete_copy_arrives_only_on_the_machine_that_has_all_of_it():
+def test_a_move_finishes_only_on_a_machine_with_complete_copies_of_all_volumes():
     ready = COMPLETE | {"request": Request.EVACUATE, "target": "b"}
     assert states(plan.decide(group(ready), seen(off="a"))) == [("arriving", "b")] * 2
     disks = seen()
@@ -250,7 +250,7 @@ def test_a_complete_copy_arrives_only_on_the_machine_that_has_all_of_it():
     assert plan.decide(group(ready, ready | {"holder": "c"}), disks).order.holder == "b"
 
 
-def test_a_machine_that_is_down_can_give_up_only_a_complete_volume():
+def test_a_volume_can_leave_a_machine_that_is_down_only_if_its_copy_is_complete():
     asked = {"request": Request.MOVE, "destination": "b"}
     write = plan.decide(group(COMPLETE | asked), seen(off="a"))
     assert states(write) == [("complete", "b")] * 2
@@ -259,8 +259,10 @@ def test_a_machine_that_is_down_can_give_up_only_a_complete_volume():
     assert_given_up(plan.decide(group(asked | CLOSED), seen(off="b")), "b is not ready")
 
 
-@pytest.mark.parametrize("copy", [Held(7, "other", Version(9, 9)), Held(7, "id", Version(2, 4))])
-def test_another_copy_than_the_recorded_one_does_not_count(copy):
+@pytest.mark.parametrize(
+    "copy", [Replica(7, "other", Version(9, 9)), Replica(7, "id", Version(2, 4))]
+)
+def test_an_outdated_or_unrelated_copy_does_not_count_as_the_recorded_one(copy):
     disks = seen()
     disks.disks["b"] = Disk(copies={"v": copy, "w": copy})
     write = plan.decide(group(COMPLETE), disks)
@@ -270,74 +272,76 @@ def test_another_copy_than_the_recorded_one_does_not_count(copy):
 @pytest.mark.parametrize(
     ("pods", "is_changing"),
     [
-        ([held()], True),
+        ([evicted()], True),
         ([pod("c", age=40)], True),
-        ([held() | {"spec": {"nodeName": "c"}}], False),
+        ([evicted() | {"spec": {"nodeName": "c"}}], False),
         ([pod(finalizers=[FINALIZER]), pod(deletionTimestamp="x")], False),
     ],
 )
-def test_only_a_held_or_stranded_pod_ends_a_group_s_rest(pods, is_changing):
+def test_only_an_evicted_or_misplaced_pod_triggers_work_between_two_copies(pods, is_changing):
     moved = group({"arrived": NOW - 50}, pods=tuple(pods))
     assert (plan.idle_seconds(moved, NOW) == 0) == is_changing
 
 
 def test_a_drain_stops_no_pod_that_was_not_evicted():
-    assert plan.decide(group(CLOSED, pods=(held(), pod())), seen()) == Write(wait=1)
+    assert plan.decide(group(CLOSED, pods=(evicted(), pod())), seen()) == Write(wait=1)
     asked = group(CLOSED | {"request": Request.EVACUATE}, pods=(pod(), pod("")))
     assert plan.decide(asked, seen()).stop == [pod()]
 
 
-def test_a_new_volume_says_why_its_owner_cannot_mark_it():
+def test_the_record_of_a_new_volume_says_why_its_machine_does_not_answer():
     disks = replace(seen(off="a"), errors={"a": "upgrade it"})
     write = plan.decide(group({"state": State.NEW, "holder": ""}, {}), disks)
     assert {name: each.problem for name, each in write.records.items()} == {"v": "upgrade it"}
 
 
-def test_a_group_is_copied_when_its_first_volume_is_due():
+def test_volumes_that_share_a_pod_are_all_copied_as_soon_as_one_is_due():
     assert isinstance(plan.decide(group({}, {"tried": 0}), seen()), Send)
 
 
-def test_a_lost_copy_leaves_no_moment_in_the_record():
+def test_a_copy_that_has_disappeared_is_removed_from_the_record_of_its_volume():
     lost = plan.decide(group({}), seen(copies="v")).records["w"]
     assert (lost.holder, lost.moment) == ("", 0)
 
 
-def test_after_a_restore_the_newest_copy_is_recorded_until_the_owner_joins():
+def test_after_a_restore_the_newest_copy_is_recorded_for_a_missing_machine():
     disks = seen(off="a")
-    disks.disks["b"] = Disk(copies={"v": Held(6, "old", NEXT)}, moments={"v": 10})
-    disks.disks["c"] = Disk(copies={"v": Held(6, "new", VERSION)}, moments={"v": 20})
+    disks.disks["b"] = Disk(copies={"v": Replica(6, "old", NEXT)}, moments={"v": 10})
+    disks.disks["c"] = Disk(copies={"v": Replica(6, "new", VERSION)}, moments={"v": 20})
     for known in ({"holder": "", "moment": 0}, {"holder": "b", "moment": 10}):
         restored = group(NEW | known, is_member=False)
         found = plan.decide(restored, disks).records["v"]
         assert (found.holder, found.identity, found.version) == ("c", "new", VERSION)
-        assert (found.moment, found.turn) == (20, NOW)
+        assert (found.moment, found.generation) == (20, NOW)
     assert plan.decide(group(NEW), seen()).records == {"v": None, "w": None}
 
 
-def test_a_new_volume_opens_only_once_it_is_marked():
+def test_a_new_volume_counts_as_open_only_once_its_machine_has_marked_its_directory():
     step = plan.decide(group(NEW | {"holder": ""}), seen())
     assert states(step.then(None)) == [("open", "")] * 2
     assert states(step.then(SILENT)) == [("new", "")] * 2
 
 
-def test_a_rest_closes_the_volumes_and_calls_only_a_copy_that_was_made_complete():
+def test_a_final_sync_closes_the_volumes_and_then_completes_their_copies():
     stopped = seen(node_runs=False)
-    assert states(plan.decide(group(REST), stopped)) == [("closed", "")] * 2
-    step = plan.decide(group(REST | {"state": State.CLOSED}), stopped)
+    assert states(plan.decide(group(FINAL_SYNC), stopped)) == [("closed", "")] * 2
+    step = plan.decide(group(FINAL_SYNC | {"state": State.CLOSED}), stopped)
     assert [each.closed for each in step.order.sources] == [3, 3]
     folders = [each.folder for each in step.order.sources]
     outcome = Copied(dict.fromkeys(folders, VERSION), dict.fromkeys(folders, 1), 2)
     assert states(step.then(Attempt(NOW, 1, outcome))) == [("complete", "")] * 2
     assert_given_up(step.then(Attempt(NOW, 1, SILENT)), "does not answer")
-    assert plan.decide(group(REST | COMPLETE), stopped) == Write(wait=1)
-    assert states(plan.decide(group(REST | COMPLETE), seen())) == [("open", "")] * 2
+    assert plan.decide(group(FINAL_SYNC | COMPLETE), stopped) == Write(wait=1)
+    assert states(plan.decide(group(FINAL_SYNC | COMPLETE), seen())) == [("open", "")] * 2
 
 
-def test_a_rest_fails_without_a_copy_that_could_become_complete():
+def test_a_final_sync_fails_if_the_volume_is_damaged_or_has_no_reachable_copy():
     stopped = seen(node_runs=False)
-    assert_given_up(plan.decide(group(REST | {"holder": ""}), stopped), "has no copy")
-    assert_given_up(plan.decide(group(REST), seen(node_runs=False, off="b")), "b is not ready")
-    unfit = group(REST | {"state": State.UNFIT, "problem": "its directory is missing"})
+    assert_given_up(plan.decide(group(FINAL_SYNC | {"holder": ""}), stopped), "has no copy")
+    assert_given_up(
+        plan.decide(group(FINAL_SYNC), seen(node_runs=False, off="b")), "b is not ready"
+    )
+    unfit = group(FINAL_SYNC | {"state": State.UNFIT, "problem": "its directory is missing"})
     assert "has no copy" in plan.decide(unfit, seen(node_runs=False, exists=False)).failure
 
 
@@ -348,7 +352,7 @@ def mixed(**of_w):
     return disks
 
 
-def test_a_copy_is_recorded_with_its_holder_and_version_and_a_failure_with_its_reason():
+def test_the_record_of_a_volume_says_where_its_copy_went_or_why_copying_failed():
     step = plan.decide(group({"holder": "", "tried": 0, "problem": "old"}), seen(copies=""))
     folders = [each.folder for each in step.order.sources]
     outcome = Copied(dict.fromkeys(folders, Version(2, 9)), dict.fromkeys(folders, 1), 2)
@@ -358,18 +362,18 @@ def test_a_copy_is_recorded_with_its_holder_and_version_and_a_failure_with_its_r
     assert (noted.holder, noted.problem, noted.refused) == ("", "full", step.order.holder)
 
 
-def test_a_failed_request_says_so_in_the_records_and_leaves_no_moment_of_a_used_copy():
+def test_a_move_that_fails_in_its_last_step_records_the_reason_and_forgets_the_copy():
     noted = plan.decide(group(ARRIVING), seen()).then(SILENT).records["v"]
     assert (noted.failure, noted.moment) == ("it does not answer", 0)
 
 
-def test_a_recovery_is_refused_unless_one_of_the_owner_s_directories_is_unfit():
+def test_a_recovery_is_refused_while_the_machine_of_a_volume_may_still_have_its_data():
     assert_given_up(plan.decide(group(RECOVER), seen()), "is a member")
     assert_given_up(plan.decide(group(RECOVER), seen(off="a")), "is a member")
     assert states(plan.decide(group(RECOVER), mixed(exists=False))) == [("arriving", "b")] * 2
 
 
-def test_nothing_arrives_while_one_volume_is_open_again_or_has_a_pod():
+def test_a_move_does_not_finish_while_one_of_its_volumes_is_reopened_or_in_use():
     assert_given_up(plan.decide(group(ARRIVING), mixed(closed=2)), "has the volume again")
     assert plan.decide(group(ARRIVING, pods=(pod(),)), mixed(is_used=True)).stop == [pod()]
 
@@ -379,18 +383,18 @@ def test_a_recovery_does_not_move_a_volume_of_which_the_target_has_no_copy():
     assert [*step.arrivals] == [*step.then({"v": NEXT}).records] == ["v"]
 
 
-def test_a_directory_that_was_not_closed_is_never_called_handed_over():
+def test_the_old_directory_is_kept_after_a_move_if_it_was_never_closed_to_pods():
     step = plan.decide(group(ARRIVING, partners={"u": "b"}), seen(closed=2))
     assert step.then({"v": NEXT, "w": NEXT}).records["v"].handed_over is None
 
 
 @pytest.mark.parametrize("other", [{"target": "b"}, {"state": State.CLOSED}])
-def test_the_last_changes_wait_until_each_volume_is_closed_for_the_target(other):
-    write = plan.decide(group(CLOSED, other, pods=(held(),)), seen())
+def test_a_move_sends_the_last_changes_only_when_all_its_volumes_are_closed(other):
+    write = plan.decide(group(CLOSED, other, pods=(evicted(),)), seen())
     assert states(write) == [("closed", "b")] * 2
 
 
-def test_a_move_follows_its_request_and_takes_no_unfit_volume():
+def test_a_move_goes_to_the_latest_requested_node_unless_the_volume_is_damaged():
     def asked(node, **fields):
         return group({"request": Request.MOVE, "destination": node} | fields)
 
@@ -401,6 +405,6 @@ def test_a_move_follows_its_request_and_takes_no_unfit_volume():
     assert plan.decide(unfit, seen(exists=False)).failure == "its directory is missing"
 
 
-def test_a_move_stops_no_pod_that_nothing_would_replace():
+def test_a_move_refuses_to_stop_a_pod_that_has_no_controller():
     asked = group({"request": Request.MOVE, "destination": "b"}, pods=(pod(),))
     assert_given_up(plan.decide(asked, seen()), "nothing would replace the pod db")

@@ -1,4 +1,4 @@
-"""What a machine with a real runtime says that it lacks."""
+"""Which of the pods' images and host paths a machine with a real runtime reports as missing."""
 
 import pytest
 
@@ -22,7 +22,9 @@ def layout(tmp_path):
     return made
 
 
-async def test_images_programs_and_paths_that_are_missing_are_named(layout, folder, shim, tmp_path):
+async def test_a_machine_reports_the_images_programs_and_host_paths_that_it_lacks(
+    layout, folder, shim, tmp_path
+):
     packed = pack(folder, shop(tmp_path / "shop")).name
     foreign = relabeled(ImageStore(folder / "images"), packed, python=python("python3.1"))
     (layout.root / layout.socket("node-a-cri")).symlink_to(folder / "cri.sock")
@@ -44,6 +46,6 @@ async def test_images_programs_and_paths_that_are_missing_are_named(layout, fold
     assert "the real image has run before" in lacks["python"]
 
 
-async def test_a_node_that_does_not_run_gives_no_answer(layout):
+async def test_asking_a_stopped_node_about_images_raises_an_error(layout):
     with pytest.raises(OSError, match="its node does not answer"):
         await pod_needs.examine(layout, "node-a", Needs((NeededImage("busybox"),)))

@@ -30,7 +30,7 @@ from podling.node.runtime.shim import process_table
 from podling.operate.machines import agent_client
 from podling.operate.volumes import records
 from podling.operate.volumes.agent import remote_disks
-from podling.operate.volumes.replication import turns
+from podling.operate.volumes.replication import locks
 from podling.operate.volumes.replication.changes import Resize, Start
 from podling.operate.volumes.replication.messages import Reply, Ticket
 from tests.contract.disks import A, B, C, DisksContract, adopted, at, copied, copies, order
@@ -93,7 +93,7 @@ async def status(rig, node, identity, method, url, data=b""):
         return response.status
 
 
-async def test_a_running_pod_is_paused_by_one_process_that_ends_with_its_agent(rig):
+async def test_copies_of_a_volume_in_use_share_one_sender_process_that_ends_with_the_agent(rig):
     await adopted(rig)
     script = "import itertools, os\nfor n in itertools.count(): os.utime('file'); n or print()"
     with (
@@ -112,9 +112,9 @@ async def test_a_running_pod_is_paused_by_one_process_that_ends_with_its_agent(r
     assert not senders(rig)
 
 
-async def test_an_order_that_is_given_up_ends_on_both_machines(rig):
+async def test_a_cancelled_copy_stops_on_both_machines(rig):
     await adopted(rig)
-    with turns.taken(rig.layouts[A], "directories", ["v"]):
+    with locks.acquired(rig.layouts[A], "directories", ["v"]):
         async with TaskSet("test") as tasks:
             tasks.spawn(copied(rig), name="copy")
             await until(lambda: senders(rig))
@@ -122,7 +122,7 @@ async def test_an_order_that_is_given_up_ends_on_both_machines(rig):
     await rig.disks.arrive(B, Arrival(at(B), "id", await copied(rig)))
 
 
-async def test_only_the_administrator_gives_orders_and_only_the_announced_owner_sends(rig):
+async def test_only_the_administrator_may_order_a_copy_and_only_the_named_machine_may_send_it(rig):
     for identity in (AGENT, KUBELET_CLIENT):
         assert await status(rig, A, identity, "POST", f"{HOLDER}/disk/receive") == 403
     assert await status(rig, A, AGENT, "POST", f"{HOLDER}/disk") == 403
@@ -133,7 +133,7 @@ async def test_only_the_administrator_gives_orders_and_only_the_announced_owner_
         assert [await status(rig, A, AGENT, "PUT", url) for _ in range(2)] == [200, 403]
 
 
-async def test_a_transfer_that_is_cut_leaves_the_earlier_copy_and_nothing_else(rig):
+async def test_an_interrupted_transfer_keeps_the_earlier_copy_and_leaves_no_staged_files(rig):
     await adopted(rig)
     version, staged = await copied(rig), rig.layouts[B].volumes / ".copies.1/v/next"
 
@@ -149,16 +149,16 @@ async def test_a_transfer_that_is_cut_leaves_the_earlier_copy_and_nothing_else(r
     assert ((await copies(rig))["v"].version, staged.exists()) == (version, False)
 
 
-async def test_a_holder_that_the_owner_cannot_reach_is_blamed(rig):
+async def test_a_copy_to_an_unreachable_machine_fails_with_an_error_that_names_it(rig):
     await adopted(rig)
     a, b, c = MACHINES
     moved = roster.Machine(b.name, c.address, b.uid)  # That machine expects no changes.
     roster.save(roster.Roster(1, (a, moved)), rig.layouts[A])
-    with pytest.raises(HolderError, match="cannot send to machine b"):
+    with pytest.raises(HolderError, match="cannot send the copy to machine b"):
         await copied(rig)
 
 
-async def test_a_holder_that_refuses_in_the_middle_of_a_transfer_says_why(rig):
+async def test_a_machine_that_refuses_a_copy_in_the_middle_of_the_transfer_says_why(rig):
     await adopted(rig, "x" * (32 << 20))
     await copied(rig)
     (rig.layouts[B].volumes / ".copies.1/v/items").write_text("damaged")
@@ -175,12 +175,12 @@ async def test_paths_outside_the_volumes_are_refused(rig):
             await rig.disks.adopt(A, folder, "id")
 
 
-async def test_a_look_has_room_for_many_volumes(rig):
+async def test_a_disk_report_can_cover_more_volumes_than_fit_into_one_request(rig):
     folders = [at(A, f"pvc-{number:036}") for number in range(1500)]
     assert list((await rig.disks.look(A, folders)).owned) == folders
 
 
-async def test_a_silent_machine_fails_a_look_and_keeps_no_other_from_adopting(rig, monkeypatch):
+async def test_a_machine_that_hangs_does_not_block_new_volumes_on_other_machines(rig, monkeypatch):
     await rig.stop(B)
     with socket.create_server((MACHINES[1].address, AGENT_PORT)):
         monkeypatch.setattr(remote_disks, "LOOK_SECONDS", 0.2)
@@ -203,7 +203,7 @@ async def instead_of_holder(rig, *routes):
         await server.stop()
 
 
-async def test_an_order_fails_once_its_machine_is_silent(rig, monkeypatch):
+async def test_a_copy_fails_once_the_receiving_machine_stops_answering(rig, monkeypatch):
     async def fall_silent(request):
         await (response := web.StreamResponse()).prepare(request)
         await response.write(b"\n")
@@ -215,6 +215,6 @@ async def test_an_order_fails_once_its_machine_is_silent(rig, monkeypatch):
             await copied(rig)
 
 
-async def test_an_agent_that_cannot_examine_needs_does_not_block_a_move(rig):
+async def test_an_older_agent_that_cannot_check_images_does_not_block_a_move(rig):
     async with instead_of_holder(rig):
         assert await rig.disks.examine(B, Needs(host_paths=("/absent",))) == Fitness()

@@ -10,8 +10,8 @@ from podling.cli.main import main
 from podling.cluster.machines import roster
 from podling.cluster.machines.machine_messages import Hello
 from podling.kube import kinds
-from podling.kube.objects import meta, own_volumes, volume_placement
-from podling.kube.objects.volume_placement import Request, State
+from podling.kube.objects import meta, own_volumes, volume_state
+from podling.kube.objects.volume_state import Request, State
 from tests.podling.cluster.served import CLUSTER, machines, node, roster_config_map
 from tests.podling.diagnosis.placed_volumes import changed
 
@@ -53,14 +53,14 @@ class Stage:
 
     def _carry_out(self, request):
         asked = json.loads(request.body)
-        record = volume_placement.of(asked)
+        record = volume_state.of(asked)
         self.requests.append((meta.name(asked), record.request, record.destination))
         if self.failure:
             self.replace(changed(asked, request=Request.NONE, failure=self.failure))
             return 200, asked
         for name in meta.name(asked), *record.together:
             volume = self.served.api.get(kinds.PERSISTENT_VOLUME, name)
-            if to := record.destination or volume_placement.of(volume).holder:
+            if to := record.destination or volume_state.of(volume).holder:
                 volume = changed(volume, state=State.OPEN, holder="")
                 self.replace(own_volumes.relocated(volume, to, to))
         return 200, asked

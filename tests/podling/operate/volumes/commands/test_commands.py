@@ -9,7 +9,7 @@ import pytest
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.diagnosis.local_volumes import Volume
 from podling.kube import kinds
-from podling.kube.objects.volume_placement import Request, State
+from podling.kube.objects.volume_state import Request, State
 from podling.operate.volumes import last_backups
 from podling.operate.volumes.commands import listing
 from podling.operate.volumes.commands.records import Records
@@ -19,26 +19,26 @@ from tests.podling.diagnosis.placed_volumes import changed, volume
 LIST = f"GET {kinds.PERSISTENT_VOLUME.path()}"
 
 
-def test_the_list_has_each_volumes_place_copy_and_last_backup(stage):
+def test_volume_list_shows_the_machine_the_copy_and_the_last_backup_of_each_volume(stage):
     stage.add(
         volume(size=2_000_000, moment=system_wall_clock() - 7200),
         volume("off", holder="", is_copied=False),
-        volume("resting", state=State.COMPLETE, target="node-a"),
+        volume("on-its-way", state=State.COMPLETE, target="node-a"),
         volume("shared", ""),
     )
     last_backups.note(stage.served.layout, ["local.podling.io/node-c/pv-data"], 0)
     said = stage.run("volume list")
-    data, off, resting, shared = (re.split(r"  +", line) for line in said.splitlines()[1:5])
+    data, off, moving, shared = (re.split(r"  +", line) for line in said.splitlines()[1:5])
     assert data.pop(4).startswith("2h")
     assert data == ["shop/data", "b", "2.0 MB", "a", "1970-01-01T00:00:00Z"]
     assert off == ["shop/off", "b", "?", "off", "-", "-"]
-    assert resting[1::3] == ["b (moving to node-a)", "complete"] and shared[1] == "shared"
+    assert moving[1::3] == ["b (moving to node-a)", "complete"] and shared[1] == "shared"
     assert "only the backups that this machine has made" in said
     first, *_ = json.loads(stage.run("volume list -o json"))["volumes"]
     assert first["copy_age_seconds"] >= 7200 and first["volume"] == "pv-data"
 
 
-def test_one_machine_lists_its_volumes_with_their_sizes_and_moves_none(stage):
+def test_a_cluster_of_one_machine_lists_its_volumes_but_refuses_to_move_them(stage):
     stage.served.change(machine=None)
     stage.add(volume(node="node-1", recorded=False))
     (folder := stage.served.layout.volumes / "local.podling.io/node-1/pv-data").mkdir(parents=True)
@@ -48,7 +48,7 @@ def test_one_machine_lists_its_volumes_with_their_sizes_and_moves_none(stage):
         assert "only between machines" in stage.run(f"volume {command}", 1)
 
 
-def test_a_size_follows_no_link_and_counts_a_file_once(tmp_path):
+def test_the_size_of_a_volume_ignores_symlink_targets_and_counts_hard_links_once(tmp_path):
     (tmp_path / "v/below").mkdir(parents=True)
     (tmp_path / "v/below/file").write_bytes(os.urandom(100_000))
     (tmp_path / "v/again").hardlink_to(tmp_path / "v/below/file")
@@ -58,7 +58,7 @@ def test_a_size_follows_no_link_and_counts_a_file_once(tmp_path):
 
 
 @pytest.mark.parametrize("place", ["c", "node-c"])
-def test_a_move_asks_once_and_names_all_that_have_moved(stage, place):
+def test_volume_move_makes_one_request_and_lists_all_volumes_that_have_moved(stage, place):
     stage.add(volume(together=("pv-logs",)), volume("logs"), volume("other"))
     said = stage.run(f"volume move shop/data {place}")
     assert said == "moved shop/data to node-c\nmoved shop/logs to node-c\n"
@@ -81,7 +81,7 @@ def test_a_request_is_written_again_after_a_conflict(stage):
     assert records.find("pv-data").request is Request.MOVE
 
 
-def test_a_request_that_a_new_record_has_dropped_is_repeated(stage):
+def test_a_request_to_move_is_repeated_if_a_restore_has_replaced_the_record(stage):
     def renew(_):
         stage.served.front.answers[path] = carry_out
         stage.replace(volume(identity="restored"))
@@ -93,7 +93,7 @@ def test_a_request_that_a_new_record_has_dropped_is_repeated(stage):
     assert stage.run("volume move shop/data a") == "moved shop/data to node-a\n"
 
 
-def test_a_wait_outlasts_an_outage_of_the_api(stage):
+def test_waiting_for_a_move_survives_an_outage_of_the_api(stage):
     moving = changed(volume(), request=Request.MOVE, state=State.CLOSED)
     lists = [(200, {"items": [each]}) for each in (moving, volume(node="node-a"))]
     stage.served.front.answers[LIST] = in_turn(lists[0], (503, b"no quorum"), *lists)
@@ -110,7 +110,7 @@ def test_a_wait_outlasts_an_outage_of_the_api(stage):
         (volume(node=""), "shop/data a", "is a shared volume"),
         (volume(node="node-d"), "shop/data a", "podling volume recover shop/data"),
         (volume(state=State.UNFIT), "shop/data a", "podling volume recover shop/data"),
-        (volume(request=Request.REST), "shop/data a", "podling machine remove b"),
+        (volume(request=Request.FINAL_SYNC), "shop/data a", "podling machine remove b"),
         (volume(target="node-c"), "shop/data a", "is moving already"),
     ],
 )
@@ -123,13 +123,15 @@ def test_a_move_that_cannot_work_is_not_requested(stage, stored, arguments, word
     ("settings", "words"),
     [({"strict": True}, "a strict cluster"), ({"replicas": ()}, "only a node; run that on")],
 )
-def test_other_kinds_of_clusters_and_machines_say_why_they_move_nothing(stage, settings, words):
+def test_volume_move_explains_its_refusal_in_a_strict_cluster_or_on_a_worker_machine(
+    stage, settings, words
+):
     stage.add(volume(recorded=False))
     stage.served.change(**settings)
     assert words in stage.run("volume move shop/data a", 1)
 
 
-def test_a_claim_without_a_volume_of_podlings_is_told_from_an_unknown_one(stage):
+def test_recovering_an_unbound_or_foreign_claim_gives_a_specific_error(stage):
     for name, spec in ("waiting", {}), ("foreign", {"volumeName": "csi"}):
         claim = {"metadata": {"name": name, "namespace": "default"}, "spec": spec}
         stage.served.api.add(kinds.PERSISTENT_VOLUME_CLAIM, claim)
@@ -137,7 +139,7 @@ def test_a_claim_without_a_volume_of_podlings_is_told_from_an_unknown_one(stage)
     assert "one of Podling's own" in stage.run("volume recover default/foreign", 1)
 
 
-def test_a_recovery_says_what_is_lost_and_needs_the_users_word(stage):
+def test_a_recovery_says_what_it_would_lose_and_asks_for_confirmation(stage):
     stage.keep_machines("ac")
     stage.add(
         volume(moment=system_wall_clock() - 3600, together=("pv-logs", "pv-cache")),
@@ -155,7 +157,7 @@ def test_a_recovery_says_what_is_lost_and_needs_the_users_word(stage):
     assert "It has no copy" in stage.run("volume recover shop/cache --yes", 1)
 
 
-def test_a_members_volume_is_recovered_only_if_its_data_is_missing(stage):
+def test_a_volume_on_a_machine_that_is_still_a_member_is_recovered_only_if_damaged(stage):
     stage.add(volume())
     for claim in "shop/data", "--all":
         assert "first run: podling machine remove b" in stage.run(f"volume recover {claim}", 1)

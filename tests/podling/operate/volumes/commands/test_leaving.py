@@ -3,7 +3,7 @@
 import pytest
 
 from podling.kube import kinds
-from podling.kube.objects.volume_placement import Request, State
+from podling.kube.objects.volume_state import Request, State
 from tests.machines.claims import CLAIM
 from tests.podling.cluster.served import machines, node
 from tests.podling.diagnosis.placed_volumes import volume
@@ -22,7 +22,7 @@ def is_cordoned(stage):
     return bool(stage.served.api.get(kinds.NODE, "node-b")["spec"].get("unschedulable"))
 
 
-def test_the_volumes_leave_a_running_machine_first(stage, remover):
+def test_removing_a_running_machine_first_moves_its_volumes_away(stage, remover):
     stage.start_b()
     stage.add(volume(together=("pv-logs",)), volume("logs"), volume("more"), nodes=["node-b"])
     stage.add(volume("elsewhere", "node-c"))
@@ -33,7 +33,7 @@ def test_the_volumes_leave_a_running_machine_first(stage, remover):
 
 
 @pytest.mark.parametrize("was_cordoned", [False, True])
-def test_a_volume_that_cannot_move_keeps_its_machine(stage, remover, was_cordoned):
+def test_a_machine_is_not_removed_if_one_of_its_volumes_cannot_move(stage, remover, was_cordoned):
     stage.start_b()
     stage.served.api.add(kinds.NODE, node("node-b", unschedulable=was_cordoned))
     stage.add(volume())
@@ -45,7 +45,7 @@ def test_a_volume_that_cannot_move_keeps_its_machine(stage, remover, was_cordone
     assert len(stage.requests) == 1
 
 
-def test_an_ephemeral_volume_does_not_keep_its_machine(stage, remover):
+def test_an_ephemeral_volume_does_not_block_the_removal_of_its_machine(stage, remover):
     stage.start_b()
     stage.add(volume(recorded=False), nodes=["node-b"])
     owner = {"apiVersion": "v1", "kind": "Pod", "name": "job", "uid": "1", "controller": True}
@@ -56,21 +56,21 @@ def test_an_ephemeral_volume_does_not_keep_its_machine(stage, remover):
     assert "no volumes stay" in stage.run("machine remove b") and remover.asked("DELETE")
 
 
-def test_the_only_replica_keeps_its_volumes(stage):
+def test_removing_the_only_control_plane_machine_is_refused_before_any_volume_moves(stage):
     stage.start_b()
     stage.keep_machines("bc")
     stage.add(volume())
     assert "the only replica" in stage.run("machine remove b", 1) and not stage.requests
 
 
-def test_a_strict_cluster_moves_nothing(stage, remover):
+def test_a_strict_cluster_removes_a_machine_without_moving_its_volumes(stage, remover):
     stage.start_b()
     stage.served.change(strict=True)
     stage.add(volume(recorded=False))
     assert "join again as b" in stage.run("machine remove b") and remover.asked("DELETE")
 
 
-def test_each_volume_of_a_lost_machine_is_started_or_gets_its_next_command(stage, remover):
+def test_removing_a_lost_machine_says_where_each_volume_is_or_how_to_recover_it(stage, remover):
     def remove(_):
         stage.replace(volume("complete", "node-a"))
         return 200, {}

@@ -8,7 +8,7 @@ from tests.podling.cluster.served import machines, node
 from tests.podling.diagnosis.placed_volumes import volume
 
 
-def test_only_a_machine_that_nobody_reaches_is_down(stage):
+def test_a_machine_counts_as_down_only_if_no_other_machine_can_reach_it(stage):
     served, (a, b, c) = stage.served, machines()
     stage.add(volume())
     served.api.add(kinds.NODE, node("node-b", unschedulable=True))

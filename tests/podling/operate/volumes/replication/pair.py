@@ -78,8 +78,8 @@ class Pair:
 
 def arrived(layout, name="v"):
     """Make a volume from whichever copy of it a machine has, and return its directory."""
-    held = directories.look(layout, B, None).copies[name]
-    arriving.arrive(layout, Arrival(at(B, name), held.identity, held.version))
+    replica = directories.look(layout, B, None).copies[name]
+    arriving.arrive(layout, Arrival(at(B, name), replica.identity, replica.version))
     return layout.volumes / at(B, name)
 
 

@@ -1,11 +1,11 @@
-"""What an arrival takes for its own result, and what it never replaces."""
+"""Turning a copy into the volume's directory, and what happens to files that are in the way."""
 
 import shutil
 
 import pytest
 
 from podling.controlplane.controllers.storage.copies.disks import Arrival, InUse
-from podling.kube.objects.volume_placement import Mark, Version
+from podling.kube.objects.volume_state import Mark, Version
 from podling.node.volume_marks import VolumeMarks
 from podling.operate.volumes.replication import arriving, directories, store
 from tests.contract.disks import B, at
@@ -33,20 +33,20 @@ def set_aside(layout, pattern="file"):
 @pytest.mark.parametrize(
     "mark", [Mark("id", Version(1, 9)), Mark("id", Version(2, 0)), Mark("other", Version(2, 9))]
 )
-def test_a_directory_of_an_earlier_stay_or_another_volume_is_not_the_result(pair, order, mark):
+def test_a_move_sets_aside_an_outdated_or_unrelated_directory_at_its_destination(pair, order, mark):
     path = earlier_directory(pair, mark)
     assert arriving.arrive(pair.holder, order) == Version(2, order.version.serial)
     assert ((path / "file").read_text(), set_aside(pair.holder)) == ("one", ["earlier"])
 
 
-def test_a_late_order_leaves_a_newer_directory_alone(pair, order):
+def test_a_delayed_order_to_move_a_volume_does_not_replace_a_newer_directory(pair, order):
     path = earlier_directory(pair, Mark("id", Version(3, 0)))
     with pytest.raises(OSError, match="newer than the order"):
         arriving.arrive(pair.holder, order)
     assert (path / "file").read_text() == "earlier"
 
 
-def test_a_repeated_order_fails_if_its_directory_has_gone(pair, order):
+def test_repeating_a_finished_move_fails_if_the_new_directory_was_deleted(pair, order):
     shutil.rmtree(pair.arrive())
     with pytest.raises(OSError, match="does not have the copy"):
         arriving.arrive(pair.holder, order)
@@ -62,44 +62,44 @@ def refused_for_a_pod(pair, order):
     return path
 
 
-def test_a_directory_is_not_taken_from_a_pod_and_the_next_copy_is_whole(pair, order):
+def test_a_move_refused_because_a_pod_uses_the_destination_can_be_repeated_later(pair, order):
     refused_for_a_pod(pair, order)
     (pair.volume / "other").touch()
     pair.copy()
     assert described(pair.arrive()) == described(pair.volume)
 
 
-def test_an_empty_directory_with_the_mark_of_an_unfinished_arrival_is_not_its_result(pair, order):
+def test_an_empty_directory_left_by_an_interrupted_move_is_replaced_by_the_copy(pair, order):
     (refused_for_a_pod(pair, order) / "file").unlink()
     VolumeMarks(pair.holder.volumes).write(at(B), Mark("id", Version(2, order.version.serial)))
     assert (pair.arrive() / "file").read_text() == "one"
 
 
-def test_a_volume_that_has_arrived_with_files_may_not_be_found_empty(pair, order):
+def test_a_volume_that_was_moved_with_files_is_marked_as_expecting_data(pair, order):
     pair.arrive()
-    assert VolumeMarks(pair.holder.volumes).read(at(B)).is_resting
+    assert VolumeMarks(pair.holder.volumes).read(at(B)).expects_data
 
 
-def test_a_directory_that_its_pod_has_made_read_only_arrives_so(pair, order):
+def test_a_read_only_volume_directory_is_still_read_only_after_a_move(pair, order):
     pair.volume.chmod(0o500)
     pair.copy()
     assert described(pair.arrive()) == described(pair.volume)
 
 
-def test_what_is_set_aside_never_replaces_what_was_set_aside_before(pair, tmp_path):
+def test_files_that_are_set_aside_never_replace_earlier_ones_of_the_same_name(pair, tmp_path):
     for text in "abcde":
         (tmp_path / "file").write_text(text)
         directories.set_aside(pair.holder, tmp_path / "file", "v")
     assert sorted(each.read_text() for each in pair.holder.volumes.glob("*/v-*")) == [*"abcde"]
 
 
-def test_a_copy_is_set_aside_with_the_changes_that_were_committed(tmp_path):
+def test_a_copy_that_is_set_aside_includes_changes_committed_just_before_a_crash(tmp_path):
     holder = interrupted(tmp_path)
-    arriving.drop(holder, "v", directories.look(holder, B, None).copies["v"], keeps=True)
+    arriving.drop(holder, "v", directories.look(holder, B, None).copies["v"], sets_aside=True)
     assert set_aside(holder, "folder/file") == ["two"]
 
 
-def test_a_commit_that_cannot_be_applied_at_a_start_still_counts_later(tmp_path):
+def test_committed_changes_that_cannot_be_applied_at_startup_are_applied_later(tmp_path):
     holder = interrupted(tmp_path)
     journal = store.Store(holder, "v").next / "journal"
     journal.rename(tmp_path / "journal")

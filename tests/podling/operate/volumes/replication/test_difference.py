@@ -1,4 +1,4 @@
-"""Changes that an owner could overlook, and what it says about a copy."""
+"""Changes of a volume that the sender could overlook, and the time that it reports for a copy."""
 
 import random
 import time
@@ -6,7 +6,7 @@ import time
 import pytest
 from msgspec.structs import replace
 
-from podling.kube.objects.volume_placement import Mark, Version
+from podling.kube.objects.volume_state import Mark, Version
 from podling.node.volume_marks import VolumeMarks
 from podling.operate.volumes.replication import directories, index, store
 from podling.operate.volumes.spool import BLOCK
@@ -27,7 +27,7 @@ ONE, TWO = (random.Random(seed).randbytes(BLOCK) for seed in range(2))
         [ONE * 3, bytes(3 * BLOCK)],
     ],
 )
-def test_a_file_arrives_with_its_last_content(pair, contents):
+def test_a_file_that_is_rewritten_between_copies_is_moved_with_its_last_content(pair, contents):
     for content in contents:
         (pair.volume / "file").write_bytes(content)
         pair.copy()
@@ -43,7 +43,7 @@ def test_new_files_never_get_the_content_of_others(pair):
 
 
 @pytest.mark.parametrize("doubt", ["boot", "mapping"])
-def test_a_file_whose_times_prove_nothing_is_read_among_others_that_are_idle(pair, doubt):
+def test_a_file_whose_timestamps_cannot_be_trusted_is_compared_by_content(pair, doubt):
     for name in "ab":
         (pair.volume / name).write_bytes(ONE)
     settled(pair)
@@ -60,20 +60,20 @@ def test_a_file_whose_times_prove_nothing_is_read_among_others_that_are_idle(pai
 
 
 @pytest.mark.parametrize("reason", ["cluster", "version"])
-def test_an_unchanged_copy_is_renewed_for_another_cluster_or_a_later_record(pair, reason):
+def test_an_unchanged_copy_gets_a_new_version_if_its_cluster_or_version_is_outdated(pair, reason):
     (pair.volume / "file").write_text("one")
     settled(pair)
     later = Version(1, pair.copy().serial + 5)
     VolumeMarks(pair.owner.volumes).write(at(A), Mark("id", later))
     ordered = replace(order(), cluster=8) if reason == "cluster" else order(version=later)
     copied = transfer(pair.owner, pair.holder, ordered, Family())
-    held = directories.look(pair.holder, B, None).copies["v"]
-    assert held.cluster == ordered.cluster
-    assert held.version == copied.versions[at(A)] > later
+    replica = directories.look(pair.holder, B, None).copies["v"]
+    assert replica.cluster == ordered.cluster
+    assert replica.version == copied.versions[at(A)] > later
 
 
 @pytest.mark.parametrize("is_idle", [False, True])
-def test_the_moment_of_a_copy_lies_between_its_order_and_its_answer(pair, is_idle):
+def test_the_reported_time_of_a_copy_lies_within_the_duration_of_the_transfer(pair, is_idle):
     (pair.volume / "file").write_text("one")
     if is_idle:
         settled(pair)

@@ -1,10 +1,10 @@
-"""Which directories get a mark, may be sent, and may be removed."""
+"""Which volume directories may be marked, copied and removed."""
 
 import subprocess
 
 import pytest
 
-from podling.kube.objects.volume_placement import Mark
+from podling.kube.objects.volume_state import Mark
 from podling.node.volume_marks import VolumeMarks
 from podling.operate.volumes.replication import directories
 from tests import abilities
@@ -13,13 +13,13 @@ from tests.node.runtime import threads
 from tests.podling.operate.volumes.replication.pair import Pair
 
 
-def test_a_missing_directory_is_not_adopted(pair):
+def test_a_missing_directory_cannot_be_marked_as_a_volume(pair):
     with pytest.raises(OSError, match="missing"):
         directories.adopt(pair.owner, at(A, "lost"), "id")
     assert VolumeMarks(pair.owner.volumes).folders() == [at(A)]
 
 
-def test_a_directory_that_is_emptied_after_its_adoption_is_not_sent(pair):
+def test_a_volume_directory_that_was_emptied_while_unused_is_not_copied(pair):
     (pair.volume / "file").touch()
     directories.adopt(pair.owner, at(A), "other")
     (pair.volume / "file").unlink()
@@ -27,7 +27,7 @@ def test_a_directory_that_is_emptied_after_its_adoption_is_not_sent(pair):
         pair.copy(identity="other")
 
 
-def test_restored_files_do_not_replace_the_copy_of_the_volume_that_they_have_replaced(pair):
+def test_files_restored_from_a_backup_do_not_overwrite_the_existing_copy(pair):
     (pair.volume / "file").write_text("one")
     version = pair.copy()
     (pair.volume / "file").write_text("restored")
@@ -39,13 +39,13 @@ def test_restored_files_do_not_replace_the_copy_of_the_volume_that_they_have_rep
 
 @pytest.mark.ci
 @abilities.needs(abilities.MOUNT)
-def test_a_disk_that_is_mounted_as_the_directory_is_not_emptied(tmp_path):
+def test_a_volume_directory_that_is_a_mount_point_is_not_deleted(tmp_path):
     def check():
         pair = Pair(tmp_path / "a", tmp_path / "b")
         subprocess.run(["mount", "-ttmpfs", "none", pair.volume], check=True)
         (pair.volume / "file").write_text("one")
         with pytest.raises(OSError, match="mount point"):
-            directories.drop(pair.owner, at(A), Mark("id"), keeps=False)
+            directories.drop(pair.owner, at(A), Mark("id"), sets_aside=False)
         assert (pair.volume / "file").read_text() == "one"
         assert VolumeMarks(pair.owner.volumes).read(at(A)) == Mark("id")
 

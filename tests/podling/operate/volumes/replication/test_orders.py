@@ -16,7 +16,7 @@ def refusing():
     try:
         yield
     except (OSError, ValueError) as error:
-        raise messages.refusal(error).error() from error
+        raise messages.error_reply(error).error() from error
 
 
 class DirectRig(Directories):
@@ -44,11 +44,11 @@ class DirectRig(Directories):
         with refusing():
             return arriving.arrive(self.layouts[node], arrival)
 
-    async def drop_copy(self, node, name, held, *, keeps):
-        arriving.drop(self.layouts[node], name, held, keeps=keeps)
+    async def drop_copy(self, node, name, replica, *, sets_aside):
+        arriving.drop(self.layouts[node], name, replica, sets_aside=sets_aside)
 
-    async def drop_directory(self, node, folder, mark, *, keeps):
-        directories.drop(self.layouts[node], folder, mark, keeps=keeps)
+    async def drop_directory(self, node, folder, mark, *, sets_aside):
+        directories.drop(self.layouts[node], folder, mark, sets_aside=sets_aside)
 
 
 @pytest.fixture
@@ -57,4 +57,5 @@ def rig(tmp_path):
 
 
 class TestDirectOrders(DisksContract):
-    test_a_failure_says_whether_the_holder_is_at_fault = None  # That is the agents' part.
+    # Only the agents know which machine has failed.
+    test_a_failed_copy_says_whether_the_receiving_machine_is_at_fault = None

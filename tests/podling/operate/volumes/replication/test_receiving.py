@@ -1,4 +1,4 @@
-"""What a holder refuses, and that its copy is then as it was."""
+"""The changes that a receiving machine refuses, and that its copy is unharmed afterward."""
 
 import contextlib
 import os
@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from podling.kube.objects.volume_placement import Version
+from podling.kube.objects.volume_state import Version
 from podling.operate.volumes import room
 from podling.operate.volumes.records import Entry
 from podling.operate.volumes.replication import attributes, directories, messages
@@ -69,7 +69,7 @@ def finishing(**fields):
         lambda sent: sent[:-1],
     ],
 )
-def test_changes_that_no_owner_sends_leave_the_copy_as_it_was(pair, alter):
+def test_malformed_changes_are_refused_and_leave_the_copy_as_it_was(pair, alter):
     (pair.volume / "file").write_text("one")
     pair.copy()
     before = described(pair.volume)
@@ -102,15 +102,15 @@ def test_only_the_directories_of_local_volumes_can_be_named(folder):
         messages.name_of(folder)
 
 
-def test_a_holder_with_one_id_refuses_the_files_of_others(tmp_path):
+def test_a_machine_without_subordinate_ids_refuses_a_copy_with_files_of_other_users(tmp_path):
     tmp_path.chmod(0o777)
     with contextlib.chdir(tmp_path), contextlib.ExitStack() as restoring:
         if os.geteuid() == 0:
             os.seteuid(4320)
             restoring.callback(os.seteuid, 0)
-        attributes.check([Item(Entry(b"", FILE, 0, 0, 0))], Path("trial"))
+        attributes.check([Item(Entry(b"", FILE, 0, 0, 0))], Path("probe"))
         with pytest.raises(OSError, match="cannot keep files of the user 999"):
-            attributes.check([Item(Entry(b"", FILE, 999, 0, 0))], Path("trial"))
+            attributes.check([Item(Entry(b"", FILE, 999, 0, 0))], Path("probe"))
 
 
 @pytest.mark.ci

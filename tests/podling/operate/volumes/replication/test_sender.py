@@ -1,4 +1,4 @@
-"""What travels to the holder, and what a volume that is made from it has."""
+"""What is sent to a volume's copy, and what the volume has after it was moved."""
 
 import contextlib
 import os
@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
-from podling.operate.volumes.replication import changes, directories, index, outlet
+from podling.operate.volumes.replication import change_stream, changes, directories, index
 from podling.operate.volumes.spool import BLOCK
 from tests import abilities
 from tests.contract.disks import A, B, at
@@ -58,7 +58,7 @@ def edit(rng, top):
 @pytest.mark.parametrize(
     "seed", [0, 1, *(pytest.param(n, marks=pytest.mark.ci) for n in range(2, 20))]
 )
-def test_a_volume_arrives_as_it_was_after_any_edits_and_lost_transfers(pair, seed):
+def test_a_moved_volume_equals_the_original_after_random_edits_and_failed_transfers(pair, seed):
     rng = random.Random(seed)
     (pair.volume / "kept").touch()
     for _ in range(12):
@@ -73,7 +73,7 @@ def test_a_volume_arrives_as_it_was_after_any_edits_and_lost_transfers(pair, see
     assert described(pair.arrive()) == described(pair.volume)
 
 
-def test_a_move_keeps_owners_holes_and_access_lists_and_a_copy_has_only_plain_files(pair):
+def test_a_move_preserves_owners_modes_sparse_files_and_acls(pair):
     (pair.volume / "closed").mkdir()
     with (sparse := pair.volume / "closed" / os.fsdecode(b"\xff")).open("wb") as file:
         file.seek(1 << 24)
@@ -94,7 +94,7 @@ def test_a_move_keeps_owners_holes_and_access_lists_and_a_copy_has_only_plain_fi
     assert not (stored / "v").exists()
 
 
-def test_only_what_has_changed_travels(pair):
+def test_a_later_copy_sends_only_the_blocks_that_have_changed(pair):
     for name in "ab":
         (pair.volume / name).write_bytes(random.Random(0).randbytes(20 * BLOCK))
     pair.copy()
@@ -122,7 +122,7 @@ def test_an_idle_volume_is_not_paused_and_causes_no_write(pair, tmp_path):
         assert family.pauses
 
 
-def test_after_a_boot_times_prove_nothing_but_hashes_still_do(pair):
+def test_after_a_reboot_files_are_compared_by_hash_instead_of_by_timestamp(pair):
     (pair.volume / "file").write_bytes(b"x" * 3 * BLOCK)
     settled(pair)
     [stored] = index.place(pair.owner, at(A)).iterdir()
@@ -136,7 +136,7 @@ def test_after_a_boot_times_prove_nothing_but_hashes_still_do(pair):
     assert pair.sent_bytes() == BLOCK
 
 
-def test_without_its_index_an_owner_sends_everything(pair):
+def test_the_whole_volume_is_sent_if_the_index_of_block_hashes_is_lost(pair):
     for name in "ab":
         (pair.volume / name).write_text(name)
     pair.copy()
@@ -146,10 +146,12 @@ def test_without_its_index_an_owner_sends_everything(pair):
     assert described(pair.arrive()) == described(pair.volume)
 
 
-def test_nothing_is_sent_during_a_pause_and_everything_in_its_order_afterwards(tmp_path):
+def test_changes_are_buffered_while_pods_are_paused_and_sent_in_order_afterward(tmp_path):
     sent = bytearray()
-    written = [changes.Data(0, 1, n, bytes(1 << 20)) for n in range((outlet.IN_MEMORY >> 20) + 2)]
-    with contextlib.closing(outlet.Outlet(sent.extend, tmp_path, Family())) as out:
+    written = [
+        changes.Data(0, 1, n, bytes(1 << 20)) for n in range((change_stream.IN_MEMORY >> 20) + 2)
+    ]
+    with contextlib.closing(change_stream.ChangeStream(sent.extend, tmp_path, Family())) as out:
         with out.paused(lambda: None):
             for change in written[:-1]:
                 out.write(change)
@@ -160,7 +162,7 @@ def test_nothing_is_sent_during_a_pause_and_everything_in_its_order_afterwards(t
         assert list(changes.decode(stream.read)) == written
 
 
-def test_the_record_of_who_wrote_a_database_moves_along(pair):
+def test_a_move_keeps_the_record_of_which_image_wrote_a_database(pair):
     (pair.volume / "file").touch()
     pair.copy()
     WrittenVolumes(pair.owner.volumes).add_real([str(pair.volume / "data")], None)
@@ -171,7 +173,7 @@ def test_the_record_of_who_wrote_a_database_moves_along(pair):
     assert written.within(new) == [("real", "data")]
 
 
-def test_the_links_of_a_node_that_is_down_do_not_count_once_its_pods_have_ended(pair):
+def test_leftover_mounts_of_ended_pods_on_a_stopped_node_do_not_count_as_use(pair):
     link = pair.owner.data(A) / "kubelet/pods/uid/volumes/data"
     link.parent.mkdir(parents=True)
     link.symlink_to(pair.volume)
@@ -188,7 +190,7 @@ def test_the_stored_formats_of_version_1_are_read(tmp_path):
 
 
 @pytest.mark.ci
-def test_files_that_a_running_process_changes_are_of_one_moment(tmp_path):
+def test_two_volumes_that_a_process_keeps_writing_are_copied_at_one_point_in_time(tmp_path):
     pair = Pair(tmp_path / "a", tmp_path / "b", ("v", "w"))
     script = """
 import itertools, os, sys

@@ -1,4 +1,6 @@
-"""A holder that crashes, or loses its power, before each call that changes its disk."""
+"""The machine that stores a copy crashes, or loses power, before each call that
+changes its disk.
+"""
 
 import os
 import shutil
@@ -140,7 +142,7 @@ SCENARIOS = pytest.mark.parametrize("scenario", [commit, arrival, abandoned_arri
 
 @pytest.mark.ci
 @SCENARIOS
-def test_a_crash_at_any_step_leaves_one_whole_moment(scenario, tmp_path):
+def test_a_crash_at_any_step_leaves_a_whole_copy_either_old_or_new(scenario, tmp_path):
     scenario(Crashes(tmp_path))
 
 
@@ -148,7 +150,7 @@ def test_a_crash_at_any_step_leaves_one_whole_moment(scenario, tmp_path):
 @abilities.needs(abilities.MOUNT)
 @SCENARIOS
 @pytest.mark.parametrize("commits", [False, True])
-def test_a_power_cut_at_any_step_leaves_one_whole_moment(scenario, commits, tmp_path):
+def test_a_power_cut_at_any_step_leaves_a_whole_copy_either_old_or_new(scenario, commits, tmp_path):
     if not (os.path.exists("/dev/loop-control") and shutil.which("mkfs.ext4")):
         pytest.skip("this needs loop devices and mkfs.ext4")
     threads.in_thread(lambda: scenario(PowerCuts(tmp_path, commits=commits)), threads.MOUNTS)

@@ -1,6 +1,7 @@
-"""Answers `POST /v1/rest`, with which a machine that is stopping asks for complete copies.
+"""Answers `POST /v1/rest`, with which a stopping machine asks for a final sync of its volumes.
 
-A machine that is only a node may not write the records of volumes, so a replica's agent does it.
+A machine that is only a node may not write the records of volumes, so the agent of a machine with a
+control-plane replica does it.
 """
 
 from collections.abc import Sequence, Set
@@ -8,37 +9,39 @@ from collections.abc import Sequence, Set
 import msgspec
 
 from podling.cluster.identity.credentials import MACHINE_UID
-from podling.cluster.machines.machine_messages import Rest
+from podling.cluster.machines.machine_messages import FinalSync
 from podling.cluster.machines.roster import MachineError
 from podling.diagnosis import local_volumes
 from podling.diagnosis.local_volumes import Volume
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.objects import meta, volume_placement
+from podling.kube.objects import meta, volume_state
 from podling.kube.objects.errors import Conflict, NotFound
-from podling.kube.objects.volume_placement import Request, State
+from podling.kube.objects.volume_state import Request, State
 from podling.operate.agent.reporter import Reporter
 
 
-async def answer(reporter: Reporter, groups: Set[str], body: bytes) -> Rest:
-    """Act on the volumes of the machine whose certificate has these groups, and on no others."""
+async def answer(reporter: Reporter, groups: Set[str], body: bytes) -> FinalSync:
+    """Request a final sync of the caller's own volumes. `groups` are from its certificate."""
     if reporter.client is None:
         raise MachineError("this machine is only a node: ask one with a replica")
     for machine in reporter.monitor.roster.machines:
         if MACHINE_UID + machine.uid in groups:
-            asked = msgspec.json.decode(body, type=Rest).asked
+            asked = msgspec.json.decode(body, type=FinalSync).asked
             return await advance(reporter.client, machine.node_name, asked)
     raise PermissionError("this machine is not in the cluster's roster")
 
 
-async def advance(client: Client, node: str, asked: Sequence[str]) -> Rest:
-    """Request the complete copies that were not `asked` for yet, and report on all."""
+async def advance(client: Client, node: str, asked: Sequence[str]) -> FinalSync:
+    """Request a final sync of a node's volumes that are not in `asked`, and report on
+    all of them.
+    """
     stored = {meta.name(each): each for each in (await client.list(kinds.PERSISTENT_VOLUME)).items}
     own = [each for each in local_volumes.among(stored.values()) if each.owner == node]
     requested, pending, failed = list(asked), list[str](), dict[str, str]()
     for group in local_volumes.groups(own):
         wanted = [each for each in group if each.record and each.record.is_copied]
-        failed |= {str(each): why for each in wanted if (why := _obstacle(each))}
+        failed |= {str(each): why for each in wanted if (why := _why_impossible(each))}
         lacking = [e for e in wanted if str(e) not in failed and e.state is not State.COMPLETE]
         if not lacking:
             continue
@@ -49,16 +52,16 @@ async def advance(client: Client, node: str, asked: Sequence[str]) -> Rest:
             failed |= dict.fromkeys(map(str, lacking), why or "the request was withdrawn")
         else:
             pending += map(str, lacking)
-            volume = volume_placement.requested(stored[lacking[0].name], Request.REST)
+            volume = volume_state.requested(stored[lacking[0].name], Request.FINAL_SYNC)
             try:
                 await client.update(kinds.PERSISTENT_VOLUME, volume)
             except Conflict, NotFound:  # The caller asks again.
                 continue
             requested.append(lacking[0].name)
-    return Rest(tuple(requested), tuple(pending), failed)
+    return FinalSync(tuple(requested), tuple(pending), failed)
 
 
-def _obstacle(volume: Volume) -> str:
+def _why_impossible(volume: Volume) -> str:
     if volume.state is State.UNFIT:
         return "its directory does not have its data"
     return "" if volume.holder or volume.target else "it has no copy"

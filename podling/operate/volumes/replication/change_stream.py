@@ -1,4 +1,8 @@
-"""The owner's connection to the holder of a copy, which is never waited for during a pause."""
+"""Sends a volume's changes to the machine that stores its copy.
+
+While the volume's pods are paused, the changes are buffered, so a slow network never makes the
+pause longer.
+"""
 
 import contextlib
 import http.client
@@ -22,17 +26,18 @@ from podling.operate.volumes.replication.messages import SILENCE_SECONDS, Reply
 
 BATCH: Final = 1 << 18
 IN_MEMORY: Final = 16 << 20
-"""The changes that a pause may collect before they go to a file."""
+"""The bytes of changes that are buffered in memory during a pause. More go to a temporary file."""
 
 
-class Outlet:
-    """Passes changes on in their order, and is the `Writers` of the capture that makes them.
+class ChangeStream:
+    """Sends changes in their order, and buffers them while the volume's pods are paused.
 
-    It must be closed, and its methods raise OSError.
+    It wraps the capture's `Writers` to learn of each pause. Call `close` after use. Its methods
+    raise OSError.
     """
 
     def __init__(self, send: Callable[[bytes], None], spool: Path, writers: Writers) -> None:
-        """`spool` is a directory for a file without a name."""
+        """`spool` is the directory in which a large buffer gets its temporary file."""
         self._send, self._spool_folder, self._writers = send, spool, writers
         self._waiting = bytearray()
         self._closing = contextlib.ExitStack()
@@ -84,7 +89,10 @@ class Outlet:
 
 @contextlib.contextmanager
 def connected(layout: Layout, holder: Machine, token: str) -> Iterator[Callable[[bytes], None]]:
-    """Yield what sends bytes to the holder, which has them all at the end. Raises HolderError."""
+    """Open an upload to the machine that stores the copy, and yield a function that sends bytes.
+
+    When the block ends, that machine has received them all. Raises HolderError.
+    """
     context = tls.client_context(layout, AGENT)
     connection = http.client.HTTPSConnection(
         holder.address, AGENT_PORT, timeout=SILENCE_SECONDS, context=context
@@ -112,4 +120,4 @@ def _blaming(holder: Machine) -> Iterator[None]:
         yield
     except (OSError, http.client.HTTPException, msgspec.DecodeError) as error:
         why = getattr(error, "strerror", "") or str(error)
-        raise HolderError(f"it cannot send to machine {holder.name}: {why}") from None
+        raise HolderError(f"cannot send the copy to machine {holder.name}: {why}") from None

@@ -1,4 +1,6 @@
-"""Reduces the results of `podling status` to causes and objects. It has no rules of its own."""
+"""Turns the findings of `podling status` into the troubles that alerts report: causes
+and objects.
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -13,17 +15,21 @@ type Place = tuple[str, str, str]
 
 
 @dataclass(frozen=True, slots=True)
-class Examination:
+class CheckResult:
+    """The troubles that one run of the checks has found, and the objects that it
+    could not check.
+    """
+
     troubles: frozenset[Trouble] = frozenset()
     hidden: frozenset[Place] = frozenset()
-    """The objects whose own troubles could not be seen, such as the disk of a lost machine."""
+    """The objects that could not be checked, such as the disk of a lost machine."""
 
     def clears(self, trouble: Trouble) -> bool:
         """Return whether the checks have looked for this trouble, and not found it."""
         return self.troubles.isdisjoint((trouble, NOT_CHECKED)) and trouble[1:] not in self.hidden
 
 
-BLIND = Examination(frozenset({NOT_CHECKED}))
+UNCHECKED = CheckResult(frozenset({NOT_CHECKED}))
 
 
 def summarize(
@@ -32,12 +38,12 @@ def summarize(
     diagnosis: Diagnosis,
     concerns: Iterable[Concern],
     here: str,
-) -> Examination:
-    """Every problem and finding counts, but only the notes that are a `Problem`.
+) -> CheckResult:
+    """Return the troubles among the findings of `podling status`.
 
-    A slow start counts too while its workload serves nothing.
-
-    `here` is the name of this machine, or empty if the cluster has no other.
+    Every problem and finding counts, but only the notes that are a `Problem`. A slow start counts
+    too while its workload serves nothing. `here` is the name of this machine, or "" if the cluster
+    has no other.
     """
     sentences = [*problems, *(each for each in notes if isinstance(each, Problem))]
     troubles = {_trouble(each, here) for each in sentences}
@@ -46,7 +52,7 @@ def summarize(
     # Such a node never tells more, so waiting for it would silence the heartbeat for good.
     if any(not each.endswith(ONLY_A_KUBELET) for each in diagnosis.not_checked):
         troubles.add(NOT_CHECKED)
-    return Examination(frozenset(troubles), frozenset(_hidden(troubles, diagnosis, concerns)))
+    return CheckResult(frozenset(troubles), frozenset(_hidden(troubles, diagnosis, concerns)))
 
 
 def _trouble(sentence: str, here: str) -> Trouble:

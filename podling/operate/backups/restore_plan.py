@@ -7,7 +7,7 @@ from typing import Final
 from podling.controlplane.apiserver.storage import encoded, interface
 from podling.controlplane.store.key_values import KeyValue
 from podling.kube import kinds
-from podling.kube.objects import meta, own_volumes, volume_placement
+from podling.kube.objects import meta, own_volumes, volume_state
 from podling.kube.objects.volumes import SELECTED_NODE
 from podling.operate.backups.saved_volumes import CLAIMS, VOLUMES, Volume
 from podling.operate.backups.used_images import PODS
@@ -16,7 +16,7 @@ NODES: Final = b"/registry/minions/"
 
 
 @dataclass(slots=True)
-class Placement:
+class RestorePlan:
     filled: dict[str, str] = field(default_factory=dict)
     """The new directory of each volume to fill, by its directory in the backup."""
     kept: list[str] = field(default_factory=list)
@@ -31,21 +31,21 @@ class Placement:
 
 def plan(
     volumes: Iterable[Volume], nodes: list[str], exists: Callable[[str], bool], *, is_alone: bool
-) -> Placement:
+) -> RestorePlan:
     """`nodes` are this machine's, and `is_alone` says that no machine can bring a volume back."""
-    placement = Placement()
+    planned = RestorePlan()
     for volume in volumes:
         folder = volume.folder
         is_foreign = volume.node and volume.node not in nodes
         if exists(folder):
-            placement.kept.append(volume.name)
+            planned.kept.append(volume.name)
         elif is_foreign and not is_alone:
-            placement.left.append(volume.name)
+            planned.left.append(volume.name)
         elif is_foreign and nodes:  # All go to one node, since a pod may need several.
-            placement.filled[folder] = own_volumes.folder_on(nodes[0], folder)
+            planned.filled[folder] = own_volumes.folder_on(nodes[0], folder)
         else:
-            placement.filled[folder] = folder
-    return placement
+            planned.filled[folder] = folder
+    return planned
 
 
 def rewritten(records: Iterable[KeyValue], moved: Mapping[str, str]) -> Iterator[KeyValue]:
@@ -73,9 +73,9 @@ def _pod(record: KeyValue, successors: Mapping[str, str]) -> Iterator[KeyValue]:
     except encoded.Undecodable:
         yield record
         return
-    is_held = volume_placement.FINALIZER in meta.finalizers(pod)
+    is_held = volume_state.FINALIZER in meta.finalizers(pod)
     if is_held:
-        pod["metadata"]["finalizers"].remove(volume_placement.FINALIZER)
+        pod["metadata"]["finalizers"].remove(volume_state.FINALIZER)
         if not meta.finalizers(pod) and pod["metadata"].get("deletionGracePeriodSeconds") == 0:
             return  # Nothing else has kept it.
     if (node := successors.get(pod["spec"].get("nodeName"))) is not None:
@@ -90,9 +90,9 @@ def _volume(record: KeyValue, moved: Mapping[str, str]) -> KeyValue:
         volume = stored = encoded.load(kinds.PERSISTENT_VOLUME, interface.KeyValue(*record))
     except encoded.Undecodable:
         return record
-    if volume_placement.ANNOTATION in meta.annotations(volume):
-        volume = volume_placement.recorded(volume, None)
-    if volume_placement.owner(volume) and (
+    if volume_state.ANNOTATION in meta.annotations(volume):
+        volume = volume_state.recorded(volume, None)
+    if volume_state.owner(volume) and (
         folder := moved.get(own_volumes.folder(volume["spec"]["csi"]))
     ):
         node = folder.split("/")[1]

@@ -1,4 +1,4 @@
-"""Each operation has its turn before it changes a copy or a directory."""
+"""Each operation takes its locks before it changes a copy or a directory."""
 
 import fcntl
 import os
@@ -21,8 +21,8 @@ def is_locked(path):
     return False
 
 
-def turns_at_first_change(top, work):
-    """Return the machines and the sides whose turn `work` has when it begins to move files."""
+def locks_at_first_change(top, work):
+    """Return the locks that are held when `work` first renames or removes a file."""
     seen = []
 
     def before_call(frame, event, function):
@@ -43,12 +43,14 @@ def adopt(pair):
 
 
 def drop_copy(pair):
-    held = directories.look(pair.holder, B, None).copies["v"]
-    arriving.drop(pair.holder, "v", held, keeps=False)
+    replica = directories.look(pair.holder, B, None).copies["v"]
+    arriving.drop(pair.holder, "v", replica, sets_aside=False)
 
 
 def drop_directory(pair):
-    directories.drop(pair.owner, at(A), VolumeMarks(pair.owner.volumes).read(at(A)), keeps=False)
+    directories.drop(
+        pair.owner, at(A), VolumeMarks(pair.owner.volumes).read(at(A)), sets_aside=False
+    )
 
 
 def recover(pair):
@@ -68,8 +70,10 @@ def recover(pair):
         (recover, {"b volume-copies"}),
     ],
 )
-def test_an_operation_keeps_others_away_from_what_it_changes(pair, tmp_path, operation, expected):
+def test_an_operation_locks_each_copy_and_directory_before_it_changes_them(
+    pair, tmp_path, operation, expected
+):
     (pair.volume / "file").write_text("one")
     pair.copy()
     (pair.volume / "other").touch()
-    assert turns_at_first_change(tmp_path, lambda: operation(pair)) == expected
+    assert locks_at_first_change(tmp_path, lambda: operation(pair)) == expected

@@ -1,4 +1,4 @@
-"""How a replica's agent asks for complete copies in the name of a machine that stops."""
+"""How a control-plane machine's agent requests the final sync for a machine that is stopping."""
 
 from types import SimpleNamespace
 
@@ -7,13 +7,13 @@ import pytest
 from podling.aiokit.system.ids import random_uuid
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.identity.credentials import MACHINE_UID
-from podling.cluster.machines.machine_messages import Rest
+from podling.cluster.machines.machine_messages import FinalSync
 from podling.cluster.machines.roster import Machine, Roster
 from podling.diagnosis import local_volumes
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.objects.volume_placement import Request, State
-from podling.operate.agent import rests
+from podling.kube.objects.volume_state import Request, State
+from podling.operate.agent import final_sync
 from tests.lean_api import LeanApiServer
 from tests.podling.diagnosis.placed_volumes import changed, volume
 
@@ -35,40 +35,42 @@ async def change(client, name, **record):
     await client.update(VOLUME, changed(await client.get(VOLUME, name), **record))
 
 
-async def resting(client):
+async def requested(client):
     found = local_volumes.among((await client.list(VOLUME)).items)
-    return [each.name for each in found if each.request is Request.REST]
+    return [each.name for each in found if each.request is Request.FINAL_SYNC]
 
 
-async def test_one_request_covers_the_volumes_that_are_used_together(client):
+async def test_one_request_for_a_final_sync_covers_all_volumes_that_share_a_pod(client):
     await add(client, volume(together=("pv-logs",)), volume("logs"), volume("off", is_copied=False))
     await add(client, volume("new", holder=""))
-    rest = await rests.advance(client, "node-b", ())
-    assert rest == Rest(("pv-data",), ("shop/data", "shop/logs"), {"shop/new": "it has no copy"})
-    assert await rests.advance(client, "node-b", rest.asked) == rest
-    assert await resting(client) == ["pv-data"]
+    progress = await final_sync.advance(client, "node-b", ())
+    assert progress == FinalSync(
+        ("pv-data",), ("shop/data", "shop/logs"), {"shop/new": "it has no copy"}
+    )
+    assert await final_sync.advance(client, "node-b", progress.asked) == progress
+    assert await requested(client) == ["pv-data"]
     for name in "pv-data", "pv-logs":
         await change(client, name, state=State.COMPLETE)
-    assert not (await rests.advance(client, "node-b", rest.asked)).pending
+    assert not (await final_sync.advance(client, "node-b", progress.asked)).pending
 
 
-async def test_a_move_ends_first_and_a_failed_request_is_not_repeated(client):
+async def test_a_final_sync_waits_for_a_running_move_and_is_not_repeated_after_a_failure(client):
     await add(client, volume(request=Request.MOVE))
-    assert await rests.advance(client, "node-b", ()) == Rest((), ("shop/data",))
+    assert await final_sync.advance(client, "node-b", ()) == FinalSync((), ("shop/data",))
     await change(client, "pv-data", request=Request.NONE, failure="the move failed")
-    asked = (await rests.advance(client, "node-b", ())).asked
+    asked = (await final_sync.advance(client, "node-b", ())).asked
     await change(client, "pv-data", request=Request.NONE, failure="a is full")
-    assert await rests.advance(client, "node-b", asked) == Rest(
+    assert await final_sync.advance(client, "node-b", asked) == FinalSync(
         asked, (), {"shop/data": "a is full"}
     )
-    assert not await resting(client)
+    assert not await requested(client)
 
 
-async def test_a_machine_reaches_only_its_own_volumes(client):
+async def test_a_machine_can_request_a_final_sync_only_for_its_own_volumes(client):
     await add(client, volume(), volume("other", "node-c"))
     monitor = SimpleNamespace(roster=Roster(7, (Machine("c", "", "uid-c", "node"),)))
     reporter = SimpleNamespace(client=client, monitor=monitor)
     with pytest.raises(PermissionError):
-        await rests.answer(reporter, {f"{MACHINE_UID}uid-b"}, b"{}")
-    await rests.answer(reporter, {f"{MACHINE_UID}uid-c"}, b"{}")
-    assert await resting(client) == ["pv-other"]
+        await final_sync.answer(reporter, {f"{MACHINE_UID}uid-b"}, b"{}")
+    await final_sync.answer(reporter, {f"{MACHINE_UID}uid-c"}, b"{}")
+    assert await requested(client) == ["pv-other"]

@@ -1,4 +1,7 @@
-"""Leaves complete copies of a stopping machine's volumes, so that its removal loses nothing."""
+"""The final sync of `podling down`, which completes the copies of the machine's volumes.
+
+If the machine is then removed, its volumes start from those copies and lose nothing.
+"""
 
 import contextlib
 from collections.abc import Callable, Iterator
@@ -12,7 +15,7 @@ from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSessio
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership, roster
-from podling.cluster.machines.machine_messages import Report, Rest
+from podling.cluster.machines.machine_messages import FinalSync, Report
 from podling.cluster.machines.roster import Roster
 from podling.cluster.network.addresses import AGENT_PORT
 from podling.cluster.state import cluster_file
@@ -26,12 +29,12 @@ SECONDS = 60.0
 ASK_SECONDS = 4.0
 POLL_SECONDS = 0.2
 FAILURES_MAX = 3
-"""The requests in a row that may fail, as they do while the replicas elect a leader."""
+"""How many requests in a row may fail, as they do while the control plane elects a leader."""
 NAMED = 3
 
 
 def is_needed(layout: Layout) -> bool:
-    """Return whether this machine runs, and has volumes that may have copies. It asks nobody."""
+    """Return whether this machine is running and has volumes that may have copies elsewhere."""
     if not layout.roster.exists() or process_lock.holder(layout.lock(AGENT)) is None:
         return False
     try:
@@ -45,7 +48,10 @@ def is_needed(layout: Layout) -> bool:
 
 
 def leave_copies(layout: Layout, say: Callable[[str], None], seconds: float = SECONDS) -> None:
-    """Ask for complete copies, and wait. The node and its pods must have stopped. Never fails."""
+    """Request the final sync and wait for it. A failure gives only a warning.
+
+    The node and its pods must have stopped.
+    """
     seconds = min(seconds, shutdown_time.left() * shutdown_time.STEP_SHARE)
     try:
         me = membership.entry(cluster_file.load(layout.cluster_file))
@@ -59,17 +65,17 @@ def leave_copies(layout: Layout, say: Callable[[str], None], seconds: float = SE
         say(text)
         if supervision.is_exec_stop():
             with contextlib.suppress(OSError):
-                layout.rest_warning.write_text(text)
+                layout.final_sync_warning.write_text(text)
 
 
 @contextlib.contextmanager
 def relayed(layout: Layout, say: Callable[[str], None]) -> Iterator[None]:
-    """Repeat the warning of the `down` that systemd runs in this block, which has no terminal."""
+    """Show the user the final sync's warning if systemd runs `podling down` during this block."""
     with contextlib.suppress(OSError):
-        layout.rest_warning.unlink()
+        layout.final_sync_warning.unlink()
     yield
     with contextlib.suppress(OSError):
-        say(layout.rest_warning.read_text())
+        say(layout.final_sync_warning.read_text())
 
 
 class _Request:
@@ -77,23 +83,27 @@ class _Request:
         self._session = session
         self._own_address = own_address
         self._replicas = sorted(known.replicas, key=lambda each: each.address != own_address)
-        self._rest = Rest()
+        self._progress = FinalSync()
         self._failures = 0
 
     def follow(self, deadline: Deadline) -> str:
-        """Return why a volume has no complete copy, or "" if all have one."""
+        """Wait for the final sync. Return why a volume has no complete copy, or "" if
+        all have one.
+        """
 
         def what() -> str:
-            return f"complete copies of {', '.join(self._rest.pending[:NAMED]) or 'the volumes'}"
+            return (
+                f"complete copies of {', '.join(self._progress.pending[:NAMED]) or 'the volumes'}"
+            )
 
         try:
             deadline.wait_for(self._has_ended, what, POLL_SECONDS)
         except (ProbeError, msgspec.DecodeError, WaitTimeout) as error:
             return error.message if isinstance(error, ProbeError) else str(error)
-        failed = [f"{name} ({why})" for name, why in self._rest.failed.items()]
-        return ", ".join(failed[:NAMED]) + f" and {len(failed) - NAMED} more" * (
-            len(failed) > NAMED
-        )
+        failed = [f"{name} ({why})" for name, why in self._progress.failed.items()]
+        if len(failed) > NAMED:
+            return f"{', '.join(failed[:NAMED])} and {len(failed) - NAMED} more"
+        return ", ".join(failed)
 
     def _has_ended(self) -> bool:
         # The own agent knows at once whether there is a quorum, and a request would only time out.
@@ -102,7 +112,7 @@ class _Request:
         replica = next((each for each in self._replicas if each.name in serving), None)
         if replica is None:
             raise ProbeError("no API server has a quorum")
-        body = msgspec.json.encode(Rest(self._rest.asked))
+        body = msgspec.json.encode(FinalSync(self._progress.asked))
         try:
             answer = self._session.request("POST", replica.address, AGENT_PORT, "/v1/rest", body)
         except ProbeError:
@@ -111,5 +121,5 @@ class _Request:
             if self._failures == FAILURES_MAX:
                 raise
             return False
-        self._rest, self._failures = msgspec.json.decode(answer, type=Rest), 0
-        return not self._rest.pending
+        self._progress, self._failures = msgspec.json.decode(answer, type=FinalSync), 0
+        return not self._progress.pending

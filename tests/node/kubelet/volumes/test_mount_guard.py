@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.kube.objects.volume_placement import Mark, State
+from podling.kube.objects.volume_state import Mark, State
 from podling.node.kubelet.containers.references import Sources, VolumeError
 from podling.node.volume_marks import VolumeMarks
 from tests.kube.objects.placed import VERSION, placed, record
@@ -17,7 +17,7 @@ POD = with_volume(persistentVolumeClaim={"claimName": "data"})
 def marks(tmp_path):
     (tmp_path / "own" / FOLDER).mkdir(parents=True)
     (tmp_path / "own" / FOLDER / "rows").touch()
-    (marks := VolumeMarks(tmp_path / "own")).write(FOLDER, Mark("id", VERSION, is_resting=True))
+    (marks := VolumeMarks(tmp_path / "own")).write(FOLDER, Mark("id", VERSION, expects_data=True))
     return marks
 
 
@@ -25,31 +25,31 @@ def set_up(node, **fields):
     node.set_up(POD, Sources(volumes={"v": placed(record(**fields))}), FACTS)
 
 
-def test_a_pod_that_gets_a_volume_may_empty_it(tmp_path, marks):
+def test_mounting_a_volume_allows_its_directory_to_become_empty(tmp_path, marks):
     set_up(node := volumes(tmp_path))
     assert (node.directory(UID, "v") / "rows").exists()
     assert marks.read(FOLDER) == Mark("id", VERSION)
 
 
 @pytest.mark.parametrize("fields", [{"state": State.COMPLETE}, {"identity": "other"}])
-def test_a_refused_volume_is_not_linked_or_marked(tmp_path, marks, fields):
+def test_a_volume_that_may_not_be_mounted_is_left_untouched(tmp_path, marks, fields):
     with pytest.raises(VolumeError, match="the volume cannot be used"):
         set_up(node := volumes(tmp_path), **fields)
     assert not node.directory(UID, "v").is_symlink()
-    assert marks.read(FOLDER).is_resting
+    assert marks.read(FOLDER).expects_data
 
 
-def test_a_pod_keeps_a_closed_volume_until_its_node_restarts(tmp_path, marks):
+def test_a_pod_keeps_a_volume_that_was_closed_for_a_move_until_its_node_restarts(tmp_path, marks):
     set_up(node := volumes(tmp_path))
     marks.write(FOLDER, Mark("id", VERSION, closed=3))
     set_up(node, state=State.CLOSED)
 
     with pytest.raises(VolumeError, match="has just been closed"):
         set_up(volumes(tmp_path))
-    set_up(volumes(tmp_path), turn=4)
+    set_up(volumes(tmp_path), generation=4)
 
 
-def test_a_volume_without_a_record_costs_no_file(tmp_path):
+def test_mounting_a_volume_that_is_never_copied_writes_no_metadata(tmp_path):
     (tmp_path / "own" / FOLDER).mkdir(parents=True)
     volumes(tmp_path).set_up(POD, Sources(volumes={"v": placed(None)}), FACTS)
     assert [each.name for each in (tmp_path / "own").iterdir()] == ["local.podling.io"]

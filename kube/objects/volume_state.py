@@ -1,0 +1,264 @@
+"""The record of where a local volume and its copy are, in a cluster of several machines. Pure.
+
+It is an annotation of the PersistentVolume, whose handle names the *owner*: the one node that may
+mount it. The controller in `controllers.storage.copies` writes it, and commands add a `Request`.
+
+    NEW -> OPEN -> CLOSED -> COMPLETE -> ARRIVING -> OPEN, at the new owner and in the next epoch
+            |  ^______|_________|___________|        a move that fails, or an owner that is back
+           UNFIT ---------------------------^        a recovery
+
+Only an open volume is mounted, so a complete copy has all that was ever written. The stored names
+of the annotation and of some fields differ from those in the code, and must not change.
+"""
+
+import enum
+from typing import Final, NamedTuple
+
+import msgspec
+
+from podling.aiokit.timing import durations
+from podling.kube.objects import meta, own_volumes, volume_retention
+from podling.kube.objects.meta import Object
+
+ANNOTATION: Final = "podling.io/placement"
+FORMAT: Final = 1
+INTERVAL: Final = "podling.io/copy-interval"
+"""The annotation of a claim that says how often its volume is copied, or `off`."""
+DEFAULT_INTERVAL: Final = 30.0
+FINALIZER: Final = "podling.io/volume-move"
+"""The finalizer that keeps an evicted pod, and so makes a drain wait, until its volumes move."""
+OUTDATED: Final = "its directory is older than its copy"
+
+
+class State(enum.StrEnum):
+    NEW = "new"
+    """The volume was just recorded, and its node has not marked its directory yet. It may be
+    mounted.
+    """
+    OPEN = "open"
+    UNFIT = "unfit"
+    """The volume's directory is missing, emptied or outdated, so it is neither
+    mounted nor copied.
+    """
+    CLOSED = "closed"
+    """No new pod may mount the volume, and the pods that have it are stopping."""
+    COMPLETE = "complete"
+    """The volume is closed, and its copy was made after its last pod had stopped."""
+    ARRIVING = "arriving"
+    """The target of a move or recovery is turning its copy into the volume's directory."""
+
+
+class Request(enum.StrEnum):
+    """What a command asks the controller to do with a volume, until it has succeeded or failed."""
+
+    NONE = ""
+    MOVE = "move"
+    """Stop the volume's pods, and move the volume to the node in `destination`."""
+    EVACUATE = "evacuate"
+    """Move the volume off a machine that is being removed, even if its pods have no controller."""
+    FINAL_SYNC = "rest"
+    """Make a complete copy as the machine shuts down, and keep the volume closed
+    until it is back.
+    """
+    RECOVER = "recover"
+    """Start the volume from its copy, because its machine was removed or has lost the data."""
+
+
+class Version(NamedTuple):
+    """The version of a volume's content. Of two versions of one volume, the greater is newer."""
+
+    epoch: int
+    """Counts the nodes that have owned the volume. It rises with each move or recovery."""
+    serial: int
+    """Counts the copies of the volume that were begun."""
+
+
+class VolumeRecord(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
+    """Where a local volume and its copy are, and how far a requested move has come."""
+
+    format: int
+    cluster: int
+    """The ID of the cluster that wrote the record. A restored cluster has a new ID."""
+    identity: str
+    """A random ID of the volume's data. Data with another ID is unrelated, and is never deleted."""
+    version: Version = Version(1, 0)
+    """The current epoch, and the serial number of the recorded copy."""
+    state: State = State.NEW
+    generation: int = msgspec.field(default=1, name="turn")
+    """Rises each time the volume is reopened. A kubelet mounts the volume only if this is greater
+    than `Mark.closed`, so an outdated record cannot reopen it.
+    """
+    since: float = 0.0
+    """The Unix time at which the volume was closed."""
+    together: tuple[str, ...] = ()
+    """The other volumes that the same pods use, or last used. They are copied and moved with it."""
+    is_copied: bool = True
+    """Whether copying is turned on for the volume."""
+    holder: str = ""
+    """The node that has the copy, if there is one."""
+    moment: float = 0.0
+    """The Unix time at which the volume had the content that its copy has."""
+    size: int = 0
+    """The bytes that the volume took on its owner's disk when it was last copied."""
+    tried: float = 0.0
+    """The Unix time at which the last attempt to copy the volume began."""
+    took: float = 0.0
+    """The seconds that the last attempt to copy the volume took."""
+    refused: str = ""
+    """The node that was to receive the last copy, if the attempt failed through its fault."""
+    problem: str = ""
+    """Why the volume has no recent copy, or why its directory cannot be used."""
+    request: Request = Request.NONE
+    destination: str = ""
+    """The node to which the user has asked to move the volume."""
+    target: str = ""
+    """The node to which the volume is being moved now."""
+    failure: str = ""
+    """Why the last move or request failed."""
+    arrived: float = 0.0
+    """The Unix time at which the volume last moved to another node."""
+    handed_over: Version | None = None
+    """The version that the former owner passed on in a lossless move. It may delete
+    that version.
+    """
+
+    @property
+    def is_mountable(self) -> bool:
+        return self.state in (State.NEW, State.OPEN)
+
+
+class Mark(msgspec.Struct, frozen=True):
+    """What a machine records about a volume's directory, in a file outside that directory."""
+
+    identity: str
+    """The volume's `VolumeRecord.identity`, or "" for restored files, which get a new one."""
+    version: Version = Version(1, 0)
+    """The version of the directory. It is raised before a copy is sent, so it is older than a
+    copy's only if the disk was rolled back.
+    """
+    closed: int = 0
+    """The last generation in which the volume was closed. Mounting it needs a greater one."""
+    expects_data: bool = msgspec.field(default=False, name="is_resting")
+    """Whether an empty directory would mean that data was lost. That is so if it had files while no
+    pod used it, or if it was seen to be missing.
+    """
+
+
+class Directory(msgspec.Struct, frozen=True):
+    """The state of a volume's directory on a machine."""
+
+    mark: Mark | None
+    exists: bool = True
+    is_empty: bool = False
+
+
+def mismatch(record: VolumeRecord, found: Directory) -> str:
+    """Return why a directory does not hold the recorded volume's data, or "" if it does."""
+    mark = found.mark
+    if not found.exists:
+        return "its directory is missing"
+    if record.state is State.NEW or (mark and not mark.identity):
+        return ""
+    if mark is None or mark.identity != record.identity:
+        return "its directory is not the one that the cluster has recorded"
+    if mark.version.epoch != record.version.epoch or mark.version < record.version:
+        return OUTDATED
+    return "its directory was emptied" if mark.expects_data and found.is_empty else ""
+
+
+def why_not_mountable(record: VolumeRecord, found: Directory) -> str:
+    """Return why a node may not mount a volume's directory into a pod, or "" if it may."""
+    if why := mismatch(record, found):
+        return why
+    mark = found.mark
+    is_closed = mark and mark.identity == record.identity and mark.closed >= record.generation
+    return why_closed(record) or ("it has just been closed" if is_closed else "")
+
+
+def why_closed(record: VolumeRecord) -> str:
+    """Return why no new pod may mount a volume, or "" if it is open."""
+    if record.is_mountable:
+        return ""
+    if record.state is State.UNFIT:
+        return f"{record.problem}; see `podling status`"
+    if record.target:
+        return f"it is moving to {record.target}"
+    return "it is closed until its node runs again"
+
+
+def owner(volume: Object) -> str:
+    """Return the node of a local volume, or "" for any other kind."""
+    try:
+        driver, node, *_ = own_volumes.folder(volume["spec"]["csi"]).split("/")
+    except KeyError, TypeError, ValueError:
+        return ""
+    return node if driver == own_volumes.LOCAL else ""
+
+
+def is_managed(volume: Object) -> bool:
+    """Return whether a PersistentVolume is copied and moved: it is local, and not due for deletion.
+
+    Copies are named after the volume's directory. So that must have the PersistentVolume's name,
+    which is unique.
+    """
+    if not owner(volume) or not volume["spec"]["csi"]["volumeHandle"].endswith(
+        f"/{meta.name(volume)}"
+    ):
+        return False
+    return not volume_retention.is_due(volume)
+
+
+def is_ephemeral(claim: Object) -> bool:
+    """Return whether a claim ends with its pod, so that its volume needs no copy or move."""
+    return (meta.controller_of(claim) or {}).get("kind") == "Pod"
+
+
+def arrives(new: Object, old: Object) -> bool:
+    """Return whether an update of a PersistentVolume ends its move, and so may name a new node."""
+    record = of(old)
+    if record is None or record.state is not State.ARRIVING or owner(new) != record.target:
+        return False
+    moved = own_volumes.relocated(old, record.target, "")
+    return bool(new["spec"]["csi"] == moved["spec"]["csi"])
+
+
+def of(volume: Object) -> VolumeRecord | None:
+    """Return a PersistentVolume's record, or None if it has no readable one."""
+    if (text := meta.annotations(volume).get(ANNOTATION)) is None or not owner(volume):
+        return None
+    try:
+        return msgspec.json.decode(text, type=VolumeRecord)
+    except msgspec.DecodeError:
+        return None
+
+
+def recorded(volume: Object, record: VolumeRecord | None) -> Object:
+    """Return the PersistentVolume annotated with this record, or with its record
+    removed for None.
+    """
+    annotations = {k: v for k, v in meta.annotations(volume).items() if k != ANNOTATION}
+    if record is not None:
+        annotations[ANNOTATION] = msgspec.json.encode(record).decode()
+    return {**volume, "metadata": {**meta.metadata(volume), "annotations": annotations}}
+
+
+def requested(volume: Object, request: Request, destination: str = "") -> Object:
+    """Return a PersistentVolume whose record has this request.
+
+    The request also applies to the volumes that its pods use. Raises ValueError without a record.
+    """
+    if (record := of(volume)) is None:
+        raise ValueError(f"the cluster has not recorded the volume {meta.name(volume)} yet")
+    asked = msgspec.structs.replace(record, request=request, destination=destination, failure="")
+    return recorded(volume, asked)
+
+
+def interval(claim: Object, *, default: float | None = DEFAULT_INTERVAL) -> float | None:
+    """Return the seconds between the copies of a claim's volume, or None if it gets none.
+
+    Raises ValueError for an annotation that is neither a duration nor `off`.
+    """
+    text = meta.annotations(claim).get(INTERVAL)
+    if text is None:
+        return default
+    return None if text == "off" else max(durations.parse(text), 1.0)
