@@ -55,7 +55,10 @@ class Story:
         shop.create_folder(self.laptop, FIRST_PAGE)
 
     def follow_the_guide(self) -> None:
-        """Run its commands word for word, except that Pebble stands in for Let's Encrypt."""
+        """Run its commands word for word, except that Pebble stands in for Let's Encrypt.
+
+        These machines have no systemd, so `podling install` only writes its service.
+        """
         machines = {each.name: each for each in self.servers} | {"laptop": self.laptop}
         token = ""
         for name, line, shown in COMMANDS:

@@ -21,7 +21,7 @@ DUMP = f"restic dump {RESTIC} --path /podling.tar latest podling.tar >saved"
 
 @contextlib.contextmanager
 def prepared(lan: Lan) -> Iterator[Story]:
-    """Start three machines, with the database on vm3 and its copy on vm1."""
+    """Start three machines, with the database on vm3. vm2 stays cordoned, so a drain leads to vm1."""
     vm1, vm2, _ = machines = lan.cluster("both", "both")
     start_database(vm1, vm1, vm2)
     # The story need not wait long for a copy, and a busy test machine needs a longer pause.
@@ -30,7 +30,6 @@ def prepared(lan: Lan) -> Iterator[Story]:
     vm1("podling kubectl uncordon node-vm1")
     with Customer(lan[4], machines).ordering() as customer:
         volume_list.wait_for_new_copies(vm1)
-        vm1("podling kubectl uncordon node-vm2")
         yield Story(machines, customer)
 
 
@@ -49,7 +48,7 @@ class Story:
         self.vm1("podling kubectl drain node-vm3 --timeout 180s")
         assert volume_list.row(self.vm1, CLAIM)["machine"] == "vm1"
         self._check_that_no_more_is_lost()
-        self.vm1("podling kubectl uncordon node-vm3")
+        self.vm1("podling kubectl uncordon node-vm2 node-vm3")
 
     def a_move_loses_nothing(self) -> None:
         self.vm1(f"podling volume move {CLAIM} vm2")
