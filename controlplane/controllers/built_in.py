@@ -5,7 +5,7 @@ from functools import partial
 from ipaddress import IPv4Network
 
 from podling.aiokit.concurrency.components import Component
-from podling.controlplane.controllers.apps.abandoned_trials import AbandonedTrialsController
+from podling.controlplane.controllers.apps.abandoned_releases import AbandonedTrialsController
 from podling.controlplane.controllers.apps.completed_services import CompletedServicesController
 from podling.controlplane.controllers.apps.daemonset import DaemonSetController
 from podling.controlplane.controllers.apps.deployment import DeploymentController

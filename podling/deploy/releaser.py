@@ -13,11 +13,11 @@ from podling.deploy.model import ProjectError
 from podling.deploy.releases.drafts import Draft, Drafts
 from podling.deploy.releases.history import History
 from podling.deploy.releases.release import Release
-from podling.deploy.rollouts import refusals, stand_ins
-from podling.deploy.rollouts.examination import Examination
+from podling.deploy.rollouts import preflight, stand_ins
+from podling.deploy.rollouts.deploy_lock import NoTurn, Turn
+from podling.deploy.rollouts.diagnoser import Examination
 from podling.deploy.rollouts.project_objects import ProjectObjects
 from podling.deploy.rollouts.rollout import Rollout
-from podling.deploy.rollouts.turn import NoTurn, Turn
 from podling.deploy.rollouts.watch import Watch
 from podling.deploy.target import Target
 from podling.kube import kinds
@@ -55,7 +55,7 @@ class Releaser:
             raise ProjectError(f"nothing is deployed as {self._name}; see: podling project list")
         async with self._drafts() as (drafts, live):
             draft, current = choose(drafts), drafts.history.current
-            if problems := [*refusals.deleted_claims(live, draft.release)]:
+            if problems := [*preflight.deleted_claims(live, draft.release)]:
                 raise ProjectError(*problems)
             await self._check_domains(draft.release, live)
             for note in (*draft.notes, *await self._deleted.notes(live, draft.release)):
@@ -79,8 +79,8 @@ class Releaser:
             is_up = any(map(live.own, made)) or drafts.history.previous is not None
             if is_up:
                 draft = drafts.down()
-                lost = [*refusals.lost_databases(live, draft.release)]
-                lost += refusals.deleted_claims(live, draft.release)
+                lost = [*preflight.lost_databases(live, draft.release)]
+                lost += preflight.deleted_claims(live, draft.release)
                 if lost and not with_volumes:
                     raise ProjectError(*lost)
                 await self._rollout.run(drafts.history, live, draft)

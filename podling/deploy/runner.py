@@ -30,7 +30,7 @@ from podling.deploy.releases import origins
 from podling.deploy.releases.drafts import Draft, Drafts
 from podling.deploy.releases.history import History
 from podling.deploy.releases.release import Release, Summary
-from podling.deploy.rollouts import on_behalf
+from podling.deploy.rollouts import impersonation
 from podling.deploy.rollouts.project_objects import look
 from podling.deploy.target import Target
 from podling.kube import kinds
@@ -159,7 +159,7 @@ class Runner:
         workload, user = overview.service(release, service), self._target.username()
 
         def run(client: Client) -> Awaitable[int]:
-            creator = on_behalf.client_for(release.writer, client, user)
+            creator = impersonation.client_for(release.writer, client, user)
             return one_off.run(client, creator, workload, command, self._say, self._timeout)
 
         return self.connected(run)

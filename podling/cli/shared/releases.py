@@ -90,8 +90,8 @@ def runner(project: str, seconds: float = 0.0) -> Runner:
     """Return a runner for the cluster that the options choose. $KUBECONFIG alone chooses none."""
     from podling.deploy.runner import Runner
     from podling.deploy.targets.api_target import ApiTarget
-    from podling.deploy.targets.elsewhere import Elsewhere
-    from podling.deploy.targets.this_machine import ThisMachine
+    from podling.deploy.targets.local_connection import ThisMachine
+    from podling.deploy.targets.remote_connection import Elsewhere
 
     context = click.get_current_context()
     file, name = context.params["kubeconfig"], context.params["kube_context"] or ""

@@ -13,7 +13,7 @@ from podling.deploy.packing import packing
 from podling.deploy.reading import compose_values as values
 from podling.deploy.reading import dockerfile
 from podling.deploy.reading.compose_files import ComposeFiles
-from podling.deploy.reading.placements import OF_THE_SYSTEM, Placements, joined
+from podling.deploy.reading.copy_targets import OF_THE_SYSTEM, Placements, joined
 
 USER_ID: Final = "1000"
 """The ID of a user or group that only `RUN` would have created."""

@@ -17,7 +17,7 @@ from podling.deploy.model import ProjectError
 from podling.deploy.releases.drafts import Draft
 from podling.deploy.releases.history import open_trial
 from podling.deploy.releases.release import Release
-from podling.deploy.rollouts import refusals, transitions
+from podling.deploy.rollouts import preflight, transitions
 from podling.deploy.rollouts.steps import (
     Annotate,
     Await,
@@ -56,7 +56,7 @@ class Plan(NamedTuple):
 def forward(previous: Release | None, live: Live, draft: Draft) -> Plan:
     """Raises ProjectError if the release must not begin."""
     objects = [*draft.secrets, *map(manifests.as_applied, draft.release.objects)]
-    if problems := list(refusals.problems(live, draft.release, objects)):
+    if problems := list(preflight.problems(live, draft.release, objects)):
         raise ProjectError(*problems)
     planner = _Forward(previous, live, draft)
     attempt = list(planner.attempt())

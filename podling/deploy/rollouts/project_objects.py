@@ -12,8 +12,8 @@ from podling.deploy import own_objects
 from podling.deploy.live import CLAIM, Live, key
 from podling.deploy.model import ProjectError
 from podling.deploy.releases.release import Release
-from podling.deploy.rollouts import on_behalf
-from podling.deploy.rollouts.turn import Turn
+from podling.deploy.rollouts import impersonation
+from podling.deploy.rollouts.deploy_lock import Turn
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import HttpRequest, TransportError
@@ -68,7 +68,7 @@ class ProjectObjects:
 
     def act_for(self, release: Release) -> None:
         """Stay within the limits of this release's writer from now on."""
-        self._client = on_behalf.client_for(release.writer, self._own, self._user())
+        self._client = impersonation.client_for(release.writer, self._own, self._user())
 
     async def look(self, wanted: Sequence[Kind] = EVERYTHING) -> Live:
         return await look(self._client, self.name, wanted)

@@ -9,7 +9,7 @@ from podling.aiokit.timing.clock import WallClock
 from podling.deploy import checks, own_objects
 from podling.deploy.live import CLAIM, Live
 from podling.deploy.rollouts import front_pages, init_scripts, verdict
-from podling.deploy.rollouts.examination import Examination
+from podling.deploy.rollouts.diagnoser import Examination
 from podling.deploy.rollouts.front_pages import FrontPages
 from podling.deploy.rollouts.project_objects import WATCHED, ProjectObjects
 from podling.deploy.rollouts.steps import Await

@@ -15,10 +15,10 @@ from podling.cluster.project_api import About, KnownImage, Offer
 from podling.deploy import own_objects
 from podling.deploy.model import Project
 from podling.deploy.packing.packing import Destination
-from podling.deploy.targets.reached_at import ReachedAt
-from podling.deploy.targets.sites import Sites
+from podling.deploy.targets.connection import WayIn
+from podling.deploy.targets.domain_urls import Sites
+from podling.deploy.targets.service_urls import ReachedAt
 from podling.deploy.targets.uploads import Upload
-from podling.deploy.targets.way_in import WayIn
 from podling.diagnosis.findings import Diagnosis
 from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client

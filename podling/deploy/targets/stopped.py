@@ -7,9 +7,9 @@ from podling.cluster.layout import Layout
 from podling.cluster.project_api import About, KnownImage, Offer
 from podling.deploy.model import ProjectError
 from podling.deploy.targets.api_target import ApiTarget
-from podling.deploy.targets.this_machine import ThisMachine
+from podling.deploy.targets.local_connection import ThisMachine
 from podling.node.images.image_store import ImageStore
-from podling.operate.uploads.depot import Depot
+from podling.operate.uploads.upload_service import Depot
 
 
 class StoppedTarget(ApiTarget):

@@ -29,9 +29,9 @@ from podling.node.images.shared_store import SharedStore
 from podling.operate.images import collection, settling
 from podling.operate.images.catalogue import CatalogueError
 from podling.operate.uploads import quota
-from podling.operate.uploads.depot import Depot
 from podling.operate.uploads.retained_volumes import RetainedVolumes
 from podling.operate.uploads.staging import NotWanted
+from podling.operate.uploads.upload_service import Depot
 
 OFFERS_AT_ONCE: Final = 4
 _USER: Final = User("system:podling:projects", (MASTERS, AUTHENTICATED))

@@ -7,11 +7,11 @@ import pytest
 from podling.deploy.live import Live
 from podling.deploy.model import Domain
 from podling.deploy.rollouts import front_pages
-from podling.deploy.rollouts.examination import Examination
+from podling.deploy.rollouts.deploy_lock import Turn
+from podling.deploy.rollouts.diagnoser import Examination
 from podling.deploy.rollouts.front_pages import FrontPages, Site, Visit
 from podling.deploy.rollouts.project_objects import ProjectObjects
 from podling.deploy.rollouts.steps import Await
-from podling.deploy.rollouts.turn import Turn
 from podling.deploy.rollouts.watch import DeployFailed, Watch
 from podling.kube.objects import pod_proxy
 from tests.podling.deploy import made_projects

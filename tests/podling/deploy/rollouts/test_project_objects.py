@@ -3,8 +3,8 @@
 from podling.aiokit.system.ids import random_uuid
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.deploy.model import Port, Service
+from podling.deploy.rollouts.deploy_lock import Turn
 from podling.deploy.rollouts.project_objects import ProjectObjects
-from podling.deploy.rollouts.turn import Turn
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from tests.lean_api import LeanApiServer

@@ -7,10 +7,10 @@ import pytest
 from podling.deploy import own_objects
 from podling.deploy.live import CLAIM, Live
 from podling.deploy.rollouts import init_scripts
-from podling.deploy.rollouts.examination import Examination
+from podling.deploy.rollouts.deploy_lock import Turn
+from podling.deploy.rollouts.diagnoser import Examination
 from podling.deploy.rollouts.project_objects import ProjectObjects
 from podling.deploy.rollouts.steps import Await
-from podling.deploy.rollouts.turn import Turn
 from podling.deploy.rollouts.watch import HANG_SECONDS, DeployFailed, Watch
 from podling.kube import kinds
 from podling.kube.objects import meta

@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 from podling.aiokit.system.ids import random_uuid
-from podling.deploy.rollouts.examination import Examination
+from podling.deploy.rollouts.diagnoser import Examination
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from tests.lean_api import LeanApiServer

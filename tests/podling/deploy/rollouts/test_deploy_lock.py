@@ -8,8 +8,8 @@ import pytest
 from podling.aiokit.system.ids import random_uuid
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.deploy import own_objects
+from podling.deploy.rollouts.deploy_lock import LEASE_SECONDS, NoTurn, Turn
 from podling.deploy.rollouts.project_objects import ProjectObjects
-from podling.deploy.rollouts.turn import LEASE_SECONDS, NoTurn, Turn
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.tools.simulate.api_link import ApiLink

@@ -10,7 +10,7 @@ from podling.cluster.platforms import Platform
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import Cluster
 from podling.deploy.packing.packing import Destination
-from podling.deploy.targets.way_in import LocalSite
+from podling.deploy.targets.connection import LocalSite
 from podling.diagnosis.findings import Diagnosis
 from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client

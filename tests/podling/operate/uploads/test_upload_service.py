@@ -12,8 +12,8 @@ from podling.node.images import descriptors, holders, layers, packed_names
 from podling.node.images.descriptors import Descriptor
 from podling.node.images.image_store import ImageStore
 from podling.node.images.shared_store import SharedStore
-from podling.operate.uploads.depot import Depot
 from podling.operate.uploads.staging import NotWanted
+from podling.operate.uploads.upload_service import Depot
 from tests.podling.operate.uploads.made_uploads import Laptop
 
 

@@ -6,7 +6,7 @@ from typing import Final
 from podling.cluster.project_api import Entrance
 from podling.deploy import addresses
 from podling.deploy.model import Project, Service
-from podling.deploy.targets.way_in import LocalSite, WayIn
+from podling.deploy.targets.connection import LocalSite, WayIn
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import annotation_values, meta

@@ -15,7 +15,7 @@ import orjson
 from podling.cluster.errors import LauncherError
 from podling.cluster.platforms import Platform
 from podling.deploy.packing.packing import Destination
-from podling.deploy.targets.way_in import LocalSite
+from podling.deploy.targets.connection import LocalSite
 from podling.diagnosis.findings import Diagnosis
 from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
