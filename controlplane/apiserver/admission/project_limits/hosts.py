@@ -2,8 +2,8 @@
 
 from collections.abc import Collection, Iterable, Iterator
 
-from podling.controlplane.apiserver.admission.project_limits import breaches
-from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.controlplane.apiserver.admission.project_limits import violations
+from podling.controlplane.apiserver.admission.project_limits.violations import Breach
 from podling.kube.objects import acme
 from podling.kube.objects.meta import Object
 
@@ -24,7 +24,7 @@ def objection(host: str, project: str, taken: Collection[str]) -> str:
 def of(ingress: Object, project: str, others: Iterable[Object]) -> Iterator[Breach]:
     """`others` are the Ingresses of other namespaces."""
     spec, taken = ingress["spec"], {host for each in others for _, host in _hosts(each)}
-    yield from breaches.of_metadata(ingress, _KEYS)
+    yield from violations.of_metadata(ingress, _KEYS)
     if spec.get("defaultBackend"):
         yield Breach("spec.defaultBackend", "have a default backend, which serves others' hosts")
     fields = {host: field for field, host in reversed([*_hosts(ingress)])}  # Each is named once.

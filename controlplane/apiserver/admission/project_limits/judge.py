@@ -11,7 +11,7 @@ from podling.controlplane.apiserver.admission.project_limits import (
     services,
     stored_data,
 )
-from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.controlplane.apiserver.admission.project_limits.violations import Breach
 from podling.controlplane.apiserver.strategies.validation.rules import value_at
 from podling.kube import kinds
 from podling.kube.kinds import Kind

@@ -10,8 +10,8 @@ from collections.abc import Collection, Iterator
 
 from podling.controlplane.apiserver.admission.pod_security import policy, standards
 from podling.controlplane.apiserver.admission.pod_security.findings import CONTAINER_LISTS
-from podling.controlplane.apiserver.admission.project_limits import breaches
-from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.controlplane.apiserver.admission.project_limits import violations
+from podling.controlplane.apiserver.admission.project_limits.violations import Breach
 from podling.kube import pod_templates
 from podling.kube.objects import compose_annotations as compose
 from podling.kube.objects import first_request, meta, project_users
@@ -55,7 +55,7 @@ def are_same(one: Object, other: Object) -> bool:
 
 
 def of_metadata(template: Object) -> Iterator[Breach]:
-    return breaches.of_metadata(template, _KEYS)
+    return violations.of_metadata(template, _KEYS)
 
 
 def of_spec(template: Object, project: str) -> Iterator[Breach]:

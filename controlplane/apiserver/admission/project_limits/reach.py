@@ -12,7 +12,7 @@ from typing import Final
 import orjson
 
 from podling.controlplane.apiserver.admission.project_limits import pods
-from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.controlplane.apiserver.admission.project_limits.violations import Breach
 from podling.controlplane.apiserver.strategies.validation.rules import value_at
 from podling.kube import kinds
 from podling.kube.kinds import Kind

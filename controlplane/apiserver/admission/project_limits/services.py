@@ -2,8 +2,8 @@
 
 from collections.abc import Collection, Iterable, Iterator
 
-from podling.controlplane.apiserver.admission.project_limits import breaches
-from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.controlplane.apiserver.admission.project_limits import violations
+from podling.controlplane.apiserver.admission.project_limits.violations import Breach
 from podling.kube.objects import annotation_values, meta
 from podling.kube.objects.annotation_values import HostPort
 from podling.kube.objects.meta import Object
@@ -15,7 +15,7 @@ _FIRST_FREE_PORT = 1024
 
 def of(service: Object) -> Iterator[Breach]:
     spec = service["spec"]
-    yield from breaches.of_metadata(service, (ALIASES, ALL_PORTS, HOST_PORTS))
+    yield from violations.of_metadata(service, (ALIASES, ALL_PORTS, HOST_PORTS))
     if name := spec.get("externalName"):
         yield Breach("spec.externalName", f"lead a Service to {name}")
     for address in sorted(

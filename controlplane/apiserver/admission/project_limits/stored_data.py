@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
-from podling.controlplane.apiserver.admission.project_limits import breaches
-from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.controlplane.apiserver.admission.project_limits import violations
+from podling.controlplane.apiserver.admission.project_limits.violations import Breach
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_users import WRITTEN_BY
@@ -16,7 +16,7 @@ _SECRET_TYPES = ("Opaque", "kubernetes.io/dockerconfigjson", "kubernetes.io/tls"
 def of_claim(claim: Object, default_class: str | None) -> Iterator[Breach]:
     """A claim of another class, or of none, could be bound to a directory of a machine."""
     spec = claim["spec"]
-    yield from breaches.of_metadata(claim, _CLAIM_KEYS)
+    yield from violations.of_metadata(claim, _CLAIM_KEYS)
     for field in sorted(spec.keys() - _CLAIM_FIELDS):
         yield Breach(f"spec.{field}", f"choose a claim's volume or its content ({spec[field]})")
     if not default_class or spec.get("storageClassName") != default_class:
