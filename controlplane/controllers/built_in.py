@@ -5,7 +5,7 @@ from functools import partial
 from ipaddress import IPv4Network
 
 from podling.aiokit.concurrency.components import Component
-from podling.controlplane.controllers.apps.abandoned_releases import AbandonedTrialsController
+from podling.controlplane.controllers.apps.abandoned_releases import AbandonedReleasesController
 from podling.controlplane.controllers.apps.completed_services import CompletedServicesController
 from podling.controlplane.controllers.apps.daemonset import DaemonSetController
 from podling.controlplane.controllers.apps.deployment import DeploymentController
@@ -142,7 +142,7 @@ class Builders:
         replication, kind = named("replication-controller"), kinds.REPLICATION_CONTROLLER
         yield "replicationcontroller", partial(ReplicaSetController, replication, workers, kind)
         yield "deployment", partial(DeploymentController, named("deployment-controller"), workers)
-        yield "deployment", partial(AbandonedTrialsController, named("deployment-controller"))
+        yield "deployment", partial(AbandonedReleasesController, named("deployment-controller"))
         yield "deployment", partial(CompletedServicesController, context)
         yield "daemonset", partial(DaemonSetController, named("daemonset-controller"), workers)
         yield (

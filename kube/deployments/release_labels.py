@@ -32,7 +32,7 @@ FAILED: Final = f"{_PREFIX}failed"
 that `kubectl rollout undo` does not lead to it."""
 
 
-class Trial(NamedTuple):
+class PendingRelease(NamedTuple):
     release: int
     revision: str = ""
     """The template's hash to go back to. A new Deployment has none, and is scaled to zero."""
@@ -47,13 +47,13 @@ def record_name(release: int) -> str:
     return f"podling-release-{release}"
 
 
-def of(deployment: Object) -> Trial | None:
+def of(deployment: Object) -> PendingRelease | None:
     release, revision, replicas, strategy = (
-        meta.labels(deployment).get(_PREFIX + each, "") for each in Trial._fields
+        meta.labels(deployment).get(_PREFIX + each, "") for each in PendingRelease._fields
     )
     if not (release.isdecimal() and replicas.isdecimal()):
         return None
-    return Trial(int(release), revision, int(replicas), strategy)
+    return PendingRelease(int(release), revision, int(replicas), strategy)
 
 
 def ended(deployment: Object, failed: str = "") -> list[Object]:
@@ -63,20 +63,22 @@ def ended(deployment: Object, failed: str = "") -> list[Object]:
     return [setting("/metadata/labels", kept | ({FAILED: failed} if failed else {}))]
 
 
-def undone(deployment: Object, trial: Trial, own: Sequence[Object]) -> list[Object]:
+def undone(deployment: Object, pending: PendingRelease, own: Sequence[Object]) -> list[Object]:
     """Return the JSON patch that restores what ran before. `own` are its own ReplicaSets."""
-    steps = [setting("/spec/replicas", trial.replicas)]
+    steps = [setting("/spec/replicas", pending.replicas)]
     for each in own:
-        if hash_of(each) == trial.revision:
+        if hash_of(each) == pending.revision:
             steps += [
                 setting("/spec/template", revisions.without_hash(each["spec"]["template"])),
-                setting("/spec/strategy", RECREATE if trial.strategy == "Recreate" else ROLLING),
+                setting("/spec/strategy", RECREATE if pending.strategy == "Recreate" else ROLLING),
             ]
-    return [*ended(deployment, hash_of(failed_revision(deployment, trial, own) or {})), *steps]
+    return [*ended(deployment, hash_of(failed_revision(deployment, pending, own) or {})), *steps]
 
 
-def failed_revision(deployment: Object, trial: Trial, own: Sequence[Object]) -> Object | None:
-    others = [each for each in own if hash_of(each) != trial.revision]
+def failed_revision(
+    deployment: Object, pending: PendingRelease, own: Sequence[Object]
+) -> Object | None:
+    others = [each for each in own if hash_of(each) != pending.revision]
     return revisions.find_new(deployment, others) if len(others) < len(own) else None
 
 

@@ -14,8 +14,8 @@ from podling.deploy.releases.drafts import Draft, Drafts
 from podling.deploy.releases.history import History
 from podling.deploy.releases.release import Release
 from podling.deploy.rollouts import preflight, stand_ins
-from podling.deploy.rollouts.deploy_lock import NoTurn, Turn
-from podling.deploy.rollouts.diagnoser import Examination
+from podling.deploy.rollouts.deploy_lock import DeployLock, LockNotHeld
+from podling.deploy.rollouts.diagnoser import Diagnoser
 from podling.deploy.rollouts.project_objects import ProjectObjects
 from podling.deploy.rollouts.rollout import Rollout
 from podling.deploy.rollouts.watch import Watch
@@ -38,9 +38,9 @@ class Releaser:
         self._timeout = timeout
         self._say = say
         self._deleted = DeletedVolumes(client, name, say)
-        self._turn = Turn(client, name, target.now)
-        objects = ProjectObjects(client, name, self._turn, target.username)
-        watch = Watch(objects, Examination(client, name, target), target.now, say)
+        self._lock = DeployLock(client, name, target.now)
+        objects = ProjectObjects(client, name, self._lock, target.username)
+        watch = Watch(objects, Diagnoser(client, name, target), target.now, say)
         self._rollout = Rollout(objects, watch, timeout, say)
 
     async def create_namespace(self) -> None:
@@ -86,7 +86,7 @@ class Releaser:
                 await self._rollout.run(drafts.history, live, draft)
             if with_volumes:
                 await self._rollout.delete_volumes()
-                await self._free_room(live)
+                await self._free_disk_space(live)
             else:
                 for name in live.own(CLAIM):
                     self._say(f"the volume {name} is kept; --volumes would delete it")
@@ -95,12 +95,12 @@ class Releaser:
     @contextlib.asynccontextmanager
     async def _drafts(self) -> AsyncIterator[tuple[Drafts, Live]]:
         try:
-            async with self._turn.taken(self._timeout, self._say):
+            async with self._lock.acquired(self._timeout, self._say):
                 live = await self._rollout.after_migrations()
                 time = timestamps.format_time(self._target.now())
                 author = _author(self._target.username())
                 yield Drafts(History(live), live, self._target.salt(), author, time), live
-        except NoTurn as error:
+        except LockNotHeld as error:
             raise ProjectError(str(error)) from None
 
     async def _check_domains(self, release: Release, live: Live) -> None:
@@ -108,12 +108,12 @@ class Releaser:
         if added := [each for each in wanted if each not in had]:
             with contextlib.suppress(Forbidden):  # Admission refuses such a user others' hosts.
                 ingresses = (await self._client.list(kinds.INGRESS)).items
-                if problems := [*domains.taken(self._name, added, ingresses)]:
+                if problems := [*domains.acquired(self._name, added, ingresses)]:
                     raise ProjectError(*problems)
         if removed := [each for each in had if each not in wanted]:
             self._say(f"domains removed: {', '.join(removed)}")
 
-    async def _free_room(self, live: Live) -> None:
+    async def _free_disk_space(self, live: Live) -> None:
         """Without the right, or on a server that is not upgraded yet, the cluster does it later."""
         with contextlib.suppress(Forbidden, NotFound):
             await self._deleted.discard_those_of(live)

@@ -57,7 +57,7 @@ class Template:
         labels = self.selector | {WRITES + each: self._sharing(each) for each in service.written}
         labels |= {TOGETHER: group} if (group := self._group()) else {}
         metadata = present(labels=labels, annotations=self._annotations())
-        return {"metadata": metadata, "spec": spec | service.pod | self._placement()}
+        return {"metadata": metadata, "spec": spec | service.pod | self._scheduling()}
 
     def _annotations(self) -> Object:
         service = self._service
@@ -94,7 +94,7 @@ class Template:
             min(claims) if len(claims) > 1 and sum(bool(it & claims) for it in mounted) > 1 else ""
         )
 
-    def _placement(self) -> Object:
+    def _scheduling(self) -> Object:
         service, affinity = self._service, {}
         if service.written and service.stops_first:
             # Recreate covers only rollouts: an evicted pod is replaced while it still runs.

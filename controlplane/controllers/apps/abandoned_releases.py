@@ -21,11 +21,11 @@ LOOK_SECONDS: Final = 2.0
 _OF_A_DEPLOY: Final = "app.kubernetes.io/managed-by=podling-deploy"
 
 
-class AbandonedTrialsController(Controller):
+class AbandonedReleasesController(Controller):
     """It reads the Lease, the record and the Jobs directly, and only during a trial."""
 
     def __init__(self, context: ControllerContext) -> None:
-        super().__init__(context, kinds.DEPLOYMENT, name="abandoned-trials")
+        super().__init__(context, kinds.DEPLOYMENT, name="abandoned-releases")
         self._replica_sets = context.informers.informer(kinds.REPLICA_SET)
         self._replica_sets.add_index(indexes.CONTROLLER_INDEX, indexes.by_controller)
         self._leases: dict[str, lease_record.Observed] = {}
@@ -35,14 +35,14 @@ class AbandonedTrialsController(Controller):
 
     async def reconcile(self, key: str) -> Result:
         deployment = self.owners.view(key)
-        if deployment is None or (trial := release_labels.of(deployment)) is None:
+        if deployment is None or (pending := release_labels.of(deployment)) is None:
             self._leases.pop(key, None)
             return await self._forget_failure(deployment) if deployment else DONE
         namespace, client = meta.namespace(deployment), self.context.client
         if not await self._is_abandoned(key, namespace):
             return RequeueAfter(LOOK_SECONDS)
         record = await self._get(
-            kinds.CONFIG_MAP, release_labels.record_name(trial.release), namespace
+            kinds.CONFIG_MAP, release_labels.record_name(pending.release), namespace
         )
         if (
             record is None
@@ -55,9 +55,9 @@ class AbandonedTrialsController(Controller):
         if is_migrating and release_labels.is_complete(deployment):  # It may be the database.
             return RequeueAfter(LOOK_SECONDS)
         replica_sets = indexes.controlled_by(self._replica_sets, deployment)
-        await self._patch(deployment, release_labels.undone(deployment, trial, replica_sets))
+        await self._patch(deployment, release_labels.undone(deployment, pending, replica_sets))
         text = (
-            f"Went back to the previous version, because release {trial.release} was not finished"
+            f"Went back to the previous version, because release {pending.release} was not finished"
         )
         self.context.recorder.event(deployment, "Warning", "ReleaseAbandoned", text)
         return DONE

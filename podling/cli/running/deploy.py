@@ -185,7 +185,7 @@ def _manifests(runner: Runner, request: Request, layout: Layout, seconds: float)
     try:
         live = runner.look(name)
     except LauncherError:  # Manifests for this machine need no running cluster.
-        if releases.is_elsewhere():
+        if releases.is_remote():
             raise
         from podling.deploy.targets.stopped import StoppedTarget
 

@@ -81,7 +81,7 @@ def cluster[Function: Callable[..., Any]](function: Function) -> Function:
     return directory(with_file(with_context(cast(Function, chosen))))
 
 
-def is_elsewhere() -> bool:
+def is_remote() -> bool:
     options = click.get_current_context().params
     return bool(options["kubeconfig"] or options["kube_context"])
 
@@ -90,13 +90,15 @@ def runner(project: str, seconds: float = 0.0) -> Runner:
     """Return a runner for the cluster that the options choose. $KUBECONFIG alone chooses none."""
     from podling.deploy.runner import Runner
     from podling.deploy.targets.api_target import ApiTarget
-    from podling.deploy.targets.local_connection import ThisMachine
-    from podling.deploy.targets.remote_connection import Elsewhere
+    from podling.deploy.targets.local_connection import LocalConnection
+    from podling.deploy.targets.remote_connection import RemoteConnection
 
     context = click.get_current_context()
     file, name = context.params["kubeconfig"], context.params["kube_context"] or ""
-    way = Elsewhere(file, name, os.environ) if is_elsewhere() else ThisMachine(context.obj)
-    return Runner(ApiTarget(way, project, say), seconds, say)
+    connection = (
+        RemoteConnection(file, name, os.environ) if is_remote() else LocalConnection(context.obj)
+    )
+    return Runner(ApiTarget(connection, project, say), seconds, say)
 
 
 @contextlib.contextmanager

@@ -52,7 +52,7 @@ class Environments:
             venv = None
         if venv and self._is_podlings(venv) and self._has_enough_without(venv):
             venv = None
-        why = self._misfit(venv) if venv else ""
+        why = self._why_incompatible(venv) if venv else ""
         if venv and not (why or self._install or self._is_incidental(venv)):
             return str(venv)
         if self._is_wanted(PYTHON, lambda: self._python.file):
@@ -60,7 +60,7 @@ class Environments:
             return self._installed_venv()
         # Podling's own is active in many a shell, whatever the project needs.
         if venv and why and not self._is_podlings(venv) and self._may_run(PYTHON):
-            raise ValueError(_refusal(venv, why, "a uv.lock or a requirements.txt"))
+            raise ValueError(_error_message(venv, why, "a uv.lock or a requirements.txt"))
         self._leave_out(venv, why)
         return str(venv) if venv and not why else ""
 
@@ -75,7 +75,7 @@ class Environments:
             self._leave_out(own, why)
             return self._installed_modules()
         if why and self._may_run(NODE):
-            raise ValueError(_refusal(own, why, "a package-lock.json"))
+            raise ValueError(_error_message(own, why, "a package-lock.json"))
         return {}
 
     @cached_property
@@ -131,7 +131,7 @@ class Environments:
                 return not self._python.is_satisfied_by(venv)
         return not (venv / "pyvenv.cfg").exists()
 
-    def _misfit(self, venv: Path) -> str:
+    def _why_incompatible(self, venv: Path) -> str:
         if why := foreign_environments.of_venv(venv, self._platform):
             return why
         names = [each.parent.name for each in venv.glob("lib/*/site-packages")]
@@ -188,7 +188,7 @@ class Environments:
         return self._cache.entry(key, make)
 
 
-def _refusal(environment: Path, why: str, files: str) -> str:
+def _error_message(environment: Path, why: str, files: str) -> str:
     return (
         f"{environment} does not fit the cluster: {why}. With {files}, and without --no-install, "
         "a deploy installs one that does. If the project needs none, remove or deactivate it"

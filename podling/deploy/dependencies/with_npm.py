@@ -81,7 +81,7 @@ class NodeProject:
         installers.run([npm, "ci", *options], copy, variables)
         for place in filter(lambda each: (copy / each).is_dir(), self._places()):
             if why := foreign_environments.of_modules(copy / place, platform):
-                raise ValueError(_refusal(why))
+                raise ValueError(_error_message(why))
         if not runs_scripts(platform):
             self._check_nothing_is_uncompiled(copy, platform)
         for link in (copy / at for at, it in self._packages.items() if it.get("link")):
@@ -107,7 +107,7 @@ class NodeProject:
                     for each in (copy / place).rglob("*.node")
                 )
             ):
-                raise ValueError(_refusal(f"{place or 'the project'} must be compiled"))
+                raise ValueError(_error_message(f"{place or 'the project'} must be compiled"))
 
 
 def runs_scripts(platform: Platform) -> bool:
@@ -116,7 +116,7 @@ def runs_scripts(platform: Platform) -> bool:
     return is_alike and os.uname().sysname == "Linux"
 
 
-def _refusal(why: str) -> str:
+def _error_message(why: str) -> str:
     return (
         f"this machine cannot install its dependencies for the cluster: {why}. Deploy from a "
         "machine like the cluster's, or build an image with --build"

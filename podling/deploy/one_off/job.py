@@ -71,7 +71,7 @@ def state(pod: Object) -> Object:
     return found
 
 
-def obstacle(pod: Object, events: Sequence[Object]) -> str:
+def start_error(pod: Object, events: Sequence[Object]) -> str:
     """Return what keeps a pod from starting, or "". `events` are its own, or else its Job's."""
     waiting = state(pod).get("waiting", {})
     if waiting.get("reason") not in _STARTING:

@@ -20,7 +20,7 @@ from podling.node.container_notes import OLD_SHIM
 
 SIGNALS: Final = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
 POLL_SECONDS: Final = 0.5
-OBSTACLE_SECONDS: Final = 8.0
+START_ERROR_SECONDS: Final = 8.0
 """How long an obstacle must last, since a new volume or image may be one for a moment."""
 STATUS_SECONDS: Final = 60.0
 
@@ -149,7 +149,7 @@ class _Session:
 
     async def _wait_for_start(self, timeout: float) -> None:
         clock = asyncio.get_running_loop().time
-        began = unhindered = clock()
+        began = last_without_error = clock()
         while not job.state(self._pod).keys() & {"running", "terminated"}:
             if pod_state.is_finished(self._pod) or (self._pod and meta.is_deleting(self._pod)):
                 why = self._pod["status"].get("message", "it was deleted")
@@ -157,9 +157,9 @@ class _Session:
             selector = f"involvedObject.uid={meta.uid(self._pod or self._job)}"
             events = await self._client.list(kinds.EVENT, self._namespace, field_selector=selector)
             is_late = clock() - began > timeout
-            if not (why := job.obstacle(self._pod, events.items)):
-                unhindered = clock()
-            elif is_late or OLD_SHIM in why or clock() - unhindered > OBSTACLE_SECONDS:
+            if not (why := job.start_error(self._pod, events.items)):
+                last_without_error = clock()
+            elif is_late or OLD_SHIM in why or clock() - last_without_error > START_ERROR_SECONDS:
                 raise ProjectError(f"the pod cannot start: {why}")
             if is_late:
                 raise ProjectError(f"the pod has not started within {timeout:g} s")

@@ -82,9 +82,11 @@ class PackedFiles:
             self.environments[venv] = self._places[venv]
         self._remarks = defaultdict[str, list[str]](list)
         self._tracked: dict[Path, set[Path]] = {}
-        self._misfit: Callable[[Path], str] = lambda _: ""
+        self._why_incompatible: Callable[[Path], str] = lambda _: ""
 
-    def choose_modules(self, installed: Mapping[str, str], misfit: Callable[[Path], str]) -> None:
+    def choose_modules(
+        self, installed: Mapping[str, str], why_incompatible: Callable[[Path], str]
+    ) -> None:
         """Add each `installed` directory at its place in the project.
 
         Any other `node_modules` is left out if `misfit` gives a reason.
@@ -92,7 +94,7 @@ class PackedFiles:
         places = {directory: f"{APP}/{place}" for directory, place in installed.items()}
         self._places = places | self._places
         self.environments |= places
-        self._misfit = misfit
+        self._why_incompatible = why_incompatible
 
     def place(self, path: str) -> str:
         """Return where a path of this machine is in the image, or "" if it is outside."""
@@ -188,7 +190,7 @@ class PackedFiles:
             return False
         if not found.is_dir(follow_symlinks=False):
             return True
-        if found.name == "node_modules" and (why := self._misfit(Path(found))):
+        if found.name == "node_modules" and (why := self._why_incompatible(Path(found))):
             self._leave_out(f"what was installed for another system ({why})", found.path)
         elif found.name == "node_modules":
             self.environments[found.path] = self.place(found.path)

@@ -86,8 +86,8 @@ def stage(
     from podling.deploy.packing import packed_images
 
     files = _files(to.layout, name, image, include, secrets, ignore_file, top)
-    misfit = partial(foreign_environments.of_modules, platform=to.platform)
-    files.choose_modules(modules or {}, misfit)
+    why_incompatible = partial(foreign_environments.of_modules, platform=to.platform)
+    files.choose_modules(modules or {}, why_incompatible)
     return Packed(*packed_images.staged_project(to.store, to.platform, name, image, files))
 
 

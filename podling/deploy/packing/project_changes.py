@@ -99,7 +99,7 @@ class _Project:
         """Name the files that have changed since the last call, or return an empty string."""
         before = self._stamps
         await self._scan_until_quiet()
-        paths = self._loops.released(self._now())
+        paths = self._loops.unblocked(self._now())
         if self._stamps != before:
             changed = self._without_output(before)
             paths |= self._without_those_of_pods(changed, before, writable())
@@ -145,13 +145,13 @@ class _Project:
         # A pod may give its file another name each time, so new ones are judged together.
         lasting = before.keys() & self._stamps.keys()
         suspects = {path: path if str(path) in lasting else self._root for path in paths}
-        held = self._loops.held(set(suspects.values()), self._now())
-        for path in held:
+        blocked = self._loops.blocked(set(suspects.values()), self._now())
+        for path in blocked:
             self._tell(
                 f"warning: {self._relative(path)} keeps changing after restarts, and pods can "
                 f"write it; it causes no restart until it has rested for {SECONDS:g} s"
             )
-        return {path for path in paths if suspects[path] not in held}
+        return {path for path in paths if suspects[path] not in blocked}
 
     def _relative(self, path: Path) -> str:
         return "the list of files" if path == self._root else os.path.relpath(path, self._root)

@@ -25,7 +25,7 @@ class RestartLoops:
         self._changed: dict[Path, float] = {}
         self._rounds: Counter[Path] = Counter()
 
-    def held(self, paths: Collection[Path], now: float) -> set[Path]:
+    def blocked(self, paths: Collection[Path], now: float) -> set[Path]:
         """Take note of changes, and return those that must cause no restart now."""
         for path in paths:
             if now - max(self.restarted, self._changed.get(path, -math.inf)) > SECONDS:
@@ -35,7 +35,7 @@ class RestartLoops:
             self._changed[path] = now
         return {path for path in paths if self._rounds[path] >= ROUNDS}
 
-    def released(self, now: float) -> set[Path]:
+    def unblocked(self, now: float) -> set[Path]:
         """Return the held files whose last restart is due."""
         due = {
             path

@@ -13,7 +13,7 @@ from podling.deploy.packing import packing
 from podling.deploy.reading import compose_values as values
 from podling.deploy.reading import dockerfile
 from podling.deploy.reading.compose_files import ComposeFiles
-from podling.deploy.reading.copy_targets import OF_THE_SYSTEM, Placements, joined
+from podling.deploy.reading.copy_targets import OF_THE_SYSTEM, CopyTargets, joined
 
 USER_ID: Final = "1000"
 """The ID of a user or group that only `RUN` would have created."""
@@ -68,7 +68,7 @@ class Build:
         if service.built:
             return
         with self.naming_the_builder():
-            self._placements = Placements(self.context, self.stage)
+            self._copy_targets = CopyTargets(self.context, self.stage)
         ignored = (f"{path}.dockerignore", f"{self.context}/.dockerignore")
         service.ignore_file = next(filter(os.path.lexists, ignored), "")
 
@@ -139,7 +139,7 @@ class Build:
                 else f"{self._name} has no Dockerfile; add one, or a `command`"
             )
         service.image, service.build = "", str(self.context)
-        service.code_at = self._placements.code_at(stage.workdir)
+        service.code_at = self._copy_targets.code_at(stage.workdir)
         service.recipe.defaults = {
             it: each for it, each in stage.env.items() if it not in _OF_THE_ENVIRONMENT
         }
@@ -151,7 +151,7 @@ class Build:
             raise ValueError(
                 f"{self.stage.base} would have to be built; use an `image`, and mount files"
             )
-        for path, source in self._placements.made(self.stage).items():
+        for path, source in self._copy_targets.made(self.stage).items():
             if source is None:
                 raise ValueError(
                     f"it copies {path}, which is not in {self._name}. {_NOTHING_IS_BUILT}"
@@ -179,7 +179,7 @@ class Build:
         service.packed_mounts += mounts.values()
         if not service.build:
             return
-        copied = [each.target for each in self._placements.all if each.source == "."]
+        copied = [each.target for each in self._copy_targets.all if each.source == "."]
         if service.working_dir in ("/", service.code_at, *OF_THE_SYSTEM.intersection(copied)):
             service.working_dir = ""
         if named := [it for it in service.user.split(":") if it and not it.isdecimal()]:
@@ -205,7 +205,7 @@ class Build:
         root = service.code_at if service.build else None
         hidden = [*service.targets, "/tmp", *([root] if root and service.is_code_read_only else [])]
         moved = []
-        for source, target in self._placements.all:
+        for source, target in self._copy_targets.all:
             if root and (
                 target == joined(root, source) or (source == "." and target in OF_THE_SYSTEM)
             ):
@@ -268,7 +268,7 @@ class Build:
                 own := self.context / os.path.relpath(path, root)
             ):
                 return own
-        source = self._placements.source_of(path)
+        source = self._copy_targets.source_of(path)
         return None if source is None else self.context / source
 
     def _interpreter(self, program: str) -> list[str]:

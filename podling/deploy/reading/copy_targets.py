@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from podling.deploy.model import APP, is_within
 from podling.deploy.reading.dockerfile import Copy, Stage
 
-PLACEMENTS_MAX: Final = 2000
+TARGETS_MAX: Final = 2000
 OF_THE_SYSTEM: Final = frozenset(
     {"/", "/bin", "/etc", "/lib", "/run", "/sbin", "/tmp", "/usr", "/var"}
     | {"/usr/bin", "/usr/lib", "/usr/local", "/usr/local/bin", "/usr/local/lib"}
@@ -19,7 +19,7 @@ OF_THE_SYSTEM: Final = frozenset(
 """The directories that packed code needs from the machine, so that nothing may cover them."""
 
 
-class Placement(NamedTuple):
+class CopyTarget(NamedTuple):
     source: str
     """A path in the context, which itself is `.`."""
     target: str
@@ -29,12 +29,12 @@ def joined(folder: str, path: str) -> str:
     return posixpath.normpath(posixpath.join(folder, path))
 
 
-class Placements:
+class CopyTargets:
     """Raises ValueError."""
 
     def __init__(self, context: Path, stage: Stage) -> None:
         self._context = context
-        self._of_stages: dict[int, list[Placement]] = {}
+        self._of_stages: dict[int, list[CopyTarget]] = {}
         self.all = self._of(stage)
 
     def code_at(self, workdir: str) -> str:
@@ -42,7 +42,7 @@ class Placements:
         votes = Counter[str]()
         for source, target in reversed(self.all):
             if source == ".":
-                votes[target] += PLACEMENTS_MAX
+                votes[target] += TARGETS_MAX
             elif target.endswith(f"/{source}"):
                 root = target.removesuffix(f"/{source}")
                 votes[root] += bool(root and workdir) and is_within(workdir, root)
@@ -62,11 +62,11 @@ class Placements:
         """Return the file of the context that lies at this path of the image."""
         return self._found(path, self.all)
 
-    def _found(self, path: str, placements: Sequence[Placement]) -> str | None:
-        sources = _sources(path, placements)
+    def _found(self, path: str, targets: Sequence[CopyTarget]) -> str | None:
+        sources = _sources(path, targets)
         return next((each for each in sources if os.path.exists(self._context / each)), None)
 
-    def _of(self, stage: Stage) -> list[Placement]:
+    def _of(self, stage: Stage) -> list[CopyTarget]:
         if id(stage) not in self._of_stages:
             found = [
                 it
@@ -74,12 +74,12 @@ class Placements:
                 for one in each.sources
                 for it in self._copied(each, one)
             ]
-            if len(found) > PLACEMENTS_MAX:
-                raise ValueError(f"it copies more than {PLACEMENTS_MAX} paths")
+            if len(found) > TARGETS_MAX:
+                raise ValueError(f"it copies more than {TARGETS_MAX} paths")
             self._of_stages[id(stage)] = found
         return self._of_stages[id(stage)]
 
-    def _copied(self, copy: Copy, pattern: str) -> Iterator[Placement]:
+    def _copied(self, copy: Copy, pattern: str) -> Iterator[CopyTarget]:
         if copy.origin is None:
             inside = joined("/", pattern).lstrip("/") or "."
             sources = sorted(glob.glob(inside, root_dir=self._context, include_hidden=True))
@@ -88,7 +88,7 @@ class Placements:
             sources = [*filter(None, [self._found(path, inner)])]
             for source, target in inner:
                 if target != path and is_within(target, path):
-                    yield Placement(source, joined(copy.target, posixpath.relpath(target, path)))
+                    yield CopyTarget(source, joined(copy.target, posixpath.relpath(target, path)))
         for source in sources:
             is_into = copy.target.endswith("/") or copy.target in OF_THE_SYSTEM
             name = (
@@ -96,10 +96,10 @@ class Placements:
                 if is_into and not os.path.isdir(self._context / source)
                 else ""
             )
-            yield Placement(source, joined(copy.target or "/", name))
+            yield CopyTarget(source, joined(copy.target or "/", name))
 
 
-def _sources(path: str, placements: Sequence[Placement]) -> Iterator[str]:
-    for source, target in reversed(placements):
+def _sources(path: str, targets: Sequence[CopyTarget]) -> Iterator[str]:
+    for source, target in reversed(targets):
         if is_within(path, target):
             yield joined(source, posixpath.relpath(path, target))

@@ -44,7 +44,7 @@ class Past(NamedTuple):
     claims: Mapping[str, str] = {}
     """The identity of each claim, by its name."""
     volumes_of: ImageVolumes = lambda _: None
-    stranger: str = ""
+    other_writer: str = ""
     """Another project user who has written the settings, and must not choose what is read here."""
     certificates: domains.Certificates = domains.by_acme
     trusts_proxies: Callable[[], bool] = lambda: True
@@ -97,8 +97,8 @@ class Folder:
     def project(self, name: str = "", past: Past | None = None) -> Project:
         name, past, self._notes = self.name(name), past or Past(), []
         self._top_domains = []
-        if past.settings and past.stranger and not self._env_file:
-            _check_file_is_the_usual(past.settings, past.stranger)
+        if past.settings and past.other_writer and not self._env_file:
+            _check_file_is_the_usual(past.settings, past.other_writer)
         now = self._variables(past.settings)
         was_built = self._is_compose and bool(past.settings and past.settings.builds)
         now.builds = was_built if self._choices.build is None else self._choices.build
@@ -277,9 +277,9 @@ def _outages(services: Sequence[Service]) -> Iterator[str]:
             )
 
 
-def _check_file_is_the_usual(kept: Settings, stranger: str) -> None:
+def _check_file_is_the_usual(kept: Settings, other_writer: str) -> None:
     if kept.file_name != Settings().file_name:
         raise ProjectError(
-            f"{stranger.rpartition('.')[2]} has deployed it with the variables of "
+            f"{other_writer.rpartition('.')[2]} has deployed it with the variables of "
             f"{kept.file_name}; say with --env-file which file to read here"
         )

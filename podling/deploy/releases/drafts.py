@@ -14,7 +14,7 @@ from podling.deploy.live import Live
 from podling.deploy.model import Project, ProjectError
 from podling.deploy.own_objects import Secrets
 from podling.deploy.releases import kept_domains, kept_volumes
-from podling.deploy.releases.history import History, open_trial
+from podling.deploy.releases.history import History, pending_release
 from podling.deploy.releases.release import SUCCEEDED, Release, Summary
 from podling.deploy.settings import Settings
 from podling.kube import kinds
@@ -81,7 +81,7 @@ class Drafts:
             later = (
                 None
                 if name in downgraded
-                else self._keeper(name, workload) or self._last_writer(workload)
+                else self._release_with_newer_volume(name, workload) or self._last_writer(workload)
             )
             if later is None:
                 continue
@@ -143,7 +143,7 @@ class Drafts:
             raise ProjectError(f"release {number} {why}; see: podling project history {project}")
         return found
 
-    def _keeper(self, name: str, workload: Object) -> Release | None:
+    def _release_with_newer_volume(self, name: str, workload: Object) -> Release | None:
         """Return the current release if its image writes to a volume that the old one lacks."""
         current = self.history.previous
         now = current.workloads.get(name) if current else None
@@ -183,8 +183,8 @@ class Drafts:
     ) -> Draft:
         previous = self.history.previous
         counts = {
-            name: trial.replicas
-            if (trial := open_trial(each, previous))
+            name: pending.replicas
+            if (pending := pending_release(each, previous))
             else each["spec"]["replicas"]
             for name, each in self.live.own(kinds.DEPLOYMENT).items()
             if name not in scaled

@@ -23,10 +23,12 @@ def entries(live: Live) -> list[Entry]:
     return sorted(found, key=lambda each: each.number)
 
 
-def open_trial(deployment: Object, previous: Release | None) -> release_labels.Trial | None:
+def pending_release(
+    deployment: Object, previous: Release | None
+) -> release_labels.PendingRelease | None:
     """Return the Deployment's trial, unless its release has succeeded."""
-    trial = release_labels.of(deployment)
-    return trial if trial and previous and trial.release > previous.number else None
+    pending = release_labels.of(deployment)
+    return pending if pending and previous and pending.release > previous.number else None
 
 
 class History:

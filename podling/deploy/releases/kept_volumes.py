@@ -62,7 +62,7 @@ def _with_claims(old: Object, now: Object, added: Mapping[str, str]) -> Object:
     _set_mounts(result, sorted([*old_mounts, *new_mounts], key=lambda each: not _claim(each[0])))
     wanted = {TOGETHER, *(WRITES + each for each in added)}
     template["metadata"]["labels"] |= {k: v for k, v in meta.labels(todays).items() if k in wanted}
-    _place(template["spec"], todays["spec"])
+    _merge_scheduling(template["spec"], todays["spec"])
     if now["spec"].get("strategy") == release_labels.RECREATE:
         _stop_first(result)
     return result
@@ -94,7 +94,7 @@ def _set_mounts(workload: Object, mounts: Sequence[tuple[Object, Object]]) -> No
     own_objects.container(workload)["volumeMounts"] = renamed
 
 
-def _place(spec: Object, todays: Object) -> None:
+def _merge_scheduling(spec: Object, todays: Object) -> None:
     """A pod with a volume runs where that is, and never beside another sole writer of it."""
     spec.pop("topologySpreadConstraints", None)
     before = spec.get("affinity", {})

@@ -32,11 +32,11 @@ FRESH_SECONDS: Final = 1.0
 POLL_SECONDS: Final = 0.5
 
 
-class NoTurn(Exception):
+class LockNotHeld(Exception):
     """Another deploy has the turn, so this one may change nothing, not even to go back."""
 
 
-class Turn:
+class DeployLock:
     """Methods raise NoTurn, ApiError and TransportError."""
 
     def __init__(self, client: Client, project: str, clock: WallClock) -> None:
@@ -47,11 +47,11 @@ class Turn:
         self._me = f"process {os.getpid()} on {socket.gethostname()}/{ids.random_word(8)}"
 
     @contextlib.asynccontextmanager
-    async def taken(self, seconds: float, say: Callable[[str], None]) -> AsyncIterator[None]:
+    async def acquired(self, seconds: float, say: Callable[[str], None]) -> AsyncIterator[None]:
         """Wait for the turn, and keep it. A dead holder is outwaited, however few the `seconds`."""
         try:
             await self._take(max(seconds, 2 * LEASE_SECONDS), say)
-            async with TaskSet("turn") as tasks:
+            async with TaskSet("deploy-lock") as tasks:
                 tasks.spawn(self._keep(), name="keep")
                 yield
         finally:
@@ -59,7 +59,7 @@ class Turn:
             with contextlib.suppress(ApiError, TransportError, TimeoutError):  # It will expire.
                 await asyncio.wait_for(self._give_up(), RENEW_SECONDS)
 
-    async def confirm(self) -> None:
+    async def renew(self) -> None:
         """Renew the Lease, so that no other deploy begins in the next LEASE_SECONDS."""
         began = self._now()
         if self._renewed and all(
@@ -70,7 +70,7 @@ class Turn:
             if await self._claim(seen.lease):
                 self._renewed = began
                 return
-        raise NoTurn(
+        raise LockNotHeld(
             f"the cluster or another deploy has taken {self._project} over, because this one was "
             f"silent for {LEASE_SECONDS} seconds; see what runs now with: podling status"
         )
@@ -90,18 +90,18 @@ class Turn:
                 continue
             other = f"another deploy of {self._project} ({seen.holder.partition('/')[0]})"
             if now() > deadline:
-                raise NoTurn(f"{other} is still running, so this one has changed nothing")
+                raise LockNotHeld(f"{other} is still running, so this one has changed nothing")
             if said != (said := other):
                 say(f"waiting for {other}")
             await asyncio.sleep(POLL_SECONDS)
 
     async def _keep(self) -> None:
-        with contextlib.suppress(NoTurn):  # The next change reports it.
+        with contextlib.suppress(LockNotHeld):  # The next change reports it.
             while True:
                 await asyncio.sleep(RENEW_SECONDS)
                 with contextlib.suppress(ApiError, TransportError, TimeoutError):
                     async with asyncio.timeout(LEASE_SECONDS / 3):
-                        await self.confirm()
+                        await self.renew()
 
     async def _give_up(self) -> None:
         while (seen := await self._look()).lease and seen.holder == self._me:

@@ -20,7 +20,7 @@ from podling.kube.objects.meta import Object
 ANSWER_SECONDS: Final = 2.0
 
 
-class Examination:
+class Diagnoser:
     def __init__(self, client: Client, project: str, target: Target) -> None:
         self._client = client
         self._project = project

@@ -26,7 +26,7 @@ REMEDY: Final = (
     "SECURE_PROXY_SSL_HEADER. If the change is intended, add --accept-new-answer."
 )
 _REDIRECTS: Final = 301, 302, 303, 307, 308
-_PASSING: Final = HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS
+_TRANSIENT: Final = HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS
 
 
 class Site(NamedTuple):
@@ -68,7 +68,7 @@ async def visit(objects: ProjectObjects, pod: Object, site: Site) -> Visit:
         headers |= {"Cookie": "; ".join(cookies.values())} if cookies else {}
         status, answered = await objects.page(pod, site.port, target, headers)
         if status not in _REDIRECTS or "location" not in answered:
-            is_refused = 400 <= status < 500 and status not in _PASSING
+            is_refused = 400 <= status < 500 and status not in _TRANSIENT
             return Visit(200 <= status < 400, f"the status {status}" if is_refused else "")
         if cookie := answered.get("set-cookie", "").partition(";")[0]:
             cookies[cookie.partition("=")[0]] = cookie

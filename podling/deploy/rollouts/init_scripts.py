@@ -30,7 +30,7 @@ def have_ended(log: str) -> bool:
     return bool(_ENDED.search(log))
 
 
-def refusal(project: str, service: str, claim: str) -> str:
+def failure_message(project: str, service: str, claim: str) -> str:
     delete = kubectl(project, "delete", f"deployment/{service}", f"pvc/{claim}")
     return (
         f"an init script of {service} has failed, and is not run again on the volume {claim}. "

@@ -15,7 +15,7 @@ from podling.deploy import checks, manifests, model, own_objects
 from podling.deploy.live import CLAIM, Live, has_ended, key
 from podling.deploy.model import ProjectError
 from podling.deploy.releases.drafts import Draft
-from podling.deploy.releases.history import open_trial
+from podling.deploy.releases.history import pending_release
 from podling.deploy.releases.release import Release
 from podling.deploy.rollouts import preflight, transitions
 from podling.deploy.rollouts.steps import (
@@ -32,7 +32,7 @@ from podling.deploy.rollouts.steps import (
 from podling.diagnosis.workloads import ONE_OFF
 from podling.kube import kinds
 from podling.kube.deployments import release_labels, revisions
-from podling.kube.deployments.release_labels import Trial
+from podling.kube.deployments.release_labels import PendingRelease
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.compose_annotations import MAY_COMPLETE
 from podling.kube.objects.meta import Object
@@ -71,24 +71,24 @@ def back(previous: Release, live: Live) -> list[Step]:
     steps: list[Step] = [
         Delete(it) for name, it in jobs.items() if name not in running and not has_ended(it)
     ]
-    held, afterwards = set(), list[Step]()
+    blocked, afterwards = set(), list[Step]()
     for name, deployment in deployments.items():
-        trial = open_trial(deployment, previous)
-        if trial and running and release_labels.is_complete(deployment):
-            held.add(name)
+        pending = pending_release(deployment, previous)
+        if pending and running and release_labels.is_complete(deployment):
+            blocked.add(name)
             steps.append(Say(f"{name}: the cluster takes it back when the migration has ended"))
         elif key(deployment) not in wanted:
             steps.append(Delete(deployment))
-        elif trial:
+        elif pending:
             own = live.revisions(deployment)
-            steps.append(Patch(name, release_labels.undone(deployment, trial, own)))
-            if failed := release_labels.failed_revision(deployment, trial, own):
+            steps.append(Patch(name, release_labels.undone(deployment, pending, own)))
+            if failed := release_labels.failed_revision(deployment, pending, own):
                 afterwards += [Delete(failed), Patch(name, release_labels.ended(deployment))]
     for kind in ADDRESSES:
         for name, obj in live.own(kind).items():
             if (kind, name) not in wanted:
-                steps += [Delete(obj)] * (name not in held)
-            elif kind in (kinds.SERVICE, kinds.NETWORK_POLICY) and name not in held:
+                steps += [Delete(obj)] * (name not in blocked)
+            elif kind in (kinds.SERVICE, kinds.NETWORK_POLICY) and name not in blocked:
                 steps.append(Put(wanted[kind, name]))
     names = [name for name in deployments if (kinds.DEPLOYMENT, name) in wanted]
     return [*steps, Await(names, names, is_final=True), *afterwards]
@@ -197,7 +197,7 @@ class _Forward:
             )
             is_in_the_way = given_up & own_objects.written(workload)
             if is_in_the_way and key(other) != key(workload) and name not in self.changed:
-                labels = {**meta.labels(other), **self._trial(name)}
+                labels = {**meta.labels(other), **self._pending_labels(name)}
                 changes = {"/metadata/labels": labels, "/spec/replicas": 0}
                 yield Say(f"{name}: stopping, as {meta.name(workload)} gets its volume")
                 yield Patch(name, [release_labels.setting(*each) for each in changes.items()])
@@ -219,21 +219,21 @@ class _Forward:
             running is not None and running["spec"]["replicas"] != wanted["spec"]["replicas"]
         )
         if not is_same or is_resized or release_labels.of(running or {}):
-            wanted["metadata"]["labels"] |= self._trial(name)
+            wanted["metadata"]["labels"] |= self._pending_labels(name)
             self.changed.append(name)
         if service := self._live.own(kinds.SERVICE).get(name):
             yield Put(transitions.service(service, self._wanted[key(service)], running, wanted))
         yield Put(wanted)
 
-    def _trial(self, name: str) -> Mapping[str, str]:
+    def _pending_labels(self, name: str) -> Mapping[str, str]:
         """Return the labels that lead back to what served. A first release has no way back."""
         previous, number = self._previous, self._release.number
         running = self._live.own(kinds.DEPLOYMENT).get(name)
         if previous is None:
             return {}
         if running is None or name not in previous.workloads:
-            return Trial(number).labels()
-        if earlier := open_trial(running, previous):
+            return PendingRelease(number).labels()
+        if earlier := pending_release(running, previous):
             return earlier._replace(release=number).labels()
         own, spec = self._live.revisions(running), running["spec"]
         goal = revisions.find_new(running, own)
@@ -242,7 +242,7 @@ class _Forward:
         ):  # Otherwise a `kubectl rollout undo` is respected.
             old = previous.workloads[name]
             goal = next((each for each in own if checks.have_same_pods(each, old)), goal)
-        return Trial(
+        return PendingRelease(
             number, release_labels.hash_of(goal or {}), spec["replicas"], spec["strategy"]["type"]
         ).labels()
 

@@ -37,7 +37,7 @@ def problems(live: Live, release: Release, objects: Sequence[Object]) -> Iterato
             yield from _emptied(live, name, workload)
         for claim in sorted(own_objects.written(workload)):
             if init_scripts.FAILED in meta.annotations(live.own(CLAIM).get(claim, {})):
-                yield init_scripts.refusal(live.project, name, claim)
+                yield init_scripts.failure_message(live.project, name, claim)
             if claim in implied:
                 yield from _unsaved_data(live, workload, claim)
 

@@ -13,7 +13,7 @@ from podling.deploy.live import CLAIM, Live, key
 from podling.deploy.model import ProjectError
 from podling.deploy.releases.release import Release
 from podling.deploy.rollouts import impersonation
-from podling.deploy.rollouts.deploy_lock import Turn
+from podling.deploy.rollouts.deploy_lock import DeployLock
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import HttpRequest, TransportError
@@ -60,10 +60,12 @@ def is_headless(service: Object) -> bool:
 class ProjectObjects:
     """Methods raise ApiError and TransportError, and changes raise NoTurn outside of `turn`."""
 
-    def __init__(self, client: Client, name: str, turn: Turn, user: Callable[[], str]) -> None:
+    def __init__(
+        self, client: Client, name: str, lock: DeployLock, user: Callable[[], str]
+    ) -> None:
         self._client = client
         self.name = name
-        self._turn = turn
+        self._lock = lock
         self._own, self._user = client, user
 
     def act_for(self, release: Release) -> None:
@@ -142,7 +144,7 @@ class ProjectObjects:
         if obj.get("immutable"):
             if live:  # It is half a record, which a killed deploy has left.
                 await self.delete(live | {"apiVersion": kind.api_version, "kind": kind.kind})
-            await self._turn.confirm()
+            await self._lock.renew()
             await self._client.create(kind, obj)
             return
         if live and kind == kinds.SERVICE and is_headless(live) != is_headless(obj):
@@ -154,7 +156,7 @@ class ProjectObjects:
     async def patch(
         self, kind: Kind, name: str, body: object, form: str = "merge-patch+json", **query: str
     ) -> None:
-        await self._turn.confirm()
+        await self._lock.renew()
         await self._client.raw(
             "PATCH",
             kind.path(self.name, name),
@@ -164,7 +166,7 @@ class ProjectObjects:
         )
 
     async def delete(self, obj: Object, policy: str = "Background") -> None:
-        await self._turn.confirm()
+        await self._lock.renew()
         with contextlib.suppress(NotFound):
             await self._client.delete(
                 *key(obj), self.name, uid=meta.uid(obj), propagation_policy=policy

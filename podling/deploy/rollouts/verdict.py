@@ -21,7 +21,7 @@ SETTLING_SECONDS: Final = 2.0
 """Requests may fail for so long after another service has become ready."""
 DOUBT_SECONDS: Final = 10.0
 """How long a verdict waits for further requests after some have failed."""
-MAY_PASS: Final = frozenset(
+TRANSIENT_CAUSES: Final = frozenset(
     {"readiness-probe", "first-request", "probe-port", "anti-affinity", "spread", "no-room"}
     | {"target-port", "protocol", "requests-failing"}
 )
@@ -102,10 +102,10 @@ class Verdict:
     def ends_attempt(self, finding: Finding, workload: Object) -> bool:
         """Whether a finding about a service shows that waiting will not help."""
         if workload["kind"] == "Job":  # Its own end tells more than a symptom.
-            return finding.cause not in MAY_PASS and not finding.is_symptom
+            return finding.cause not in TRANSIENT_CAUSES and not finding.is_symptom
         pods = self._live.pods(workload)
         is_only_slow = bool(pods) and all(_began(it) and not pod_state.restarts(it) for it in pods)
-        return finding.cause in CERTAIN or not (is_only_slow or finding.cause in MAY_PASS)
+        return finding.cause in CERTAIN or not (is_only_slow or finding.cause in TRANSIENT_CAUSES)
 
     def _is_up(self, pod: Object) -> bool:
         if pod_state.is_ready(pod):

@@ -9,7 +9,7 @@ from podling.aiokit.timing.clock import WallClock
 from podling.deploy import checks, own_objects
 from podling.deploy.live import CLAIM, Live
 from podling.deploy.rollouts import front_pages, init_scripts, verdict
-from podling.deploy.rollouts.diagnoser import Examination
+from podling.deploy.rollouts.diagnoser import Diagnoser
 from podling.deploy.rollouts.front_pages import FrontPages
 from podling.deploy.rollouts.project_objects import WATCHED, ProjectObjects
 from podling.deploy.rollouts.steps import Await
@@ -25,7 +25,7 @@ from podling.kube.objects.first_request import FirstRequest
 from podling.kube.objects.meta import Object
 
 POLL_SECONDS: Final = 0.2
-EXAMINE_SECONDS: Final = 3.0
+DIAGNOSE_SECONDS: Final = 3.0
 HANG_SECONDS: Final = 5.0
 _END: Final = {"tailLines": "200", "limitBytes": "262144"}
 
@@ -48,12 +48,12 @@ class Watch:
     def __init__(
         self,
         objects: ProjectObjects,
-        examination: Examination,
+        diagnoser: Diagnoser,
         clock: WallClock,
         say: Callable[[str], None],
     ) -> None:
         self._objects = objects
-        self._examination = examination
+        self._diagnoser = diagnoser
         self._clock = clock
         self._say = say
         self._said: dict[str, str] = {}
@@ -71,26 +71,26 @@ class Watch:
     ) -> None:
         """Raises DeployFailed. Of the step's services, `jobs` are Jobs."""
         now = asyncio.get_running_loop().time
-        began = examined = now()
+        began = diagnosed = now()
         waiting = step.needed
         while True:
             with contextlib.suppress(ApiError, TransportError):  # A leader may be being elected.
                 live = await self._objects.look(WATCHED)
                 judge = Verdict(before, live, self._clock())
                 workloads = [_workload(live, name, name in jobs) for name in step.started]
-                open_ = [
+                unready = [
                     it for it in workloads if not await self._is_reached(it, step, live, judge)
                 ]
-                waiting = [*filter(step.needed.__contains__, map(meta.name, open_))]
+                waiting = [*filter(step.needed.__contains__, map(meta.name, unready))]
                 # While a service is still starting, another may have good reason to refuse.
-                if pages and step.is_final and all(map(judge.is_answering, open_)):
-                    await _heed_pages(pages, live, is_last=not waiting)
+                if pages and step.is_final and all(map(judge.is_answering, unready)):
+                    await _check_pages(pages, live, is_last=not waiting)
                     waiting = waiting or pages.in_doubt
                 if not waiting:
                     return
-                if now() - examined > EXAMINE_SECONDS:
-                    await self._heed_findings(open_, judge)
-                    examined = now()
+                if now() - diagnosed > DIAGNOSE_SECONDS:
+                    await self._check_findings(unready, judge)
+                    diagnosed = now()
             if now() - began > timeout:
                 reason = f"{', '.join(waiting)} did not become ready within the --timeout"
                 raise DeployFailed(reason, waiting)
@@ -100,7 +100,7 @@ class Watch:
         return await self._findings(Verdict(before, live, self._clock()))
 
     async def _findings(self, judge: Verdict) -> Sequence[Finding]:
-        return [*filter(judge.is_current, await self._examination.findings())]
+        return [*filter(judge.is_current, await self._diagnoser.findings())]
 
     async def failure_log(
         self, before: Live, live: Live, services: Sequence[str]
@@ -188,10 +188,10 @@ class Watch:
         for claim in sorted(own_objects.written(workload)):
             mark = {"metadata": {"annotations": {init_scripts.FAILED: "true"}}}
             await self._objects.patch(CLAIM, claim, mark)
-            remedy = init_scripts.refusal(self._objects.name, name, claim)
+            remedy = init_scripts.failure_message(self._objects.name, name, claim)
         raise DeployFailed(f"an init script of {name} has failed", [name], remedy)
 
-    async def _heed_findings(self, workloads: Sequence[Object], judge: Verdict) -> None:
+    async def _check_findings(self, workloads: Sequence[Object], judge: Verdict) -> None:
         findings = await self._findings(judge)
         for workload in workloads:
             name = meta.name(workload)
@@ -204,7 +204,7 @@ class Watch:
                     self.show(f"{name} is still awaited", each.summary)
 
 
-async def _heed_pages(pages: FrontPages, live: Live, *, is_last: bool) -> None:
+async def _check_pages(pages: FrontPages, live: Live, *, is_last: bool) -> None:
     if broken := await pages.broken(live, is_last=is_last):
         name, reason = broken
         raise DeployFailed(reason, [name], front_pages.REMEDY)

@@ -15,9 +15,9 @@ from podling.cluster.project_api import About, KnownImage, Offer
 from podling.deploy import own_objects
 from podling.deploy.model import Project
 from podling.deploy.packing.packing import Destination
-from podling.deploy.targets.connection import WayIn
-from podling.deploy.targets.domain_urls import Sites
-from podling.deploy.targets.service_urls import ReachedAt
+from podling.deploy.targets.connection import Connection
+from podling.deploy.targets.domain_urls import DomainUrls
+from podling.deploy.targets.service_urls import ServiceUrls
 from podling.deploy.targets.uploads import Upload
 from podling.diagnosis.findings import Diagnosis
 from podling.kube.client import kubeconfig
@@ -31,9 +31,9 @@ from podling.node.images.image_store import ImageStore
 
 
 class ApiTarget:
-    def __init__(self, way: WayIn, project: str, say: Callable[[str], None]) -> None:
+    def __init__(self, connection: Connection, project: str, say: Callable[[str], None]) -> None:
         """`project` is "" for a command that is about all of them."""
-        self._way = way
+        self._connection = connection
         self._project = project
         self._say = say
         self._answered_last = ""
@@ -41,20 +41,20 @@ class ApiTarget:
 
     @property
     def description(self) -> str:
-        return self._way.description
+        return self._connection.description
 
     @property
     def namespace(self) -> str:
-        return self._way.config.namespace
+        return self._connection.config.namespace
 
     @property
     def private_paths(self) -> Sequence[str]:
         """Some CI systems have a job keep its caches in the checkout."""
-        return [*self._way.credential_files, str(user_home.cache())]
+        return [*self._connection.credential_files, str(user_home.cache())]
 
     @contextlib.asynccontextmanager
     async def connect(self) -> AsyncIterator[Client]:
-        config = self._way.config
+        config = self._connection.config
         servers = sorted((config.server, *config.other_servers), key=self._answered_last.__ne__)
         try:
             transport = kubeconfig.transport(config, servers)
@@ -62,10 +62,10 @@ class ApiTarget:
             raise LauncherError(str(error)) from None
         try:
             client = Client(transport, user_agent=own_objects.MANAGER)
-            await self._way.check(client)
+            await self._connection.check(client)
             yield client
         except (ApiError, TransportError) as error:
-            raise LauncherError(self._way.explain(error, self._project)) from None
+            raise LauncherError(self._connection.explain(error, self._project)) from None
         finally:
             self._answered_last = transport.endpoint
             await transport.close()
@@ -75,7 +75,7 @@ class ApiTarget:
 
     @contextlib.contextmanager
     def destination(self) -> Iterator[Destination]:
-        with self._way.destination(self._project, self._about.platform) as to:
+        with self._connection.destination(self._project, self._about.platform) as to:
             yield to
 
     def upload(self, to: Destination, images: Sequence[str], seconds: float) -> None:
@@ -87,7 +87,7 @@ class ApiTarget:
         ]
         for warning in dict.fromkeys(self._offer(store, offers) if offers else ()):
             self._say(f"warning: {warning}")
-        self._way.uploaded(to, [each.name for each in offers])
+        self._connection.uploaded(to, [each.name for each in offers])
 
     def username(self) -> str:
         return self._about.username
@@ -109,7 +109,7 @@ class ApiTarget:
         return self._about.machines
 
     def aimed(self, diagnosis: Diagnosis) -> Diagnosis:
-        return self._way.aimed(diagnosis)
+        return self._connection.aimed(diagnosis)
 
     def is_stand_in(self, image: str, image_id: str) -> bool:
         if packed_names.is_packed(image) or image_id != real_images.program_id(image):
@@ -122,8 +122,10 @@ class ApiTarget:
         if self._about.is_simulated:
             return ["this cluster simulates its pods, so no program runs, and nothing answers"]
         entrance = self._about.entrance
-        public = await Sites(client, entrance, self._say).lines(project)
-        return public + await ReachedAt(client, self._way, self._say).lines(project, entrance)
+        public = await DomainUrls(client, entrance, self._say).lines(project)
+        return public + await ServiceUrls(client, self._connection, self._say).lines(
+            project, entrance
+        )
 
     @cached_property
     def _about(self) -> About:

@@ -22,7 +22,7 @@ class LocalSite(NamedTuple):
     port: int
 
 
-class WayIn(Protocol):
+class Connection(Protocol):
     """Methods raise LauncherError and OSError."""
 
     @property

@@ -18,7 +18,7 @@ CERTIFICATE_SECONDS: Final = 60.0
 POLL_SECONDS: Final = 0.3
 
 
-class Sites:
+class DomainUrls:
     """Methods raise ApiError and TransportError."""
 
     def __init__(self, client: Client, entrance: Entrance, say: Callable[[str], None]) -> None:

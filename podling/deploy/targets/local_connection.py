@@ -22,7 +22,7 @@ from podling.launcher.machine_ports import MachinePorts
 from podling.node.images.image_store import ImageStore
 
 
-class ThisMachine:
+class LocalConnection:
     credential_files = ()  # A cluster's directory is never packed.
     where = ""
 

@@ -28,7 +28,7 @@ from podling.node.images.shared_store import SharedStore
 _KUBECTL: Final = re.compile(r"(?<=[:&|] )podling kubectl\b")
 
 
-class Elsewhere:
+class RemoteConnection:
     where = " on the cluster's machines"
 
     def __init__(self, file: Path | None, context: str, environment: Mapping[str, str]) -> None:

@@ -6,7 +6,7 @@ from typing import Final
 from podling.cluster.project_api import Entrance
 from podling.deploy import addresses
 from podling.deploy.model import Project, Service
-from podling.deploy.targets.connection import LocalSite, WayIn
+from podling.deploy.targets.connection import Connection, LocalSite
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import annotation_values, meta
@@ -17,12 +17,12 @@ from podling.launcher import host_ports
 HOST_PORT_SECONDS: Final = 3.0
 
 
-class ReachedAt:
+class ServiceUrls:
     """Methods raise ApiError and TransportError."""
 
-    def __init__(self, client: Client, way: WayIn, say: Callable[[str], None]) -> None:
+    def __init__(self, client: Client, connection: Connection, say: Callable[[str], None]) -> None:
         self._client = client
-        self._way = way
+        self._connection = connection
         self._say = say
 
     async def lines(self, project: Project, entrance: Entrance) -> list[str]:
@@ -38,7 +38,7 @@ class ReachedAt:
     def _direct(self, service: Service, stored: Object) -> list[str]:
         lines = []
         for port in (each for each in service.ports if each.is_published):
-            if found := self._way.from_shell(stored["spec"]["clusterIP"], *port[:2]):
+            if found := self._connection.from_shell(stored["spec"]["clusterIP"], *port[:2]):
                 scheme = "http" if port == addresses.http_port(service) else port.protocol
                 lines.append(f"{service.name}: {scheme.lower()}://{found[0]}:{found[1]}")
         return lines
@@ -61,7 +61,7 @@ class ReachedAt:
         for address, number, port, protocol in service.host_ports:
             scheme = "http" if http and http[:2] == (port, protocol) else protocol.lower()
             host = "localhost" if address in ("127.0.0.1", "0.0.0.0") else address
-            line = f"{service.name}: {scheme}://{host}:{number}{self._way.where}"
+            line = f"{service.name}: {scheme}://{host}:{number}{self._connection.where}"
             lines += [line] * (number not in problems)
         return lines
 
@@ -80,7 +80,7 @@ class ReachedAt:
             for rule in each["spec"].get("rules") or ()
         }
         hosts = {name: host for name, host in addresses.hosts(project).items() if host not in taken}
-        if hosts and self._way.where and not await self._may_forward(project.name):
+        if hosts and self._connection.where and not await self._may_forward(project.name):
             self._say(
                 "note: this kubeconfig may not forward ports. An administrator allows that by "
                 f"making it again, with: podling kubeconfig --project {project.name} --user NAME"
@@ -90,7 +90,7 @@ class ReachedAt:
             for each in project.services
             if each.name in hosts and (port := addresses.http_port(each))
         )
-        return [f"{each.service}: {self._way.site(each)}" for each in sites]
+        return [f"{each.service}: {self._connection.site(each)}" for each in sites]
 
     async def _may_forward(self, project: str) -> bool:
         wanted = {"verb": "create", "resource": "pods", "subresource": "portforward"}

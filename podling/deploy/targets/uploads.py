@@ -18,11 +18,11 @@ PART_MAX, PART_MIN = 1 << 20, 32 << 10
 """A part is halved after each failure, until it crosses a slow link within PART_SECONDS."""
 PART_SECONDS: Final = 20.0
 AT_ONCE: Final = 4
-PATIENCE_SECONDS: Final = 60.0
+RETRY_SECONDS: Final = 60.0
 """How long failures may follow each other without any progress."""
 PAUSE_SECONDS: Final = 0.5
 REPORT_SECONDS: Final = 5.0
-_PASSING: Final = frozenset({408, 409, 429, 500, 502, 503, 504})
+_TRANSIENT: Final = frozenset({408, 409, 429, 500, 502, 503, 504})
 
 
 class Upload:
@@ -64,11 +64,11 @@ class Upload:
                 await self._send(receipt.missing)
                 sent = receipt.missing
             except (ApiError, TransportError) as error:
-                await self._outlast(error)
+                await self._wait_to_retry(error)
 
-    async def _outlast(self, error: ApiError | TransportError) -> None:
-        is_final = isinstance(error, ApiError) and error.code not in _PASSING
-        if is_final or self._now() - self._progressed > PATIENCE_SECONDS:
+    async def _wait_to_retry(self, error: ApiError | TransportError) -> None:
+        is_final = isinstance(error, ApiError) and error.code not in _TRANSIENT
+        if is_final or self._now() - self._progressed > RETRY_SECONDS:
             raise error
         if self._part == PART_MAX:
             self._say("the upload was interrupted, and continues")

@@ -31,7 +31,7 @@ from podling.operate.images.catalogue import CatalogueError
 from podling.operate.uploads import quota
 from podling.operate.uploads.retained_volumes import RetainedVolumes
 from podling.operate.uploads.staging import NotWanted
-from podling.operate.uploads.upload_service import Depot
+from podling.operate.uploads.upload_service import UploadService
 
 OFFERS_AT_ONCE: Final = 4
 _USER: Final = User("system:podling:projects", (MASTERS, AUTHENTICATED))
@@ -54,30 +54,32 @@ class ProjectRoutes:
         if rest[:1] == ["volumes"]:
             volumes = RetainedVolumes(self._client, project, sees_all=everything.allowed)
             return await _about_volumes(volumes, request, rest[1:])
-        depot = Depot(self._layout, project, self._core.clock, sees_all=everything.allowed)
+        service = UploadService(
+            self._layout, project, self._core.clock, sees_all=everything.allowed
+        )
         match request.method, rest:
             case "GET", []:
-                return await self._about(depot, request.user.name)
+                return await self._about(service, request.user.name)
             case "GET", ["image"]:
-                return await _answer(partial(depot.image, request.query.get("name", "")))
+                return await _answer(partial(service.image, request.query.get("name", "")))
             case "POST", ["images"]:
                 offer = controls.decode(request, Offer)
-                work = partial(depot.offer, offer, await self._quota(project))
+                work = partial(service.offer, offer, await self._quota(project))
                 return ApiResponse(200, stream=partial(self._receive, work))
             case "DELETE", ["images"]:
                 await self._remove_unused(project)
-                return await _answer(depot.drop_unfinished)
+                return await _answer(service.drop_unfinished)
             case "PUT", ["blobs", digest]:
                 size, offset = (_number(request, each) for each in ("size", "offset"))
                 blob = Descriptor("", digest, size)
-                return await _answer(partial(depot.write, blob, offset, request.body))
+                return await _answer(partial(service.write, blob, offset, request.body))
         raise controls.not_found(f"there is no {request.method} {request.path}")
 
-    async def _about(self, depot: Depot, username: str) -> ApiResponse:
+    async def _about(self, service: UploadService, username: str) -> ApiResponse:
         core = self._core
         stored = Existing(core.cache, core.storage, core.catalogue.of(kinds.CONFIG_MAP))
         has_acme = await stored.find(acme.SETTINGS, acme.NAMESPACE) is not None
-        return await _answer(lambda: replace(depot.about(), has_acme=has_acme, username=username))
+        return await _answer(lambda: replace(service.about(), has_acme=has_acme, username=username))
 
     async def _quota(self, project: str) -> str:
         try:

@@ -38,7 +38,7 @@ class Staging:
         """Admit parts of these blobs from now on, and return those that are incomplete."""
         self._folder.mkdir(mode=0o700, exist_ok=True)
         note, files = self._note(manifest), [*map(self.file, blobs)]
-        self._make_way({note, *files})
+        self._evict_other_uploads({note, *files})
         note.write_text("\n".join(each.name for each in files))
         wanted = []
         for blob, file in zip(blobs, files, strict=True):
@@ -72,7 +72,7 @@ class Staging:
     def _note(self, manifest: Descriptor) -> Path:
         return self.file(Descriptor("", manifest.digest, 0)).with_suffix(".blobs")
 
-    def _make_way(self, needed: set[Path]) -> None:
+    def _evict_other_uploads(self, needed: set[Path]) -> None:
         """Give up the project's other uploads, if all together would exceed its limits."""
         others = set(self._folder.glob(f"{self._prefix}*")) - needed
         sizes = [int(each.stem.rpartition("_")[2]) for each in others | needed]

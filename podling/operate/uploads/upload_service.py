@@ -42,7 +42,7 @@ from podling.traffic.ports import low_ports
 _DIGEST: Final = re.compile(r"sha256:[0-9a-f]{64}")
 
 
-class Depot:
+class UploadService:
     """One project's view of this machine, whose cluster need not run, or even exist yet."""
 
     def __init__(self, layout: Layout, project: str, clock: WallClock, *, sees_all: bool) -> None:

@@ -3,14 +3,14 @@
 from collections.abc import Collection, Iterable, Iterator
 
 from podling.controlplane.apiserver.admission.project_limits import violations
-from podling.controlplane.apiserver.admission.project_limits.violations import Breach
+from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.kube.objects import acme
 from podling.kube.objects.meta import Object
 
 _KEYS = acme.WANTED, "nginx.ingress.kubernetes.io/force-ssl-redirect"
 
 
-def objection(host: str, project: str, taken: Collection[str]) -> str:
+def why_forbidden(host: str, project: str, taken: Collection[str]) -> str:
     """Return why a project may not have a host, or "". `taken` are other namespaces' hosts."""
     if not host or host.startswith("*"):
         return "it would get the requests for others' hosts"
@@ -21,18 +21,18 @@ def objection(host: str, project: str, taken: Collection[str]) -> str:
     return "another namespace has it" if host in taken or is_covered else ""
 
 
-def of(ingress: Object, project: str, others: Iterable[Object]) -> Iterator[Breach]:
+def of(ingress: Object, project: str, others: Iterable[Object]) -> Iterator[Violation]:
     """`others` are the Ingresses of other namespaces."""
     spec, taken = ingress["spec"], {host for each in others for _, host in _hosts(each)}
     yield from violations.of_metadata(ingress, _KEYS)
     if spec.get("defaultBackend"):
-        yield Breach("spec.defaultBackend", "have a default backend, which serves others' hosts")
+        yield Violation("spec.defaultBackend", "have a default backend, which serves others' hosts")
     fields = {host: field for field, host in reversed([*_hosts(ingress)])}  # Each is named once.
     for host, field in sorted(fields.items()):
-        if why := objection(host, project, taken):
+        if why := why_forbidden(host, project, taken):
             # An older Ingress takes a host over when it changes to the class that serves it.
             of_class = f" in the class {name}" if (name := spec.get("ingressClassName")) else ""
-            yield Breach(field, f'use the host "{host}"{of_class}, because {why}')
+            yield Violation(field, f'use the host "{host}"{of_class}, because {why}')
 
 
 def _hosts(ingress: Object) -> Iterator[tuple[str, str]]:

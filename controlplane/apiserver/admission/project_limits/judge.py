@@ -11,7 +11,7 @@ from podling.controlplane.apiserver.admission.project_limits import (
     services,
     stored_data,
 )
-from podling.controlplane.apiserver.admission.project_limits.violations import Breach
+from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.controlplane.apiserver.strategies.validation.rules import value_at
 from podling.kube import kinds
 from podling.kube.kinds import Kind
@@ -60,7 +60,7 @@ class Judge:
 
     async def check_write(self, admission: Admission) -> None:
         """Raise errors.Invalid, which in a dry run stops a deploy before it changes anything."""
-        if found := await self._breaches(admission, admission.obj or {}):
+        if found := await self._violations(admission, admission.obj or {}):
             causes = [
                 errors.FieldError.forbidden(it.field, f"{_MAY_NOT} {it.action}") for it in found
             ]
@@ -82,8 +82,8 @@ class Judge:
                 f"{_MAY_NOT} run commands in a pod that an administrator has deployed; "
                 "start one of your own with: podling project run"
             )
-        elif breach := next(pods.of_access(pod), None):
-            raise admission.forbidden(f"{_MAY_NOT} {breach.action}, as this pod does")
+        elif violation := next(pods.of_access(pod), None):
+            raise admission.forbidden(f"{_MAY_NOT} {violation.action}, as this pod does")
 
     async def _mark_template(self, admission: Admission) -> None:
         old, path = await self._old(admission), _TEMPLATES[admission.kind]
@@ -104,7 +104,7 @@ class Judge:
         namespace = await self._existing(kinds.NAMESPACE).find(admission.namespace) or {}
         return limited_reach.machine_ports(namespace)
 
-    async def _breaches(self, admission: Admission, obj: Object) -> list[Breach]:
+    async def _violations(self, admission: Admission, obj: Object) -> list[Violation]:
         kind, project, old = admission.kind, admission.namespace, await self._old(admission)
         if kind == kinds.CONFIG_MAP:
             return []
@@ -119,13 +119,16 @@ class Judge:
             classes = [*self._existing(kinds.STORAGE_CLASS).all()]
             default = volumes.default_of(classes, volumes.DEFAULT_MARKS)
             return _added(lambda it: stored_data.of_claim(it, default), obj, old)
-        of_trial = [*reach.of_trial(obj, old, self._revisions(old))]
+        of_pending_release = [*reach.of_pending_release(obj, old, self._revisions(old))]
         if not (template := self._new_template(admission, old)):
-            return of_trial
+            return of_pending_release
         path = _TEMPLATES[kind]
         found = _added(pods.of_metadata, template, value_at(old, path) or {})
         found += pods.of_spec(template, project)
-        return [*of_trial, *(Breach(f"{path}.{each.field}", each.action) for each in found)]
+        return [
+            *of_pending_release,
+            *(Violation(f"{path}.{each.field}", each.action) for each in found),
+        ]
 
     async def _old(self, admission: Admission) -> Object:
         """A deploy tries each object out by creating it in a dry run, also if it exists."""
@@ -159,6 +162,8 @@ class Judge:
         return [each for each in listed if meta.namespace(each) != admission.namespace]
 
 
-def _added(rule: Callable[[Object], Iterable[Breach]], new: Object, old: Object) -> list[Breach]:
+def _added(
+    rule: Callable[[Object], Iterable[Violation]], new: Object, old: Object
+) -> list[Violation]:
     had = set(rule(old)) if old else set()
     return [each for each in rule(new) if each not in had]

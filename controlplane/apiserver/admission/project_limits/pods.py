@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator
 from podling.controlplane.apiserver.admission.pod_security import policy, standards
 from podling.controlplane.apiserver.admission.pod_security.findings import CONTAINER_LISTS
 from podling.controlplane.apiserver.admission.project_limits import violations
-from podling.controlplane.apiserver.admission.project_limits.violations import Breach
+from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.kube import pod_templates
 from podling.kube.objects import compose_annotations as compose
 from podling.kube.objects import first_request, meta, project_users
@@ -54,55 +54,57 @@ def are_same(one: Object, other: Object) -> bool:
     return pod_templates.are_equivalent(plain(one), plain(other))
 
 
-def of_metadata(template: Object) -> Iterator[Breach]:
+def of_metadata(template: Object) -> Iterator[Violation]:
     return violations.of_metadata(template, _KEYS)
 
 
-def of_spec(template: Object, project: str) -> Iterator[Breach]:
+def of_spec(template: Object, project: str) -> Iterator[Violation]:
     spec = template["spec"]
     yield from of_access(template)
     for field in sorted(spec.keys() - _FIELDS):
         if spec[field] or field == "hostUsers":
-            yield Breach(f"spec.{field}", "set this field")
+            yield Violation(f"spec.{field}", "set this field")
     if spec.get("automountServiceAccountToken") is not False:
         action = "give a pod a token for the API; set this field to false"
-        yield Breach("spec.automountServiceAccountToken", action)
+        yield Violation("spec.automountServiceAccountToken", action)
     if any(map(_names_namespaces, (spec.get("affinity") or {}).values())):
-        yield Breach("spec.affinity", "select the pods of other namespaces")
+        yield Violation("spec.affinity", "select the pods of other namespaces")
     for at, volume in enumerate(spec.get("volumes") or ()):
         if action := _of_image((volume.get("image") or {}).get("reference", ""), project):
-            yield Breach(f"spec.volumes[{at}].image", action)
+            yield Violation(f"spec.volumes[{at}].image", action)
     writable = {it["name"] for it in spec.get("volumes") or () if _WRITABLE & it.keys()}
     for field in CONTAINER_LISTS:
         for at, container in enumerate(spec.get(field) or ()):
             for part, action in _of_container(container, project, writable):
-                yield Breach(f"spec.{field}[{at}].{part}", action)
+                yield Violation(f"spec.{field}[{at}].{part}", action)
 
 
-def of_access(pod: Object) -> Iterator[Breach]:
+def of_access(pod: Object) -> Iterator[Violation]:
     """Yield what would lead a command in a pod, or in those of a template, out of the project."""
     for each in standards.violations(pod, policy.Standard(policy.BASELINE)):
-        yield Breach("spec", f"use {each}")
+        yield Violation("spec", f"use {each}")
     for at, volume in enumerate(pod["spec"].get("volumes") or ()):
         for kind in sorted(volume.keys() - _VOLUMES - {"hostPath"}):  # That is in the baseline.
-            yield Breach(f"spec.volumes[{at}]", f"use a volume of the kind {kind}")
+            yield Violation(f"spec.volumes[{at}]", f"use a volume of the kind {kind}")
 
 
-def _of_container(container: Object, project: str, writable: Collection[str]) -> Iterator[Breach]:
+def _of_container(
+    container: Object, project: str, writable: Collection[str]
+) -> Iterator[Violation]:
     if action := _of_image(container.get("image", ""), project):
-        yield Breach("image", action)
+        yield Violation("image", action)
     resources = container.get("resources") or {}
     wanted = {*(resources.get("limits") or ()), *(resources.get("requests") or ())}
     for name in sorted(wanted - _RESOURCES):
-        yield Breach("resources", f"use the resource {name}")
+        yield Violation("resources", f"use the resource {name}")
     for mount in container.get("volumeMounts") or ():
         if _OF_THE_KERNEL.fullmatch(posixpath.normpath(f"/{mount['mountPath']}")):
-            yield Breach("volumeMounts", f"mount a volume at {mount['mountPath']}")
+            yield Violation("volumeMounts", f"mount a volume at {mount['mountPath']}")
         if mount.get("mountPropagation") not in (None, "None"):
-            yield Breach("volumeMounts", "use mount propagation")
+            yield Violation("volumeMounts", "use mount propagation")
         # Without root, another container could swap it for a link to a path of the machine.
         if mount["name"] in writable and (mount.get("subPath") or mount.get("subPathExpr")):
-            yield Breach("volumeMounts", "mount a subPath of a volume that can be written to")
+            yield Violation("volumeMounts", "mount a subPath of a volume that can be written to")
 
 
 def _of_image(image: str, project: str) -> str:

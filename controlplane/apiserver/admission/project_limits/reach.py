@@ -12,7 +12,7 @@ from typing import Final
 import orjson
 
 from podling.controlplane.apiserver.admission.project_limits import pods
-from podling.controlplane.apiserver.admission.project_limits.violations import Breach
+from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.controlplane.apiserver.strategies.validation.rules import value_at
 from podling.kube import kinds
 from podling.kube.kinds import Kind
@@ -21,7 +21,7 @@ from podling.kube.objects.limited_reach import MACHINE_PORTS
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_users import LIMITED
 
-TRIAL_REVISION: Final = "trial.podling.io/revision"
+PENDING_REVISION: Final = "trial.podling.io/revision"
 """The label of a Deployment with the hash of the revision to which a failed deploy goes back."""
 _MACHINE: Final = "host.podling.internal"
 
@@ -30,19 +30,23 @@ def keeps_former(template: Object, old: Object, path: str, revisions: Mapping[st
     """Whether a template is one without limits that the stored workload has, or is trying to
     replace. `path` leads to a workload's template, and `revisions` has those of its ReplicaSets.
     """
-    former = value_at(old, path), revisions.get(meta.labels(old).get(TRIAL_REVISION, "none"))
+    former = value_at(old, path), revisions.get(meta.labels(old).get(PENDING_REVISION, "none"))
     return any(it and not _is_limited(it) and pods.are_same(template, it) for it in former)
 
 
-def of_trial(new: Object, old: Object, revisions: Mapping[str, Object]) -> Iterator[Breach]:
+def of_pending_release(
+    new: Object, old: Object, revisions: Mapping[str, Object]
+) -> Iterator[Violation]:
     """The controller goes back to whichever revision the label names."""
-    named = meta.labels(new).get(TRIAL_REVISION)
-    if not named or named == meta.labels(old).get(TRIAL_REVISION) or named not in revisions:
+    named = meta.labels(new).get(PENDING_REVISION)
+    if not named or named == meta.labels(old).get(PENDING_REVISION) or named not in revisions:
         return
     if not _is_limited(revisions[named]) and not keeps_former(
         revisions[named], old, "spec.template", {}
     ):
-        yield Breach("metadata.labels", f"go back to the revision {named}, which lacks {LIMITED}")
+        yield Violation(
+            "metadata.labels", f"go back to the revision {named}, which lacks {LIMITED}"
+        )
 
 
 def names_machine(kind: Kind, obj: Object) -> bool:

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterable, Iterator
 
 from podling.controlplane.apiserver.admission.project_limits import violations
-from podling.controlplane.apiserver.admission.project_limits.violations import Breach
+from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.kube.objects import annotation_values, meta
 from podling.kube.objects.annotation_values import HostPort
 from podling.kube.objects.meta import Object
@@ -13,27 +13,29 @@ _LOCALHOST = "127.0.0.1"
 _FIRST_FREE_PORT = 1024
 
 
-def of(service: Object) -> Iterator[Breach]:
+def of(service: Object) -> Iterator[Violation]:
     spec = service["spec"]
     yield from violations.of_metadata(service, (ALIASES, ALL_PORTS, HOST_PORTS))
     if name := spec.get("externalName"):
-        yield Breach("spec.externalName", f"lead a Service to {name}")
+        yield Violation("spec.externalName", f"lead a Service to {name}")
     for address in sorted(
         {spec.get("clusterIP") or "None", *spec.get("clusterIPs", ())} - {"None"}
     ):
-        yield Breach("spec.clusterIP", f"choose the address {address}")
+        yield Violation("spec.clusterIP", f"choose the address {address}")
     for port in spec.get("ports") or ():
         number = f"{port['port']}/{port['protocol']}"
         if spec["type"] in ("NodePort", "LoadBalancer"):
-            yield Breach("spec.type", f"open the port {number} with the type {spec['type']}")
+            yield Violation("spec.type", f"open the port {number} with the type {spec['type']}")
         if node_port := port.get("nodePort"):
-            yield Breach("spec.ports", f"use the node port {node_port}")
+            yield Violation("spec.ports", f"use the node port {node_port}")
         for address in spec.get("externalIPs") or ():
-            yield Breach("spec.externalIPs", f"open the port {number} at the external IP {address}")
+            yield Violation(
+                "spec.externalIPs", f"open the port {number} at the external IP {address}"
+            )
     for each in _served(service):
         if each.address != _LOCALHOST:
             action = f"open the port {each} of the machines; publish it without an address"
-            yield Breach(f"metadata.annotations[{HOST_PORTS}]", action)
+            yield Violation(f"metadata.annotations[{HOST_PORTS}]", action)
 
 
 def drop_unavailable_ports(service: Object, old: Object, others: Iterable[Object]) -> list[str]:
@@ -47,7 +49,7 @@ def drop_unavailable_ports(service: Object, old: Object, others: Iterable[Object
         (each.port, each.protocol) for it in others for each in annotation_values.host_ports(it)
     }
     new = [it for it in _served(service) if it.address == _LOCALHOST and str(it) not in had]
-    dropped = {each: why for each in new if (why := _obstacle(each, taken))}
+    dropped = {each: why for each in new if (why := _why_unavailable(each, taken))}
     if dropped:
         kept = (each for each in annotation_values.host_ports(service) if each not in dropped)
         notes = service["metadata"]["annotations"]
@@ -58,7 +60,7 @@ def drop_unavailable_ports(service: Object, old: Object, others: Iterable[Object
     ]
 
 
-def _obstacle(port: HostPort, taken: Collection[tuple[int, str]]) -> str:
+def _why_unavailable(port: HostPort, taken: Collection[tuple[int, str]]) -> str:
     if port.port < _FIRST_FREE_PORT:
         return f"a project's user gets no port below {_FIRST_FREE_PORT}"
     return "another namespace has that port" if (port.port, port.protocol) in taken else ""

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from podling.controlplane.apiserver.admission.project_limits import violations
-from podling.controlplane.apiserver.admission.project_limits.violations import Breach
+from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_users import WRITTEN_BY
@@ -13,20 +13,20 @@ _CLAIM_KEYS = tuple(f"podling.io/{each}" for each in ("failed-init", "of-image",
 _SECRET_TYPES = ("Opaque", "kubernetes.io/dockerconfigjson", "kubernetes.io/tls")
 
 
-def of_claim(claim: Object, default_class: str | None) -> Iterator[Breach]:
+def of_claim(claim: Object, default_class: str | None) -> Iterator[Violation]:
     """A claim of another class, or of none, could be bound to a directory of a machine."""
     spec = claim["spec"]
     yield from violations.of_metadata(claim, _CLAIM_KEYS)
     for field in sorted(spec.keys() - _CLAIM_FIELDS):
-        yield Breach(f"spec.{field}", f"choose a claim's volume or its content ({spec[field]})")
+        yield Violation(f"spec.{field}", f"choose a claim's volume or its content ({spec[field]})")
     if not default_class or spec.get("storageClassName") != default_class:
-        yield Breach("spec.storageClassName", "use any but the default StorageClass")
+        yield Violation("spec.storageClassName", "use any but the default StorageClass")
 
 
-def of_secret(secret: Object) -> Iterator[Breach]:
+def of_secret(secret: Object) -> Iterator[Violation]:
     """The cluster would write a token that never expires into a Secret of one other type."""
     if secret["type"] not in _SECRET_TYPES:
-        yield Breach("type", f"write a Secret of the type {secret['type']}")
+        yield Violation("type", f"write a Secret of the type {secret['type']}")
 
 
 def note_writer(obj: Object, old: Object | None, user: str) -> None:

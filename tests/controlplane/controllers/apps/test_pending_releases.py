@@ -3,7 +3,7 @@
 import pytest
 
 from podling.kube.deployments import release_labels, revisions
-from podling.kube.deployments.release_labels import Trial
+from podling.kube.deployments.release_labels import PendingRelease
 
 
 def template(image, **labels):
@@ -17,8 +17,8 @@ def replica_set(image):
     return {"metadata": metadata, "spec": {"template": template(image, **labels)}}
 
 
-def undone(trial, image="new"):
-    labels = {"app": "web", **trial.labels()}
+def undone(pending, image="new"):
+    labels = {"app": "web", **pending.labels()}
     deployment = {"metadata": {"labels": labels}, "spec": {"template": template(image)}}
     own = [*map(replica_set, ["old", "new", "older"])]
     steps = release_labels.undone(deployment, release_labels.of(deployment), own)
@@ -28,7 +28,7 @@ def undone(trial, image="new"):
 
 @pytest.mark.parametrize("strategy", [release_labels.RECREATE, release_labels.ROLLING])
 def test_going_back_restores_the_revision_and_marks_the_failed_one(strategy):
-    assert undone(Trial(2, "hash-old", 3, strategy["type"])) == {
+    assert undone(PendingRelease(2, "hash-old", 3, strategy["type"])) == {
         "/metadata/labels": {"app": "web", release_labels.FAILED: "hash-new"},
         "/spec/replicas": 3,
         "/spec/template": template("old"),
@@ -37,17 +37,19 @@ def test_going_back_restores_the_revision_and_marks_the_failed_one(strategy):
 
 
 def test_a_revision_that_was_only_scaled_is_not_marked_for_deletion():
-    assert undone(Trial(2, "hash-old", 3), "old")["/metadata/labels"] == {"app": "web"}
+    assert undone(PendingRelease(2, "hash-old", 3), "old")["/metadata/labels"] == {"app": "web"}
 
 
 def test_a_new_deployment_is_scaled_to_zero_and_keeps_its_revision():
-    assert undone(Trial(2)) == {"/metadata/labels": {"app": "web"}, "/spec/replicas": 0}
+    assert undone(PendingRelease(2)) == {"/metadata/labels": {"app": "web"}, "/spec/replicas": 0}
 
 
 @pytest.mark.parametrize("field", ["release", "replicas"])
 def test_damaged_labels_are_no_trial(field):
     assert (
-        release_labels.of({"metadata": {"labels": Trial(2)._replace(**{field: "x"}).labels()}})
+        release_labels.of(
+            {"metadata": {"labels": PendingRelease(2)._replace(**{field: "x"}).labels()}}
+        )
         is None
     )
 
@@ -66,4 +68,6 @@ def test_a_deployment_is_complete_only_if_all_counts_are_current_and_as_wanted(l
 def test_the_labels_of_format_1_are_read():
     fields = {"release": "2", "revision": "hash", "replicas": "3", "strategy": "Recreate"}
     labels = {f"trial.podling.io/{name}": value for name, value in fields.items()}
-    assert release_labels.of({"metadata": {"labels": labels}}) == Trial(2, "hash", 3, "Recreate")
+    assert release_labels.of({"metadata": {"labels": labels}}) == PendingRelease(
+        2, "hash", 3, "Recreate"
+    )

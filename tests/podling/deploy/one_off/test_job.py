@@ -97,7 +97,7 @@ UNPLACED = {"type": "PodScheduled", "status": "False", "message": "no room"}
     ],
 )
 def test_an_obstacle_is_what_holds_the_pod_up_now(pod, events, why):
-    assert job.obstacle(pod, events) == why
+    assert job.start_error(pod, events) == why
 
 
 @pytest.mark.parametrize(

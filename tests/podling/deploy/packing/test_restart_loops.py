@@ -12,7 +12,7 @@ def restarts(*changes):
     loops = RestartLoops()
     found = []
     for now in range(100):
-        if loops.released(now) or (now in changes and not loops.held(FILE, now)):
+        if loops.unblocked(now) or (now in changes and not loops.blocked(FILE, now)):
             loops.restarted = now
             found.append(now)
     return found

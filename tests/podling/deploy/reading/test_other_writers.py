@@ -14,8 +14,8 @@ CI = "system:serviceaccount:podling-users:shop.ci"
 
 
 def test_they_cannot_choose_which_file_is_read_here(tmp_path):
-    def value(file, stranger, **choices):
-        past = Past(Settings(file), stranger=stranger)
+    def value(file, other_writer, **choices):
+        past = Past(Settings(file), other_writer=other_writer)
         return Read(tmp_path, FILES, past, **choices).values()["A"]
 
     with pytest.raises(ProjectError, match=r"^ci has deployed it with the variables of other\.env"):

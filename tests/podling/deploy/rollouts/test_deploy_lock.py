@@ -8,7 +8,7 @@ import pytest
 from podling.aiokit.system.ids import random_uuid
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.deploy import own_objects
-from podling.deploy.rollouts.deploy_lock import LEASE_SECONDS, NoTurn, Turn
+from podling.deploy.rollouts.deploy_lock import LEASE_SECONDS, DeployLock, LockNotHeld
 from podling.deploy.rollouts.project_objects import ProjectObjects
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -21,11 +21,11 @@ class Deploy:
     def __init__(self, api, project="shop"):
         self.link, self.said = ApiLink(api), []
         self.client = Client(self.link, user_agent="test")
-        self.turn = Turn(self.client, project, system_wall_clock)
-        self.objects = ProjectObjects(self.client, project, self.turn, str)
+        self.lock = DeployLock(self.client, project, system_wall_clock)
+        self.objects = ProjectObjects(self.client, project, self.lock, str)
 
     def taken(self, seconds=60):
-        return self.turn.taken(seconds, self.said.append)
+        return self.lock.acquired(seconds, self.said.append)
 
 
 @contextlib.asynccontextmanager
@@ -43,7 +43,7 @@ async def test_deploys_that_begin_together_run_one_after_another_and_leave_no_le
     steps = []
 
     async def run(deploy):
-        async with deploy.taken(180):
+        async with deploy.acquired(180):
             steps.append("begin")
             await asyncio.sleep(2 * LEASE_SECONDS)
             steps.append("end")
@@ -60,12 +60,12 @@ async def test_a_deploy_gives_up_waiting_and_another_project_does_not_wait():
     async with server() as api, (first := Deploy(api)).taken():
         async with (blog := Deploy(api, "blog")).taken():
             assert not blog.said
-        with pytest.raises(NoTurn, match=r"of shop \(process \d+ on .*\) is still running"):
-            async with (second := Deploy(api)).taken(1):
+        with pytest.raises(LockNotHeld, match=r"of shop \(process \d+ on .*\) is still running"):
+            async with (second := Deploy(api)).acquired(1):
                 pass
         (said,) = second.said
         assert said.startswith("waiting for another deploy of shop")
-        await first.turn.confirm()
+        await first.lock.renew()
 
 
 @in_virtual_time
@@ -74,15 +74,15 @@ async def test_a_deploy_outlasts_a_long_outage_if_no_other_one_comes():
         deploy.link.down = True
         await asyncio.sleep(4 * LEASE_SECONDS)
         deploy.link.down = False
-        await deploy.turn.confirm()
+        await deploy.lock.renew()
 
 
 @in_virtual_time
 async def test_a_silent_deploy_is_outwaited_and_changes_nothing_when_it_returns():
     async def assert_changes_nothing():
-        with pytest.raises(NoTurn, match="has taken shop over"):
+        with pytest.raises(LockNotHeld, match="has taken shop over"):
             await silent.objects.patch(kinds.DEPLOYMENT, "web", {})
-        with pytest.raises(NoTurn):
+        with pytest.raises(LockNotHeld):
             await silent.objects.delete(own_objects.own(kinds.SECRET, "shop", "a"))
 
     now = asyncio.get_running_loop().time
@@ -90,10 +90,10 @@ async def test_a_silent_deploy_is_outwaited_and_changes_nothing_when_it_returns(
         silent, second = Deploy(api), Deploy(api)
         await held.enter_async_context(silent.taken())
         silent.link.down, began = True, now()
-        async with second.taken(1):
+        async with second.acquired(1):
             assert LEASE_SECONDS <= now() - began <= LEASE_SECONDS + 1
             silent.link.down = False
             await assert_changes_nothing()
             await held.aclose()
-            await second.turn.confirm()
+            await second.lock.renew()
         await assert_changes_nothing()

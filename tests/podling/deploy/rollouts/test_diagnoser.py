@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 from podling.aiokit.system.ids import random_uuid
-from podling.deploy.rollouts.diagnoser import Examination
+from podling.deploy.rollouts.diagnoser import Diagnoser
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from tests.lean_api import LeanApiServer
@@ -20,5 +20,5 @@ async def test_it_is_told_why_a_pod_that_may_still_be_starting_is_not_ready():
         await api.store(kinds.POD, pod)
         client = Client(api, user_agent="test")
         target = Shop(SimpleNamespace(client=client, clock=lambda: NOW))
-        (found,) = await Examination(client, "shop", target).findings()
+        (found,) = await Diagnoser(client, "shop", target).findings()
     assert (found.cause, found.excuse) == ("readiness-probe", "starting")

@@ -7,8 +7,8 @@ import pytest
 from podling.deploy.live import Live
 from podling.deploy.model import Domain
 from podling.deploy.rollouts import front_pages
-from podling.deploy.rollouts.deploy_lock import Turn
-from podling.deploy.rollouts.diagnoser import Examination
+from podling.deploy.rollouts.deploy_lock import DeployLock
+from podling.deploy.rollouts.diagnoser import Diagnoser
 from podling.deploy.rollouts.front_pages import FrontPages, Site, Visit
 from podling.deploy.rollouts.project_objects import ProjectObjects
 from podling.deploy.rollouts.steps import Await
@@ -36,7 +36,7 @@ def serve(shop, application, *, knows_host=True):
         return answer
 
     shop.programs.stream = stream
-    return ProjectObjects(shop.client, "shop", Turn(shop.client, "shop", shop.now), str)
+    return ProjectObjects(shop.client, "shop", DeployLock(shop.client, "shop", shop.now), str)
 
 
 def pages(answers):
@@ -103,7 +103,7 @@ async def outcome(statuses, *others, domains=()):
         objects = serve(shop, application)
         old, new = made_projects.objects(web), made_projects.objects(web, domains=domains)
         watched = await FrontPages.before(objects, await objects.look(), old, new)
-        watch = Watch(objects, Examination(shop.client, "shop", shop), shop.now, print)
+        watch = Watch(objects, Diagnoser(shop.client, "shop", shop), shop.now, print)
         names = ["web", *["db"] * len(others)]
         try:
             await watch.wait(Await(names, names, is_final=True), Live("shop", {}), (), 5, watched)

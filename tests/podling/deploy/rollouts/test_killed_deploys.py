@@ -102,7 +102,7 @@ async def test_labels_lead_only_to_a_revision_of_the_same_deployment(user):
     with pytest.raises(DeployFailed):
         await shop.deploy(broken("web"), service("admin", image="powerful"))
     [other] = user.state.of(kinds.REPLICA_SET, "admin")
-    labels = release_labels.Trial(2, meta.labels(other)["pod-template-hash"], 1).labels()
+    labels = release_labels.PendingRelease(2, meta.labels(other)["pod-template-hash"], 1).labels()
     await user.client.patch(kinds.DEPLOYMENT, "web", {"metadata": {"labels": labels}}, "shop")
     await user.until(
         "the labels", lambda: release_labels.of(*user.state.of(kinds.DEPLOYMENT, "web"))

@@ -7,7 +7,7 @@ import pytest
 from podling.deploy import own_objects
 from podling.deploy.live import CLAIM, key
 from podling.deploy.model import ProjectError
-from podling.deploy.releases.history import KEPT, open_trial
+from podling.deploy.releases.history import KEPT, pending_release
 from podling.deploy.releases.release import FAILED, SUCCEEDED
 from podling.deploy.rollouts import plan
 from podling.deploy.rollouts.steps import Annotate, Await, Delete, Patch, Put
@@ -84,8 +84,8 @@ def test_a_secret_stays_while_a_workload_or_a_kept_release_names_it(shop):
 def test_the_labels_of_a_release_that_has_succeeded_take_nothing_back(shop):
     previous, web = shop.deploy(service("web")), shop.deployment("web")
     for number, is_open in (1, False), (2, True):
-        web["metadata"]["labels"] |= release_labels.Trial(number).labels()
-        assert bool(open_trial(web, previous)) == is_open
+        web["metadata"]["labels"] |= release_labels.PendingRelease(number).labels()
+        assert bool(pending_release(web, previous)) == is_open
 
 
 def test_an_unchanged_service_keeps_its_pods_also_after_a_restart_by_hand(shop):
@@ -245,8 +245,8 @@ def test_a_changed_deployment_says_what_to_go_back_to(shop, change):
     shop.start_pod("web")
     attempt = shop.plan(shop.draft(service("web", **change))).attempt
     shop.add(*(each.obj for each in attempt if isinstance(each, Put)))
-    trial = release_labels.of(shop.deployment("web"))
-    assert (trial.release, trial.replicas) == (2, 1)
+    pending = release_labels.of(shop.deployment("web"))
+    assert (pending.release, pending.replicas) == (2, 1)
     undone = next(each for each in plan.back(previous, shop.live) if isinstance(each, Patch))
     assert release_labels.setting("/spec/replicas", 1) in undone.operations
 
@@ -281,7 +281,9 @@ def test_a_completed_service_runs_again_only_if_a_deploy_changes_it(
 def test_a_release_takes_over_the_way_back_of_one_that_was_killed(shop):
     shop.deploy(service("web"))
     shop.deploy(service("web", "2"), outcome=FAILED)
-    shop.deployment("web")["metadata"]["labels"] |= release_labels.Trial(2, "first", 1).labels()
+    shop.deployment("web")["metadata"]["labels"] |= release_labels.PendingRelease(
+        2, "first", 1
+    ).labels()
     attempt = shop.plan(shop.draft(service("web", "2"))).attempt
     shop.add(*(each.obj for each in attempt if isinstance(each, Put)))
-    assert release_labels.of(shop.deployment("web")) == release_labels.Trial(3, "first", 1)
+    assert release_labels.of(shop.deployment("web")) == release_labels.PendingRelease(3, "first", 1)

@@ -3,7 +3,7 @@
 from podling.aiokit.system.ids import random_uuid
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.deploy.model import Port, Service
-from podling.deploy.rollouts.deploy_lock import Turn
+from podling.deploy.rollouts.deploy_lock import DeployLock
 from podling.deploy.rollouts.project_objects import ProjectObjects
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -22,9 +22,9 @@ async def test_a_service_has_an_address_only_with_a_port_and_keeps_it_when_that_
     async with LeanApiServer(system_wall_clock, random_uuid) as api:
         client = Client(api, user_agent="test")
         await client.create(kinds.NAMESPACE, {"metadata": {"name": "shop"}})
-        turn = Turn(client, "shop", system_wall_clock)
-        objects = ProjectObjects(client, "shop", turn, str)
-        async with turn.taken(60, print):
+        lock = DeployLock(client, "shop", system_wall_clock)
+        objects = ProjectObjects(client, "shop", lock, str)
+        async with lock.acquired(60, print):
             assert await address() == "None"
             assert await address(80) == await address(81) != "None"
             assert await address() == "None"

@@ -7,8 +7,8 @@ import pytest
 from podling.deploy import own_objects
 from podling.deploy.live import CLAIM, Live
 from podling.deploy.rollouts import init_scripts
-from podling.deploy.rollouts.deploy_lock import Turn
-from podling.deploy.rollouts.diagnoser import Examination
+from podling.deploy.rollouts.deploy_lock import DeployLock
+from podling.deploy.rollouts.diagnoser import Diagnoser
 from podling.deploy.rollouts.project_objects import ProjectObjects
 from podling.deploy.rollouts.steps import Await
 from podling.deploy.rollouts.watch import HANG_SECONDS, DeployFailed, Watch
@@ -29,10 +29,10 @@ ENDED = f"{BEGUN}init process complete\n"
 
 async def outcome(shop, step=FINAL, before=None, jobs=(), timeout=0.3):
     """Return why the wait fails, or nothing."""
-    turn = Turn(shop.client, "shop", shop.now)
-    objects = ProjectObjects(shop.client, "shop", turn, str)
-    watch = Watch(objects, Examination(shop.client, "shop", shop), shop.now, print)
-    async with turn.taken(60, print):
+    lock = DeployLock(shop.client, "shop", shop.now)
+    objects = ProjectObjects(shop.client, "shop", lock, str)
+    watch = Watch(objects, Diagnoser(shop.client, "shop", shop), shop.now, print)
+    async with lock.acquired(60, print):
         try:
             await watch.wait(step, Live("shop", before or {}), jobs, timeout)
         except DeployFailed as failure:

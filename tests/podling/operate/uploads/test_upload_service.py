@@ -13,7 +13,7 @@ from podling.node.images.descriptors import Descriptor
 from podling.node.images.image_store import ImageStore
 from podling.node.images.shared_store import SharedStore
 from podling.operate.uploads.staging import NotWanted
-from podling.operate.uploads.upload_service import Depot
+from podling.operate.uploads.upload_service import UploadService
 from tests.podling.operate.uploads.made_uploads import Laptop
 
 
@@ -29,8 +29,8 @@ def laptop(tmp_path):
     return Laptop(tmp_path)
 
 
-def depot(layout, project="shop", sees_all=False):
-    return Depot(layout, project, system_wall_clock, sees_all=sees_all)
+def service(layout, project="shop", sees_all=False):
+    return UploadService(layout, project, system_wall_clock, sees_all=sees_all)
 
 
 def send(to, laptop, offer, change=bytes):
@@ -70,58 +70,58 @@ def staged(layout):
 @pytest.mark.ci
 def test_content_is_sent_once_and_only_its_own_project_is_spared_that(layout, laptop):
     offer = laptop.offer()
-    assert upload(depot(layout), laptop, offer) > 5000
+    assert upload(service(layout), laptop, offer) > 5000
     (layer,) = ImageStore(layout.image_store).find(offer.name).layers
     assert (layer / "app/data").read_bytes() == (laptop.project / "data").read_bytes()
     assert not staged(layout)
     (layer / "app/data").unlink()
-    assert upload(depot(layout), laptop, offer) == 0
+    assert upload(service(layout), laptop, offer) == 0
     assert (layer / "app/data").exists(), "a deploy repairs its image"
 
     # Whoever knows only the digests of another project's code must not get that code.
-    theirs, other = laptop.offer("shop-2"), depot(layout, "shop-2")
+    theirs, other = laptop.offer("shop-2"), service(layout, "shop-2")
     send(other, laptop, theirs)
     asked = send(other, laptop, theirs, lambda content: bytes(len(content)))
     assert other.offer(theirs).missing == asked != []
     assert ImageStore(layout.image_store).find(theirs.name) is None
 
-    assert upload(depot(layout, "blog", sees_all=True), laptop, laptop.offer("blog")) == 0
+    assert upload(service(layout, "blog", sees_all=True), laptop, laptop.offer("blog")) == 0
 
 
 def test_a_cut_upload_continues_for_a_day(layout, laptop):
     offer, store = laptop.offer(), ImageStore(layout.image_store)
-    send(depot(layout), laptop, offer)
-    asked = send(depot(layout), laptop, offer, lambda content: content[:10])
+    send(service(layout), laptop, offer)
+    asked = send(service(layout), laptop, offer, lambda content: content[:10])
     store.sweep(system_wall_clock())
-    assert depot(layout).offer(offer).missing == [
+    assert service(layout).offer(offer).missing == [
         dataclasses.replace(it, offset=10) for it in asked
     ]
 
     store.sweep(system_wall_clock() + holders.RESUMABLE + 60)
     assert not staged(layout)
     with pytest.raises(NotWanted):
-        depot(layout).write(asked[0].blob, 10, b"a")
+        service(layout).write(asked[0].blob, 10, b"a")
 
 
 def test_a_manifest_with_another_digest_is_asked_for_again(layout, laptop):
     offer = laptop.offer()
-    asked = send(depot(layout), laptop, offer, lambda content: content[::-1])
-    assert depot(layout).offer(offer).missing == asked
+    asked = send(service(layout), laptop, offer, lambda content: content[::-1])
+    assert service(layout).offer(offer).missing == asked
 
 
 @pytest.mark.parametrize(("offset", "more"), [(1, -1), (0, 1), (-1, 0)])
 def test_a_part_leaves_no_gap_and_stays_within_its_blob(layout, laptop, offset, more):
-    (wanted,) = depot(layout).offer(laptop.offer()).missing
+    (wanted,) = service(layout).offer(laptop.offer()).missing
     with pytest.raises(NotWanted):
-        depot(layout).write(wanted.blob, offset, bytes(wanted.blob.size + more))
+        service(layout).write(wanted.blob, offset, bytes(wanted.blob.size + more))
 
 
 def test_no_part_is_taken_for_another_project_or_size(layout, laptop):
-    (wanted,) = depot(layout).offer(laptop.offer()).missing
+    (wanted,) = service(layout).offer(laptop.offer()).missing
     with pytest.raises(NotWanted):
-        depot(layout, "blog").write(wanted.blob, 0, b"a")
+        service(layout, "blog").write(wanted.blob, 0, b"a")
     with pytest.raises(NotWanted):
-        depot(layout).write(Descriptor("", wanted.blob.digest, 1 << 40), 0, b"a")
+        service(layout).write(Descriptor("", wanted.blob.digest, 1 << 40), 0, b"a")
 
 
 @pytest.mark.parametrize(
@@ -135,7 +135,7 @@ def test_no_part_is_taken_for_another_project_or_size(layout, laptop):
     ],
 )
 def test_a_bad_offer_changes_nothing(layout, name, size, problem):
-    assert problem in depot(layout).offer(Offer(name, size, 0)).problem
+    assert problem in service(layout).offer(Offer(name, size, 0)).problem
     assert not staged(layout)
 
 
@@ -149,57 +149,57 @@ def test_a_bad_offer_changes_nothing(layout, name, size, problem):
     ids=["bytes", "blobs", "empty"],
 )
 def test_an_image_beyond_the_limits_is_refused_before_its_blobs_are_sent(layout, sizes, problem):
-    assert problem in crafted(depot(layout), *sizes).problem
+    assert problem in crafted(service(layout), *sizes).problem
 
 
 def test_unfinished_uploads_of_a_project_share_its_limit(layout, monkeypatch):
     monkeypatch.setattr(layers, "FREE_BYTES", -BYTES_MAX)
-    (small,) = crafted(depot(layout), 5).missing
-    (first,) = crafted(depot(layout), BYTES_MAX // 2).missing
-    depot(layout).write(small.blob, 0, b"a")
-    crafted(depot(layout), BYTES_MAX // 2 + 1)
+    (small,) = crafted(service(layout), 5).missing
+    (first,) = crafted(service(layout), BYTES_MAX // 2).missing
+    service(layout).write(small.blob, 0, b"a")
+    crafted(service(layout), BYTES_MAX // 2 + 1)
     with pytest.raises(NotWanted):
-        depot(layout).write(first.blob, 0, b"a")
+        service(layout).write(first.blob, 0, b"a")
 
 
 def test_the_reserve_of_the_disk_is_kept(layout, laptop, monkeypatch):
     offer = laptop.offer()
-    (wanted,) = depot(layout).offer(offer).missing
+    (wanted,) = service(layout).offer(offer).missing
     monkeypatch.setattr(layers, "FREE_BYTES", 1 << 60)
     with pytest.raises(OSError, match="no space left"):
-        depot(layout).write(wanted.blob, 0, b"a")
+        service(layout).write(wanted.blob, 0, b"a")
     assert not staged(layout)
-    assert "are kept free" in depot(layout).offer(offer).problem
+    assert "are kept free" in service(layout).offer(offer).problem
     assert not staged(layout)
 
 
 def test_each_project_has_a_salt_of_its_own(layout):
     layout.key("admin").parent.mkdir()
     layout.key("admin").write_bytes(b"key")
-    first, again, other = (depot(layout, it).about().salt for it in ("shop", "shop", "blog"))
+    first, again, other = (service(layout, it).about().salt for it in ("shop", "shop", "blog"))
     assert first == again != other
 
 
 def test_a_part_is_written_where_the_one_before_it_has_ended(layout, laptop):
-    (wanted,) = depot(layout).offer(offer := laptop.offer()).missing
+    (wanted,) = service(layout).offer(offer := laptop.offer()).missing
     content = laptop.content(wanted)
     for start, end in (0, 10), (0, 10), (10, None):
-        depot(layout).write(wanted.blob, start, content[start:end])
-    assert wanted.blob not in [each.blob for each in depot(layout).offer(offer).missing]
+        service(layout).write(wanted.blob, start, content[start:end])
+    assert wanted.blob not in [each.blob for each in service(layout).offer(offer).missing]
 
 
 @pytest.mark.ci
 def test_an_upload_is_pinned_and_does_not_wait_a_week_for_its_first_use(layout, laptop):
     offer, store = laptop.offer(), SharedStore(layout.image_store)
-    upload(depot(layout), laptop, offer)
+    upload(service(layout), laptop, offer)
     assert store.held()[offer.name].is_pinned and not store.held()[offer.name].awaited
-    assert depot(layout).offer(offer, "0") == Receipt(), "what is stored needs no more room"
+    assert service(layout).offer(offer, "0") == Receipt(), "what is stored needs no more room"
 
 
 def test_an_upload_beyond_the_quota_is_refused_before_its_blobs_are_sent(layout, laptop):
     offer = laptop.offer()
-    send(depot(layout), laptop, offer)
-    assert "would exceed the 4Ki" in depot(layout).offer(offer, "4Ki").problem
+    send(service(layout), laptop, offer)
+    assert "would exceed the 4Ki" in service(layout).offer(offer, "4Ki").problem
     assert not staged(layout)
 
 
@@ -209,7 +209,7 @@ def test_an_upload_that_cannot_be_unpacked_is_refused(layout):
     content = json.dumps({"schemaVersion": 2, "config": blob, "layers": [blob]}).encode()
     offer = Offer(packed_names.name("shop", descriptors.digest_of(content)), len(content), 0)
     for part in (content, b"x"):
-        (wanted,) = depot(layout).offer(offer).missing
-        depot(layout).write(wanted.blob, 0, part)
-    assert depot(layout).offer(offer).problem
+        (wanted,) = service(layout).offer(offer).missing
+        service(layout).write(wanted.blob, 0, part)
+    assert service(layout).offer(offer).problem
     assert ImageStore(layout.image_store).find(offer.name) is None

@@ -15,8 +15,8 @@ async def projects(user: User) -> None:
         LEASE, release_labels.LEASE, {"holderIdentity": "user", "leaseDurationSeconds": 9999}
     )
     await user.create(CONFIG_MAP, release_labels.record_name(1))
-    on_trial = {"labels": release_labels.Trial(1).labels()}
-    await user.create(DEPLOYMENT, "web", specs.workload("web", replicas=2), metadata=on_trial)
+    pending = {"labels": release_labels.PendingRelease(1).labels()}
+    await user.create(DEPLOYMENT, "web", specs.workload("web", replicas=2), metadata=pending)
     await rolled_out(user, "web", 2)
     await user.delete(LEASE, release_labels.LEASE)
     await user.until_count(POD, "web", 0)

@@ -7,7 +7,7 @@ import pytest
 
 from podling.controlplane.apiserver.admission.project_limits.reach import TRIAL_REVISION
 from podling.kube import kinds
-from podling.kube.deployments.release_labels import Trial
+from podling.kube.deployments.release_labels import PendingRelease
 from podling.kube.objects import meta
 from podling.kube.objects.errors import Invalid
 from podling.kube.objects.limited_reach import MACHINE_PORTS
@@ -41,8 +41,8 @@ def is_limited(workload):
     return LIMITED in meta.annotations(template_of(workload))
 
 
-def on_trial(workload):
-    workload["metadata"]["labels"] |= Trial(2, "1").labels()
+def pending(workload):
+    workload["metadata"]["labels"] |= PendingRelease(2, "1").labels()
     assert meta.labels(workload)[TRIAL_REVISION] == "1"
     return workload
 
@@ -61,12 +61,12 @@ async def test_the_former_template_stays_until_it_is_changed_and_does_not_come_b
     removal = {"spec": {"template": {"metadata": {"annotations": {LIMITED: None}}}}}
     assert is_limited(await it.ci.patch(kinds.DEPLOYMENT, "web", removal, "shop"))
     with pytest.raises(Invalid, match="go back to the revision 1"):
-        await it.ci.update(kinds.DEPLOYMENT, on_trial(changed))
+        await it.ci.update(kinds.DEPLOYMENT, pending(changed))
     assert is_limited(await it.ci.update(kinds.DEPLOYMENT, deployment(**OF_USER)))
 
 
 async def test_a_deploy_that_fails_goes_back_to_exactly_what_ran_before(it):
-    tried = on_trial(deployment(container={"image": "other"}))
+    tried = pending(deployment(container={"image": "other"}))
     assert is_limited(await it.ci.update(kinds.DEPLOYMENT, tried))
     assert not is_limited(await it.ci.update(kinds.DEPLOYMENT, deployment(**OF_USER)))
 
