@@ -1,10 +1,10 @@
-"""The labels that say how to take a Deployment back while `podling deploy` tries a release. Pure.
+"""The labels that say how to restore a Deployment if a pending release fails. Pure.
 
-A deploy writes them together with the new template, and removes them once the release has
+`podling deploy` writes them together with the new template, and removes them once the release has
 succeeded. They are labels because annotations would be copied to the ReplicaSets. This is format 1.
 
-Going back only restores a revision that the Deployment already has. So whoever can write the
-labels gains nothing that editing the Deployment would not give.
+Going back only restores a revision that the Deployment already has. So whoever can write the labels
+gains nothing that editing the Deployment would not give.
 """
 
 from collections.abc import Sequence
@@ -17,10 +17,11 @@ from podling.kube.objects.meta import Object
 LEASE: Final = "podling-deploy"
 """The Lease in the project's namespace, which a running deploy holds."""
 OUTCOME: Final = "podling.io/outcome"
-"""The label of a release's record. The moment at which it becomes SUCCEEDED ends the trial."""
+"""The label with the outcome on a release's ConfigMap. Setting it to SUCCEEDED commits the release.
+"""
 SUCCEEDED: Final = "succeeded"
 COMPLETED: Final = "podling.io/completed"
-"""The annotation with the time at which a Deployment's pods last ended their work."""
+"""The annotation with the time at which all pods of a Deployment last exited with status 0."""
 RECREATE: Final[Object] = {"type": "Recreate"}
 ROLLING: Final[Object] = {
     "type": "RollingUpdate",
@@ -28,14 +29,23 @@ ROLLING: Final[Object] = {
 }
 _PREFIX: Final = "trial.podling.io/"
 FAILED: Final = f"{_PREFIX}failed"
-"""After going back, the hash of the revision that failed. That is deleted once it has no pods, so
-that `kubectl rollout undo` does not lead to it."""
+"""The label with the hash of the ReplicaSet that failed, after a Deployment has been restored.
+
+That ReplicaSet is deleted once it has no pods, so that `kubectl rollout undo` does not return to
+it.
+"""
 
 
 class PendingRelease(NamedTuple):
+    """A release that has not succeeded yet, and what to restore a Deployment to if it fails.
+
+    The names of the fields are part of the stored labels.
+    """
+
     release: int
     revision: str = ""
-    """The template's hash to go back to. A new Deployment has none, and is scaled to zero."""
+    """The pod-template-hash to restore. A new Deployment has none, and is scaled to zero instead.
+    """
     replicas: int = 0
     strategy: str = ""
 
@@ -57,14 +67,16 @@ def of(deployment: Object) -> PendingRelease | None:
 
 
 def ended(deployment: Object, failed: str = "") -> list[Object]:
-    """Return the JSON patch that removes the labels."""
+    """Return the JSON patch that removes the labels of a pending release from a Deployment."""
     labels = meta.labels(deployment).items()
     kept = {name: value for name, value in labels if not name.startswith(_PREFIX)}
     return [setting("/metadata/labels", kept | ({FAILED: failed} if failed else {}))]
 
 
 def undone(deployment: Object, pending: PendingRelease, own: Sequence[Object]) -> list[Object]:
-    """Return the JSON patch that restores what ran before. `own` are its own ReplicaSets."""
+    """Return the JSON patch that restores a Deployment's template, strategy and replicas from
+    before a pending release. `own` are the Deployment's ReplicaSets.
+    """
     steps = [setting("/spec/replicas", pending.replicas)]
     for each in own:
         if hash_of(each) == pending.revision:
@@ -93,7 +105,7 @@ def is_complete(deployment: Object) -> bool:
 
 
 def completed_at(deployment: Object) -> str:
-    """Return when its pods completed, if that is why it has none."""
+    """Return when a Deployment was scaled to zero because its pods had completed, or else ""."""
     return "" if deployment["spec"]["replicas"] else meta.annotations(deployment).get(COMPLETED, "")
 
 

@@ -1,6 +1,7 @@
-"""`podling deploy` and `podling project`: from a folder to running services, release by release.
+"""`podling deploy` and `podling project`: turns a folder into running services, in releases.
 
-`reading` turns a folder into the `model`, and `manifests` turns that into objects. `releases` has
-the records that the cluster keeps of them, and `rollouts` plans the way to a release, takes the
-steps and judges the result. `releaser` and `runner` join these, and reach a cluster as a `target`.
+`reading` parses a folder into the `model`, and `manifests` turns that into Kubernetes objects.
+`releases` has the records that the cluster keeps of each release. `rollouts` plans the steps to a
+release, runs them and judges the result. `releaser` and `runner` drive all of these, and talk to a
+cluster through a `target`.
 """

@@ -1,4 +1,4 @@
-"""Makes the objects that say how a service is reached, and by whom. Pure."""
+"""Makes the Service, Ingresses and NetworkPolicy of each of a project's services. Pure."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -12,9 +12,9 @@ from podling.kube.objects import service_annotations as notes
 from podling.kube.objects.meta import Object
 
 UNUSED_PORT = 9
-"""A Service needs one port to have an address, even if it leads to all of them."""
+"""A placeholder for a Service without declared ports, which needs one to get a cluster IP."""
 DEBUGGERS = frozenset({2345, 5005, 5678, 9003, 9229, 35729})
-"""The ports of debuggers and of live reloading, which are rarely what a service is for."""
+"""The ports of debuggers and of live reloading, which are ranked last as a service's main port."""
 POSTGRES_PORT = 5432
 _OWN_INGRESS = {
     "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}},
@@ -52,7 +52,7 @@ def awaited_port(project: Project, service: Service) -> int:
 def _is_postgres_at_usual_port(project: Project, service: Service) -> bool:
     if service.entrypoint or not _POSTGRES_IMAGE.fullmatch(service.image):
         return False
-    first, *_ = *service.command, "postgres"
+    first = service.command[0] if service.command else "postgres"
     return (
         (first == "postgres" or first.startswith("-"))
         and not any(map(_MAY_MOVE_PORT.match, service.command))
@@ -61,23 +61,25 @@ def _is_postgres_at_usual_port(project: Project, service: Service) -> bool:
 
 
 def servers(services: Sequence[Service]) -> list[str]:
-    """Return the services that can get an Ingress."""
+    """Return the names of the long-running services that publish an HTTP port."""
     lasting = (each for each in services if not (each.is_job or each.schedule))
     return [each.name for each in lasting if http_port(each)]
 
 
 def hosts(project: Project) -> dict[str, str]:
-    """Return the name below `localhost` of each service that gets one, for lack of a domain."""
+    """Return the `*.localhost` host name of each HTTP service that has no domain of its own."""
     names = [
         each.name
         for each in project.services
         if (port := http_port(each)) and not port.is_local and not (each.is_job or each.schedule)
     ]
-    return {
-        name: f"{'' if name == 'web' or len(names) == 1 else f'{name}.'}{project.name}.localhost"
-        for name in names
-        if name not in {each.service for each in project.domains}
-    }
+    with_domain = {each.service for each in project.domains}
+    found = {}
+    for name in names:
+        if name not in with_domain:
+            prefix = "" if name == "web" or len(names) == 1 else f"{name}."
+            found[name] = f"{prefix}{project.name}.localhost"
+    return found
 
 
 def first_host(project: Project, service: str) -> str:
@@ -90,7 +92,7 @@ def aliases(service: Service) -> list[str]:
 
 
 def objects(project: Project, service: Service) -> Iterator[Object]:
-    """Yield the Service, the NetworkPolicy and the Ingress, as far as it has them."""
+    """Yield a service's NetworkPolicy and, if it is long-running, its Service and Ingresses."""
     selector = {NAME: service.name, INSTANCE: project.name}
     yield _policy(project, service, selector)
     if service.is_job or service.schedule:
@@ -99,8 +101,8 @@ def objects(project: Project, service: Service) -> Iterator[Object]:
         {"name": f"{protocol.lower()}-{number}", "port": number, "protocol": protocol}
         for number, protocol, *_ in service.ports
     ]
-    # A proxy such as nginx looks a name up only once, so it must outlast the pods. The clients of a
-    # database look it up again, and reach a headless one as soon as it listens.
+    # A proxy such as nginx resolves a name only once, so it needs a cluster IP that outlasts the
+    # pods. The clients of a database resolve it again, so a headless Service is enough for them.
     if not ports and service.aliases and not model.is_database(service, ""):
         ports = [{"name": "unused", "port": UNUSED_PORT, "protocol": "TCP"}]
     address: Object = {"ports": ports} if ports else {"clusterIP": "None"}
@@ -130,7 +132,11 @@ def _rule(host: str, service: Service) -> Object:
 
 
 def _policy(project: Project, service: Service, selector: Object) -> Object:
-    """Admit the namespace, except services of other networks, and others at published ports."""
+    """Return the NetworkPolicy of a service.
+
+    It admits the pods of the namespace, except those of services that share no Compose network with
+    it. Everything else is admitted only at published ports.
+    """
     apart = [it.name for it in project.services if not {*it.networks} & {*service.networks}]
     excluded = [
         {"key": it, "operator": "NotIn", "values": apart} for it in (NAME, ONE_OFF) if apart
@@ -152,7 +158,10 @@ def _policy(project: Project, service: Service, selector: Object) -> Object:
 
 
 def _published_rules(project: Project, service: Service) -> Iterator[Object]:
-    """A port at 127.0.0.1 is closed to other projects, but an Ingress of its own may lead there."""
+    """Yield the NetworkPolicy's ingress rules for a service's published ports.
+
+    A port that is published only at 127.0.0.1 is open only to the cluster's Ingress controller.
+    """
     public = {it[2:] for it in service.host_ports if not it.address.startswith("127.")}
     has_domain = any(each.service == service.name for each in project.domains)
     if has_domain and (port := http_port(service)):

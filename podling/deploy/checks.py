@@ -1,6 +1,7 @@
-"""What a Deployment's new pods must show before they get traffic and replace the old ones. Pure.
+"""Adds and removes the startup checks that a Deployment's new pods must pass. Pure.
 
-These checks matter only while a pod starts, so a change of them alone replaces no pod.
+The checks are a minimum ready time, a TCP probe and a first `GET /`. They matter only while a pod
+starts, so a deploy replaces no pod if nothing but the checks has changed.
 """
 
 import copy
@@ -17,20 +18,29 @@ from podling.kube.objects.project_users import LIMITED
 LASTING_SECONDS: Final = 4
 """How long a new pod must be ready before an old one stops."""
 MAIN_PORT: Final = "main"
-"""By this name, a Service reaches old and new pods while their port changes."""
+"""The name of a container's main port. By it, a Service reaches both old and new pods while a
+release changes the port's number.
+"""
 IDLE_SECONDS: Final = 3
 WEB_PORTS: Final = frozenset({80, 3000, 4000, 5000, 8000, 8080, 8888})
-"""On these, silence means that the program is still loading. Any other port may be idle."""
+"""The usual HTTP ports. If one accepts a request but does not answer, the program is still loading.
+On any other port, it may speak another protocol.
+"""
 NOT_HTTP: Final = frozenset(
     {22, 25, 53, 443, 1025, 1433, 1521, 1883, 2181, 3306, 4222, 5432, 5672, 6379, 8443}
     | {9042, 9092, 11211, 25565, 26257, 27017, 50051}
 )
 _OF_THE_PROGRAM: Final = CODE_AT, CODE_READ_ONLY, USER, ULIMITS
-"""The annotations whose change must replace the pods."""
+"""The annotations of a pod template that affect the program, so that changing one replaces the
+pods.
+"""
 
 
 def added(deployment: Object, port: int, host: str) -> Object:
-    """Return the Deployment with its checks. `port` is its main one, and `host` its Ingress's."""
+    """Return a copy of the Deployment with its startup checks.
+
+    `port` is the container's main port, and `host` is the Host header for its first request.
+    """
     result = copy.deepcopy(deployment)
     result["spec"]["minReadySeconds"] = LASTING_SECONDS
     for each in _container(result).get("ports", ()):
@@ -42,18 +52,26 @@ def added(deployment: Object, port: int, host: str) -> Object:
 
 
 def asks(deployment: Object) -> bool:
+    """Return whether the Deployment's new pods must answer a first `GET /` before
+    they are ready.
+    """
     return ANNOTATION in meta.annotations(deployment["spec"]["template"])
 
 
 def after_answer(deployment: Object, status: int) -> Object:
-    """Return the Deployment with what follows from the old version's answer to `GET /`."""
+    """Return the Deployment with its first request adjusted to the old pods' status for `GET /`.
+
+    The new pods must then speak HTTP too. If the old status was a 5xx, they may return the same.
+    """
     request = FirstRequest.of(deployment["spec"]["template"]) or FirstRequest()
     statuses = tuple(each for each in sorted({*request.statuses, status}) if each >= 500)
     return _asking(deployment, FirstRequest(request.host, statuses, is_http=True))
 
 
 def probed_port(deployment: Object) -> int:
-    """Return the port of the probe that stands in for a healthcheck, or 0."""
+    """Return the port of the TCP readiness probe that a service without a
+    healthcheck gets, or 0.
+    """
     port = _container(deployment).get("readinessProbe", {}).get("tcpSocket", {}).get("port")
     return port if isinstance(port, int) else 0
 
@@ -64,9 +82,11 @@ def named_port(deployment: Object) -> int:
 
 
 def have_same_pods(running: Object, wanted: Object) -> bool:
-    """Whether two Deployments or ReplicaSets differ at most in checks and in `rollout restart`.
+    """Return whether two Deployments or ReplicaSets run the same pods.
 
-    Pods are also replaced in order to limit their reach, but not in order to lift that limit.
+    Differences in startup checks and from `kubectl rollout restart` do not count. Adding the
+    annotation LIMITED, which restricts the pods' network access, counts as a change, but removing
+    it does not.
     """
     was, will_be = (LIMITED in meta.annotations(it["spec"]["template"]) for it in (running, wanted))
     if will_be and not was:
@@ -76,6 +96,7 @@ def have_same_pods(running: Object, wanted: Object) -> bool:
 
 
 def removed(deployment: Object) -> Object:
+    """Return a copy of the workload without its startup checks, for comparing it with another."""
     result = copy.deepcopy(deployment)
     template = result["spec"]["template"] = revisions.without_hash(result["spec"]["template"])
     notes = template["metadata"].pop("annotations", {})

@@ -1,4 +1,4 @@
-"""Brings back or erases the volumes whose claims were deleted, which the cluster has set aside."""
+"""Restores or erases the volumes that the cluster has retained after their claims were deleted."""
 
 import asyncio
 import contextlib
@@ -21,7 +21,10 @@ from podling.operate.uploads.retained_volumes import RetainedVolume
 
 
 class DeletedVolumes:
-    """Methods raise ProjectError, ApiError and TransportError."""
+    """The client side of `podling volume undelete` and `discard` for one project.
+
+    Methods raise ProjectError, ApiError and TransportError.
+    """
 
     def __init__(self, client: Client, project: str, say: Callable[[str], None]) -> None:
         self._client = client
@@ -29,7 +32,10 @@ class DeletedVolumes:
         self._say = say
 
     async def undelete(self, claim: str, volume: str, seconds: float) -> None:
-        """Give a claim its deleted volume. A volume that it has now is set aside instead."""
+        """Bind a claim to its deleted volume again.
+
+        If the claim has got a new volume since, that one is retained as a deleted volume instead.
+        """
         retained = await self._retained()
         chosen = self._choose(retained, claim, volume)
         live = await look(self._client, self._project, [CLAIM, kinds.JOB, kinds.POD])
@@ -41,7 +47,9 @@ class DeletedVolumes:
                     "aside; save its data, delete that claim, and try again"
                 )
             if running := live.migrations():
-                raise ProjectError(f"{running[0]} is still running; try again when it has ended")
+                raise ProjectError(
+                    f"the Job {running[0]} is still running; try again when it has ended"
+                )
             await self._remove(present, seconds)
             if (other := _volume_of(present)) not in ("", chosen.name):
                 self._say(f"the volume that {claim} had until now, {other}, is set aside")
@@ -51,7 +59,10 @@ class DeletedVolumes:
         await self._send(self._choose(await self._retained(), claim, volume).name, "discard")
 
     async def discard_those_of(self, live: Live) -> None:
-        """Erase the volumes of these claims, which are deleted. Earlier ones stay set aside."""
+        """Erase the volumes of the claims in `live`, which the caller has just deleted.
+
+        Volumes whose claims were deleted earlier stay retained, and the user is told about them.
+        """
         names = {*map(_volume_of, live.own(CLAIM).values())}
         for each in await self._retained():
             if each.name in names:
@@ -63,17 +74,20 @@ class DeletedVolumes:
                 )
 
     async def notes(self, live: Live, release: Release) -> list[str]:
-        """Return a note for each volume that a release starts anew, although it had data."""
+        """Return a note for each claim that the release creates empty, although a deleted volume of
+        that name still has data.
+        """
         new = {name for kind, name in map(key, release.objects) if kind == CLAIM}
         new -= live.own(CLAIM).keys()
         retained = []
         with contextlib.suppress(Forbidden):  # A rollback needs no more than the role `edit`.
             retained = await self._retained() if new else []
+        latest = {each.claim: each for each in retained if each.claim in new}
         return [
             f"the volume {each.claim} starts empty, because its claim was deleted. The former data "
             f"is set aside{_until(each)}; to go back to it: "
             f"podling volume undelete {self._project}/{each.claim}"
-            for each in {each.claim: each for each in retained if each.claim in new}.values()
+            for each in latest.values()
         ]
 
     def _choose(self, retained: Sequence[RetainedVolume], claim: str, name: str) -> RetainedVolume:
@@ -93,7 +107,10 @@ class DeletedVolumes:
         raise ProjectError(f"{self._project} has no deleted volume {name or claim!r}; {hint}")
 
     async def _remove(self, claim: Object, seconds: float) -> None:
-        """Delete a claim and its pods. Their successors wait for the next claim of that name."""
+        """Delete a claim and the pods that use it, and wait until the claim is gone.
+
+        The replacement pods stay pending until a claim of that name exists again.
+        """
         client, name = self._client, meta.name(claim)
         try:
             async with asyncio.timeout(seconds):
@@ -116,10 +133,10 @@ class DeletedVolumes:
                     await self._client.delete(kinds.POD, meta.name(pod), self._project)
 
     async def _retained(self) -> list[RetainedVolume]:
-        """Return the volumes, with those that were deleted last at the end."""
+        """Return the project's retained volumes, ordered by when they will be erased."""
         try:
             answer = await self._client.raw("GET", project_api.path(self._project, "volumes"))
-        except NotFound:  # A server that is not upgraded yet sets nothing aside.
+        except NotFound:  # An older API server retains no volumes.
             return []
         found = msgspec.json.decode(answer.body, type=list[RetainedVolume])
         return sorted(found, key=lambda each: each.until or float("inf"))

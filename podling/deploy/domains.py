@@ -1,7 +1,7 @@
-"""The public names of a project's services, and the Ingresses that serve them. Pure.
+"""Parses a project's domains, and makes the Ingresses that serve them. Pure.
 
-Each name has an Ingress of its own, because a host belongs to the oldest Ingress that names it. So
-a name that is added later takes nothing from another namespace.
+Each domain has its own Ingress, because a host belongs to the oldest Ingress that names it. Adding
+a domain to an old Ingress could take it away from another namespace.
 """
 
 import re
@@ -12,7 +12,7 @@ import idna
 
 from podling.deploy import model
 from podling.deploy.model import Domain, ProjectError, Tls
-from podling.deploy.own_objects import own, present
+from podling.deploy.own_objects import own
 from podling.kube import kinds
 from podling.kube.objects import acme, meta
 from podling.kube.objects.meta import Object
@@ -25,13 +25,13 @@ NO_TRUSTED_PROXY: Final = (
     "address. On each machine, run: podling up --trusted-proxy ADDRESS"
 )
 _PREFIX: Final = "domain."
-"""No service's name has a dot."""
+"""The start of the name of a domain's Ingress. No service's name has a dot, so none collides."""
 _NAME: Final = re.compile(
     r"(?=.{1,240}\Z)([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\.)+[a-z][-a-z0-9]{0,61}[a-z0-9]"
 )
 
 Certificates = Callable[[str], Tls | None]
-"""Returns how a name gets its certificate, if it can have one."""
+"""A function that returns the TLS settings for a domain, or None if it can get no certificate."""
 
 
 def by_acme(name: str) -> Tls:
@@ -39,22 +39,27 @@ def by_acme(name: str) -> Tls:
 
 
 def parsed(entries: Iterable[str], servers: Sequence[str]) -> dict[str, str]:
-    """Return the service of each `[SERVICE=]NAME`. `servers` speak HTTP. Raises ValueError."""
+    """Parse `[SERVICE=]NAME` entries, and return the service of each domain.
+
+    `servers` are the services that publish an HTTP port. Raises ValueError.
+    """
     found: dict[str, str] = {}
     for entry in entries:
         service, _, text = entry.rpartition("=")
         name = _name(text)
-        service = model.service_name(service) or (
-            "web" if "web" in servers or len(servers) != 1 else servers[0]
-        )
+        default = servers[0] if len(servers) == 1 else "web"
+        service = model.service_name(service) or default
         if not servers:
             raise ValueError(f"{name} needs a service that publishes a port for HTTP")
         if service not in servers:
-            raise ValueError(f"write SERVICE={name}, with one of: {', '.join(servers)}")
+            raise ValueError(
+                f"say which service answers at this domain: write SERVICE={name}, with one of: "
+                f"{', '.join(servers)}"
+            )
         if found.setdefault(name, service) != service:
             raise ValueError(f"{name} cannot lead to both {found[name]} and {service}")
     if len(found) > DOMAINS_MAX:
-        raise ValueError(f"a project can have {DOMAINS_MAX} domains")
+        raise ValueError(f"a project can have {DOMAINS_MAX} domains at most")
     return found
 
 
@@ -76,7 +81,9 @@ def _name(text: str) -> str:
 
 
 def secured(project: str, names: Mapping[str, str], certificates: Certificates) -> list[Domain]:
-    """Raises ProjectError for names that would be served without TLS."""
+    """Return the domains with their TLS settings. Raises ProjectError if one can get no
+    certificate.
+    """
     found = [Domain(name, service, certificates(name)) for name, service in names.items()]
     if bare := [each.name for each in found if not each.tls]:
         raise ProjectError(
@@ -92,8 +99,9 @@ def ingress(project: str, domain: Domain, rule: Object) -> Object:
     made = own(kinds.INGRESS, project, _PREFIX + domain.name, spec={"rules": [rule]})
     if domain.tls:
         made["spec"]["tls"] = [{"hosts": [domain.name], "secretName": domain.tls.secret}]
-        notes = {REDIRECT: "true", acme.WANTED: "true" * domain.tls.is_acme}
-        made["metadata"]["annotations"] = present(**notes)
+        made["metadata"]["annotations"] = {REDIRECT: "true"}
+        if domain.tls.is_acme:
+            made["metadata"]["annotations"][acme.WANTED] = "true"
     return made
 
 
@@ -105,7 +113,9 @@ def among(objects: Iterable[Object]) -> dict[str, Object]:
 
 
 def taken(project: str, names: Iterable[str], ingresses: Iterable[Object]) -> Iterator[str]:
-    """Yield a sentence for each name that an Ingress of another namespace has."""
+    """Yield an error message for each of these domains that another namespace's Ingress already
+    has.
+    """
     owners = {
         rule.get("host"): meta.namespace(each)
         for each in ingresses

@@ -1,4 +1,4 @@
-"""A project's objects at one moment. Pure."""
+"""A snapshot of the objects in a project's namespace, and queries about it. Pure."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -22,13 +22,13 @@ def key(obj: Object) -> Key:
 class Live:
     project: str
     listed: Mapping[Kind, Sequence[Object]]
-    """All objects of these kinds in the namespace, each with its `kind`. Events are Warnings."""
+    """All objects in the namespace, by kind. Of the Events, only the warnings are included."""
 
     def all(self, kind: Kind) -> Sequence[Object]:
         return self.listed.get(kind, ())
 
     def own(self, kind: Kind) -> dict[str, Object]:
-        """Return the objects that a deploy has made, by name."""
+        """Return the objects of this kind that `podling deploy` has made, by name."""
         return {meta.name(it): it for it in self.all(kind) if own_objects.is_own(it, self.project)}
 
     def revisions(self, deployment: Object) -> list[Object]:
@@ -50,11 +50,14 @@ class Live:
         return [each for each in about if each["involvedObject"].get("uid") == meta.uid(pod)]
 
     def migrations(self) -> list[str]:
-        """Return the Jobs that may be at work. It needs their pods too."""
+        """Return the names of the project's Jobs that may still be running.
+
+        The snapshot must include both Jobs and pods.
+        """
         return [name for name, job in self.own(kinds.JOB).items() if self._may_work(job)]
 
     def _may_work(self, job: Object) -> bool:
-        # What the cluster reports is a moment old, so only a pod that cannot start is idle.
+        # A status may be out of date, so a Job counts as idle only if none of its pods can start.
         return not has_ended(job) and not all(map(_is_stuck, self.pods(job)))
 
 

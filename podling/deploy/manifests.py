@@ -1,4 +1,4 @@
-"""Turns a project into ordinary objects, with the defaults that a drill would advise. Pure."""
+"""Turns a project into ordinary Kubernetes objects, with defaults that keep it available. Pure."""
 
 import copy
 import hashlib
@@ -31,13 +31,14 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 _KEY = re.compile(r"[-.\w]+", re.ASCII)
-"""What a key of a Secret may be."""
+"""The pattern of a valid key in a Secret's data."""
 
 
 def objects(project: Project, images: Mapping[str, str], secrets: Secrets) -> list[Object]:
-    """Return all objects but the namespace and the Secrets, each after those that it needs.
+    """Return the project's objects in dependency order, without its Namespace and its Secrets.
 
-    `images` has the image of each directory, build and seed.
+    The Secrets are added to `secrets`. `images` has the image of each packed directory, each build,
+    and each folder that a volume is first filled from.
     """
     found = list(_claims(project, images))
     services = {each.name: each for each in project.services}
@@ -77,7 +78,9 @@ def _workload(project: Project, service: Service, template: Template) -> Object:
 
 
 def as_applied(obj: Object) -> Object:
-    """Return a Job that has a schedule as its CronJob, and any other object as it is."""
+    """Convert a Job with a schedule annotation into a CronJob, and return any other object as it
+    is.
+    """
     if obj["kind"] != "Job" or not (schedule := meta.annotations(obj).get(SCHEDULE)):
         return obj
     spec = {
@@ -126,17 +129,16 @@ def _variables(
 
 
 def scaled(made: Iterable[Object], counts: Mapping[str, int]) -> list[Object]:
-    """Return the objects with these numbers of replicas, and with the budgets that they need."""
+    """Return the objects with the replica counts in `counts`, and with a PodDisruptionBudget for
+    each Deployment that has more than one replica.
+    """
     found = []
     for each in made:
         if each["kind"] == "Deployment":
             name, spec = meta.name(each), each["spec"]
             replicas = counts.get(name, spec["replicas"])
-            replicas = (
-                min(replicas, 1)
-                if written(each) and spec["strategy"] == release_labels.RECREATE
-                else replicas
-            )
+            if written(each) and spec["strategy"] == release_labels.RECREATE:
+                replicas = min(replicas, 1)
             found.append(each | {"spec": spec | {"replicas": replicas}})
             if replicas > 1:
                 budget = {"maxUnavailable": 1, "selector": spec["selector"]}

@@ -1,4 +1,7 @@
-"""A project's services, whichever kind of file described them. Pure."""
+"""The data model of a project and its services, and the rules that it must follow. Pure.
+
+It is the same for a compose file, a Procfile and a single command.
+"""
 
 import graphlib
 import re
@@ -15,7 +18,9 @@ INSTALLED = "node_modules", ".venv"
 SERVICES_MAX = 100
 REPLICAS_MAX = 1000
 SECRET_MAX = 1_000_000
-"""The most bytes in a service's variables, or in a path that it mounts: what a Secret holds."""
+"""The size limit in bytes for a service's variables, and for each path that it mounts from a
+Secret.
+"""
 NAME_RULE = "up to 50 lowercase letters, digits and inner hyphens, starting with a letter"
 _NAME = re.compile(r"[a-z]([-a-z0-9]{0,48}[a-z0-9])?")
 _VARIABLE = re.compile(r"[!-<>-~]{1,253}")
@@ -35,7 +40,9 @@ class Port(NamedTuple):
     protocol: str = "TCP"
     is_published: bool = False
     is_local: bool = False
-    """Whether it was published at one address only, so that other hosts must not reach it."""
+    """Whether the port is published at one host address only, so that other hosts must not reach
+    it.
+    """
 
 
 class HostPort(NamedTuple):
@@ -50,13 +57,13 @@ class Claim(NamedTuple):
     target: str
     is_written: bool
     identity: str = ""
-    """What makes it the same volume in a later file, whatever the claim is named."""
+    """A stable key for the Compose volume, by which a later deploy finds its claim again."""
     is_filled: bool = False
-    """Whether a new one starts with the image's files."""
+    """Whether a new volume is first filled with the files that the image has at `target`."""
     seed: str = ""
-    """The directory whose files a new one starts with instead."""
+    """The local directory that a new volume is first filled from, or "" for none."""
     is_implied: bool = False
-    """Whether only the image asks for it."""
+    """Whether the claim exists only because the image declares a `VOLUME` at `target`."""
 
 
 class File(NamedTuple):
@@ -65,14 +72,17 @@ class File(NamedTuple):
 
 
 class Mount(NamedTuple):
-    """Read-only files by their paths below `target`. The empty path is `target` itself."""
+    """Read-only files that are mounted at `target`, by their relative paths.
+
+    A single file that is mounted at `target` itself has the empty path.
+    """
 
     target: str
     files: Mapping[str, File]
 
 
 class PackedMount(NamedTuple):
-    """A read-only part of a directory that is packed."""
+    """A read-only mount at `target` of the path `part` from the image of a packed directory."""
 
     target: str
     directory: str
@@ -82,16 +92,17 @@ class PackedMount(NamedTuple):
 class ImageBuild(NamedTuple):
     context: str
     dockerfile: str
-    """A path, unless there is a `text`."""
+    """The Dockerfile's path. It is not used if `text` has an inline Dockerfile."""
     text: str = ""
     options: tuple[str, ...] = ()
-    """What all builders take alike, such as `--target=web`."""
+    """The command-line options that Docker, Podman and buildah all accept, such as `--target=web`.
+    """
     copied_to: tuple[str, ...] = ()
-    """Where the image has the whole context."""
+    """The paths in the image to which the Dockerfile copies the whole build context."""
 
     @property
     def key(self) -> str:
-        """The key of its image, among those of directories."""
+        """The key of this build in the mapping from directories and builds to their images."""
         return f"build of {tuple(self)!a}"
 
 
@@ -105,7 +116,7 @@ class Domain(NamedTuple):
     name: str
     service: str
     tls: Tls | None
-    """None is for a site behind another proxy."""
+    """The domain's certificate, or None if another proxy in front of the cluster terminates TLS."""
 
 
 class Healthcheck(NamedTuple):
@@ -122,27 +133,29 @@ class Service:
     build: str = ""
     """The directory to pack, which takes the place of `image`."""
     built: ImageBuild | None = None
-    """What a builder is to make instead of either."""
+    """The image to build with Docker, Podman or buildah, which is used instead of `image` or
+    `build`.
+    """
     base: str = ""
     """The image with which its Dockerfile begins."""
     entrypoint: Sequence[str] = ()
     command: Sequence[str] = ()
     recipe: Recipe = field(default_factory=Recipe)
     secret_files: list[str] = field(default_factory=list)
-    """The paths that its Secrets were read from."""
+    """The local files that its secret values were read from, which must never be packed."""
     ports: list[Port] = field(default_factory=list)
     host_ports: list[HostPort] = field(default_factory=list)
     domains: Sequence[str] = ()
     aliases: list[str] = field(default_factory=list)
-    """All names that a compose file gives it."""
+    """The host names that the compose file gives the service, including its own name."""
     networks: Collection[str] = ("default",)
     is_internal: bool = False
-    """Whether it may reach nothing outside the project."""
+    """Whether all of its Compose networks are `internal`, so that it may call nothing outside."""
     claims: list[Claim] = field(default_factory=list)
     mounts: list[Mount] = field(default_factory=list)
     packed_mounts: list[PackedMount] = field(default_factory=list)
     memory_mounts: dict[str, str] = field(default_factory=dict)
-    """The size of each, or "" for no limit, by its path."""
+    """The size of each tmpfs mount by its path, or "" if the size is not limited."""
     code_at: str = APP
     is_code_read_only: bool = False
     ignore_file: str = ""
@@ -150,7 +163,7 @@ class Service:
     needs: list[str] = field(default_factory=list)
     healthcheck: Healthcheck | None = None
     replicas: int | None = None
-    """None keeps the number that runs."""
+    """The number of replicas, or None to keep as many as are running now."""
     resources: dict[str, dict[str, str]] = field(default_factory=dict)
     user: str = ""
     """A user, perhaps with `:GROUP`. Each is an ID, or a name that the image knows."""
@@ -158,19 +171,22 @@ class Service:
     security: dict[str, Any] = field(default_factory=dict)
     """Fields of the container's securityContext."""
     pod: dict[str, Any] = field(default_factory=dict)
+    """Further fields of the pod's spec."""
     container: dict[str, Any] = field(default_factory=dict)
-    """These two have further fields of the pod and the container."""
+    """Further fields of the container's spec."""
     working_dir: str = ""
     init: bool | None = None
-    """Whether another process is PID 1. None means that it is for packed code."""
+    """Whether an init process runs as PID 1. If this is None, only packed code gets one."""
     stop_signal: str = ""
     grace_seconds: int = 10
     is_job: bool = False
     may_complete: bool = False
-    """Whether it is complete if it ends with 0."""
+    """Whether an exit with status 0 counts as finished work, so that the pod is not restarted."""
     schedule: str = ""
     order: str = ""
-    """START_FIRST or STOP_FIRST. By default, only a writer of a volume stops first."""
+    """Whether an update starts the new pod first (START_FIRST) or stops the old one first
+    (STOP_FIRST). By default, only a service that writes to a volume stops first.
+    """
 
     @property
     def stops_first(self) -> bool:
@@ -195,11 +211,13 @@ class Project(NamedTuple):
     services: Sequence[Service]
     settings: Settings
     notes: Sequence[str] = ()
-    """What was ignored, or is done in another way than the file says."""
+    """Notes for the user about settings that are ignored, or that work differently than in Compose.
+    """
     root: str = ""
-    """The folder, from which on ignore files apply."""
+    """The project's folder. The `.gitignore` files in it and below it apply to packing."""
     install: bool | None = None
-    """Whether to install dependencies. None means that they are where they seem to be missing."""
+    """Whether to install dependencies. If this is None, they are installed where they seem missing.
+    """
     domains: Sequence[Domain] = ()
 
 
@@ -217,12 +235,12 @@ def service_name(text: str) -> str:
 
 
 def is_within(path: str, folder: str) -> bool:
-    """Compare two normalized paths of a container."""
+    """Return whether `path` is `folder` or lies below it. Both must be normalized."""
     return f"{path}/".startswith(f"{folder.rstrip('/')}/")
 
 
 def seed_key(claim: Claim) -> str:
-    """Return the key of the image of a claim's seed, among those of directories."""
+    """Return the key under which the mapping of images has the initial data of this claim."""
     return f"seed of {claim.identity}"
 
 
@@ -233,7 +251,9 @@ def directories(services: Sequence[Service]) -> list[str]:
 
 
 def image_keys(services: Sequence[Service]) -> set[str]:
-    """Return what must have an image, apart from seeds."""
+    """Return the keys of the packed directories and of the builds that the services need images
+    for.
+    """
     return {*directories(services), *(each.built.key for each in services if each.built)}
 
 
@@ -274,10 +294,14 @@ def needs_of(services: Sequence[Service]) -> dict[str, list[str]]:
 
 
 def problems(services: Sequence[Service], settings: Settings) -> Iterator[str]:
-    """Yield what is wrong with the services, in whichever file they stand."""
+    """Yield an error message for each mistake in the services, whichever kind of file they are
+    from.
+    """
     if not 0 < len(services) <= SERVICES_MAX:
-        too_many = f"there are {len(services)} services, but there may be at most {SERVICES_MAX}"
-        yield too_many if services else "the file names no service"
+        if services:
+            yield f"there are {len(services)} services, but there may be at most {SERVICES_MAX}"
+        else:
+            yield "the file names no service"
         return
     for service in services:
         values, words = settings.values(service.name), [*service.entrypoint, *service.command]
@@ -313,11 +337,14 @@ def _problems_of(service: Service) -> Iterator[str]:
     if (service.replicas or 0) > REPLICAS_MAX:
         yield f"it can have at most {REPLICAS_MAX} replicas"
     if (service.is_job or service.schedule) and service.replicas not in (None, 1):
-        yield "it runs to its end, so it cannot be scaled"
+        yield "it is a job that runs to its end, so it cannot be scaled"
     is_scaled = (service.replicas or 0) > 1
     for claim in (each for each in service.claims if each.is_written):
         if is_database(service, claim.target) and (is_scaled or service.order == START_FIRST):
-            yield f"{claim.target} is a database's, so it has one replica, which stops first"
+            yield (
+                f"{claim.target} holds a database, so the service must have one replica, which "
+                "stops first in an update; remove `replicas` and `order: start-first`"
+            )
         elif is_scaled and service.order != START_FIRST:
             yield (
                 f"it writes to the volume {claim.name}, so it can have only one replica; if "
@@ -328,4 +355,4 @@ def _problems_of(service: Service) -> Iterator[str]:
             yield f"what it mounts at {mount.target} is larger than 1 MB"
     targets = service.targets
     for target in sorted({each for each in targets if targets.count(each) > 1}):
-        yield f"it mounts two things at {target}"
+        yield f"it mounts two things at {target}; remove one of them"

@@ -1,4 +1,4 @@
-"""What `podling project` shows. Listing needs only the right to view a namespace."""
+"""Lists projects and their releases for `podling project`, with only the rights of a viewer."""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -26,7 +26,9 @@ class Overview(NamedTuple):
 
 
 async def projects(client: Client, own: str) -> list[Overview]:
-    """Return all projects, or that in the namespace `own` if no others may be seen."""
+    """Return all deployed projects, or only the one in the namespace `own` if the client may not
+    list other namespaces.
+    """
     selector = f"{own_objects.MANAGED_BY}={own_objects.MANAGER}"
 
     async def listed(namespace: str) -> list[Object]:
@@ -57,14 +59,22 @@ def current(entries: Sequence[Entry]) -> Entry | None:
 
 
 def service(release: Release, name: str) -> Object:
-    """Return the workload that `project run` is to copy. Raises ProjectError."""
+    """Return the Deployment or Job of the service in which `podling project run` runs a command.
+
+    Without a `name`, that is `web` or the only likely service. Raises ProjectError.
+    """
     workloads = release.workloads
     images = {each: own_objects.container(it)["image"] for each, it in workloads.items()}
     lasting = [each for each, it in workloads.items() if it["kind"] == "Deployment"]
     packed = [each for each in lasting if packed_names.is_reserved(images[each])]
-    likely = ["web"] if "web" in (packed or lasting) else packed or lasting
-    if found := workloads.get(model.service_name(name) or (likely[0] if len(likely) == 1 else "")):
-        return found
+    likely = packed or lasting
+    chosen = model.service_name(name)
+    if not chosen and "web" in likely:
+        chosen = "web"
+    elif not chosen and len(likely) == 1:
+        chosen = likely[0]
+    if chosen in workloads:
+        return workloads[chosen]
     if not workloads:
         raise ProjectError("the project is down; deploy it, or roll it back")
     problem = f"there is no service {name}" if name else "name a service"
@@ -72,7 +82,10 @@ def service(release: Release, name: str) -> Object:
 
 
 def _entries(live: Live) -> list[Entry]:
-    return history.entries(live) or [*filter(None, [adoption.adopted(live, 1)])]
+    if entries := history.entries(live):
+        return entries
+    adopted = adoption.adopted(live, 1)
+    return [adopted] if adopted else []
 
 
 def _state(live: Live) -> str:

@@ -1,4 +1,6 @@
-"""The marks of the objects that a deploy makes, and what can be read from them. Pure."""
+"""The labels and annotations of the objects that a deploy makes, and functions to
+read them. Pure.
+"""
 
 import base64
 import hmac
@@ -16,15 +18,18 @@ MANAGED_BY = project_labels.MANAGED_BY
 INSTANCE = project_labels.INSTANCE
 NAME = "app.kubernetes.io/name"
 WRITES = "writes.podling.io/"
-"""With a claim's name, the label of a pod that writes to it. It is `true` if no other may."""
+"""The prefix of the label `writes.podling.io/CLAIM` on a pod that writes to that claim.
+
+The value is `true` if no other pod may write to the claim at the same time, or else `shared`.
+"""
 RUN = "podling.io/run"
-"""The annotation that tells whether a Job has run in this very form."""
+"""The annotation with a hash of a Job's pod template, so that an unchanged Job is not run again."""
 SCHEDULE = "podling.io/schedule"
-"""In a release, the annotation of a Job that stands for a CronJob."""
+"""The annotation with a cron schedule on a Job in a release, which is applied as a CronJob."""
 VOLUME, SEED = "podling.io/volume", "podling.io/seed"
-"""A claim's annotations with its identity, and with the image that it was filled from."""
+"""A claim's annotations with its `Claim.identity`, and with the image of its initial data."""
 IMPLIED = "podling.io/of-image"
-"""In a release, the annotation of a claim that only an image's `VOLUME` asks for."""
+"""The annotation of a claim that exists only because an image declares a `VOLUME`."""
 WORKLOADS = "Deployment", "Job"
 
 
@@ -32,7 +37,10 @@ class Secrets:
     """Makes a project's immutable Secrets, and names them by their content."""
 
     def __init__(self, project: str, salt: bytes, stored: Sequence[Object] = ()) -> None:
-        """The salt keeps a name from revealing a short value. Stored Secrets keep their names."""
+        """`salt` goes into each name's hash, so that a short value cannot be guessed from the name.
+
+        If a Secret in `stored` has the same content, its name is used again.
+        """
         self._project = project
         self._salt = salt
         self._stored = stored
@@ -89,9 +97,12 @@ def own(kind: Kind, project: str, name: str, **fields: object) -> Object:
 
 
 def literal(text: str) -> str:
-    """Keep Kubernetes from replacing `$(NAME)` and `$$`."""
+    """Escape a text for a container's spec, so that Kubernetes does not expand
+    `$(NAME)` or `$$`.
+    """
     return text.replace("$", "$$") if "$(" in text or "$$" in text else text
 
 
 def present(**fields: object) -> Object:
+    """Return a dictionary of the arguments that are not empty or false."""
     return {name: value for name, value in fields.items() if value}

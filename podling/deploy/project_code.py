@@ -1,4 +1,4 @@
-"""Turns a project's directories into the blobs of images, which are then to be uploaded."""
+"""Packs or builds a project's code into the blobs of images, ready for uploading."""
 
 import contextlib
 from collections.abc import Callable, Mapping, Sequence
@@ -18,21 +18,25 @@ from podling.node.images.mapped_images import MappedImage
 
 
 class Code:
-    """Methods raise ProjectError and OSError."""
+    """Writes the images that a project needs into a local image store.
+
+    Methods raise ProjectError and OSError.
+    """
 
     def __init__(self, to: packing.Destination, say: Callable[[str], None]) -> None:
         self._to = to
         self._say = say
 
     def stage(self, project: Project, include: Sequence[Path], live: Live) -> dict[str, str]:
-        """Return the image of each directory, build and seed.
+        """Return the image of each packed directory, each build, and each volume's initial data.
 
-        A volume that is in use keeps its seed, or its lack of one, whatever the folder has.
+        A volume that already exists keeps the image of initial data that it was created with, if
+        any, even if the local folder has changed.
         """
         current = History(live).current
         used = [it for it in (current.objects if current else ()) if key(it)[0] == CLAIM]
         known = {meta.name(it): meta.annotations(it).get(SEED, "") for it in used}
-        # Whoever has written the record must not get another project's code this way.
+        # A forged release record must not give its writer another project's image.
         known = {
             at: it if packed_names.belongs_to(it, project.name) else "" for at, it in known.items()
         }
@@ -56,7 +60,10 @@ class Code:
         directories = model.directories(project.services)
         for path in include:
             if not any(map(path.is_relative_to, directories)):
-                raise ProjectError(f"--include {path} is in no directory that is packed")
+                raise ProjectError(
+                    f"--include {path} is in no directory that is packed; name a path inside a "
+                    "service's code"
+                )
         return {each: self._directory(project, each, include, cache) for each in directories}
 
     def _directory(

@@ -1,4 +1,4 @@
-"""Makes a project's releases through a client, each in its turn."""
+"""Rolls out a project's releases and takes it down, while holding the project's deploy lock."""
 
 import contextlib
 import getpass
@@ -27,7 +27,11 @@ from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
 
 
 class Releaser:
-    """Methods raise ProjectError, DeployFailed, ApiError and TransportError."""
+    """Changes one project in a cluster: creates its namespace, rolls out a release, or takes it
+    down.
+
+    Methods raise ProjectError, DeployFailed, ApiError and TransportError.
+    """
 
     def __init__(
         self, client: Client, target: Target, name: str, timeout: float, say: Callable[[str], None]
@@ -50,7 +54,9 @@ class Releaser:
                 await self._client.create(kinds.NAMESPACE, namespace)
 
     async def release(self, choose: Callable[[Drafts], Draft]) -> Release:
-        """Run the release that `choose` makes of the project as it is in this command's turn."""
+        """Take the deploy lock, and roll out the release that `choose` drafts from the current
+        state.
+        """
         if not await self._exists():
             raise ProjectError(f"nothing is deployed as {self._name}; see: podling project list")
         async with self._drafts() as (drafts, live):
@@ -60,17 +66,19 @@ class Releaser:
             await self._check_domains(draft.release, live)
             for note in (*draft.notes, *await self._deleted.notes(live, draft.release)):
                 self._say(f"note: {note}")
-            for line in (
-                settings.differences(current.settings, draft.release.settings) if current else ()
-            ):
-                self._say(line)
+            if current:
+                for line in settings.differences(current.settings, draft.release.settings):
+                    self._say(line)
             release = await self._rollout.run(drafts.history, live, draft)
         for note in await stand_ins.notes(self._client, self._name, self._target.is_stand_in):
             self._say(f"note: {note}")
         return release
 
     async def take_down(self, check: Callable[[History], None], *, with_volumes: bool) -> bool:
-        """Remove the project's services unless `check` raises, and return whether it had any."""
+        """Remove the project's services, and return whether it had any services or volumes.
+
+        `check` is called with the release history first, and may raise to prevent that.
+        """
         if not await self._exists():
             return False
         async with self._drafts() as (drafts, live):
@@ -106,7 +114,7 @@ class Releaser:
     async def _check_domains(self, release: Release, live: Live) -> None:
         had, wanted = domains.among(live.all(kinds.INGRESS)), domains.among(release.objects)
         if added := [each for each in wanted if each not in had]:
-            with contextlib.suppress(Forbidden):  # Admission refuses such a user others' hosts.
+            with contextlib.suppress(Forbidden):  # Then admission checks the hosts instead.
                 ingresses = (await self._client.list(kinds.INGRESS)).items
                 if problems := [*domains.acquired(self._name, added, ingresses)]:
                     raise ProjectError(*problems)
@@ -114,14 +122,18 @@ class Releaser:
             self._say(f"domains removed: {', '.join(removed)}")
 
     async def _free_disk_space(self, live: Live) -> None:
-        """Without the right, or on a server that is not upgraded yet, the cluster does it later."""
+        """Erase the volumes and unused images of a project that was taken down with `--volumes`.
+
+        If the user may not do that, or the server is too old, the cluster erases them later by
+        itself.
+        """
         with contextlib.suppress(Forbidden, NotFound):
             await self._deleted.discard_those_of(live)
             await self._client.raw("DELETE", project_api.path(self._name, "images"))
 
     async def _exists(self) -> bool:
         try:
-            with contextlib.suppress(Forbidden):  # Then the next request will tell.
+            with contextlib.suppress(Forbidden):  # Assume that it exists.
                 await self._client.get(kinds.NAMESPACE, self._name)
         except NotFound:
             return False

@@ -1,4 +1,4 @@
-"""Joins a folder to a cluster: read, pack, release, follow and take down."""
+"""Runs the commands about a project: reads its folder, packs its code, and rolls out releases."""
 
 import asyncio
 import functools
@@ -43,7 +43,7 @@ EARLIER_LINES = 20
 
 
 class Request(NamedTuple):
-    """What the options of `podling deploy` ask of a folder."""
+    """The folder to deploy, with the options of `podling deploy` that do not affect reading it."""
 
     folder: Folder
     name: str = ""
@@ -52,7 +52,10 @@ class Request(NamedTuple):
 
 
 class Runner:
-    """Methods raise ProjectError, LauncherError and OSError, and releases also DeployFailed."""
+    """The synchronous entry points that the CLI calls to deploy, inspect and take down projects.
+
+    Methods raise ProjectError, LauncherError and OSError, and rollouts also raise DeployFailed.
+    """
 
     def __init__(self, target: Target, timeout: float, say: Callable[[str], None]) -> None:
         self._target = target
@@ -61,7 +64,9 @@ class Runner:
         self._volumes_of = functools.cache(target.volumes_of)
 
     def connected[T](self, work: Callable[[Client], Awaitable[T]]) -> T:
-        """Run `work`, which SIGTERM and a closed terminal cancel as Ctrl-C does."""
+        """Run `work` with a client for the cluster. SIGTERM and SIGHUP cancel it,
+        as Ctrl-C does.
+        """
 
         async def run() -> T:
             task = asyncio.current_task()
@@ -92,7 +97,10 @@ class Runner:
         return self.connected(run)
 
     def render(self, request: Request, live: Live) -> bytes:
-        """Return the manifests. The code is uploaded, so that they work on this cluster."""
+        """Return the project's manifests as YAML, for `--dry-run`.
+
+        The code is uploaded too, so that the manifests can be applied to this cluster.
+        """
         name = live.project
         current = History(live).current
         project = self._read(request, live, current)
@@ -106,12 +114,14 @@ class Runner:
         return b"---\n".join(map(yaml_writer.dumps, applied))
 
     def deploy(self, request: Request) -> tuple[Release, list[str]]:
-        """Return the release, and lines that say where it is reached."""
+        """Deploy a folder, and return the release and the lines that list the URLs
+        of its services.
+        """
         folder, name = request.folder, request.folder.name(request.name)
         try:
             live = self.look(name)
         except LauncherError:
-            folder.project(name)  # A mistake in the folder is told first.
+            folder.project(name)  # Report a mistake in the folder before the connection error.
             raise
         self._announce()
         checkout, seen = Checkout(folder.root), History(live).current
@@ -119,13 +129,16 @@ class Runner:
             _check_origin(name, seen, checkout, folder.kind)
         project = self._read(request, live, seen)
         source = Summary(
-            "", "", "", checkout.origin(folder.kind), checkout.commit, checkout.is_modified()
+            action="deploy",
+            origin=checkout.origin(folder.kind),
+            commit=checkout.commit,
+            is_modified=checkout.is_modified(),
         )
         images = self._pack(project, request, live)
 
         def draft(drafts: Drafts) -> Draft:
             latest, current = project, drafts.history.current
-            if current and current != seen:  # Another command has had its turn meanwhile.
+            if current and current != seen:  # Another command has made a release meanwhile.
                 if not request.replaces:
                     _check_origin(name, current, checkout, folder.kind)
                 latest = folder.project(name, self._past(drafts.live, current))
@@ -140,7 +153,10 @@ class Runner:
         return self.connected(roll_out)
 
     def take_down(self, request: Request, *, with_volumes: bool) -> bool:
-        """Return whether the project had anything. A given name is taken at its word."""
+        """Remove a project's services, and return whether it had any services or volumes.
+
+        Unless `--name` was given, the project must have been deployed from this folder.
+        """
         name = request.folder.name(request.name)
 
         def check(history: History) -> None:
@@ -210,7 +226,10 @@ class Runner:
 
 
 def _check_origin(name: str, current: Release | None, checkout: Checkout, kind: str) -> None:
-    """Raise ProjectError if the project is another folder's. Without a `kind`, any will do."""
+    """Raise ProjectError if the project's current release was deployed from another folder.
+
+    If `kind` is given, the release must also be from that kind of file, such as a Procfile.
+    """
     if current is None or (old := current.summary.origin) is None:
         return
     new, has_commit = checkout.origin(kind or old.kind), checkout.has(current.summary.commit)

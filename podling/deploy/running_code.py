@@ -48,5 +48,7 @@ def _running(
 
 
 def _digests(images: Collection[str]) -> set[str]:
-    """The same code has one digest under all of its names, and is removed with all of them."""
+    """Return the digests in these image names. Removing an image removes all names
+    with its digest.
+    """
     return {each.rpartition("@")[2] for each in images}

@@ -12,18 +12,26 @@ from podling.deploy import variables
 
 
 class Recipe(msgspec.Struct, omit_defaults=True):
-    """The sources of one service's variables. Later ones win."""
+    """The sources of one service's environment variables. Later fields override earlier ones."""
 
     defaults: dict[str, str] = {}
     files: list[dict[str, str] | None] = []
-    """None stands for the project's own file."""
+    """The variables of each of the service's `env_file`s. None stands for the project's own `.env`.
+    """
     literals: dict[str, str] = {}
     templates: dict[str, str | None] = {}
-    """Texts that use the project's variables. None passes on the variable of the same name."""
+    """The values that refer to the project's variables, such as `${HOST}:80`, before interpolation.
+
+    None passes on the project's variable of the same name.
+    """
     is_own_code: bool = False
-    """Whether it gets every variable of `project env`, and not only those that it names."""
+    """Whether the service runs the project's own code, and so gets every variable that `podling
+    project env` sets, even those that it does not list.
+    """
     ignored: list[str] = []
-    """The variables of `project env` that a rollback has restored while it kept this service."""
+    """The variables of `podling project env` that this service does not get, because a rollback
+    restored them but left the service as it was.
+    """
 
     @property
     def takes_all(self) -> bool:
@@ -31,7 +39,7 @@ class Recipe(msgspec.Struct, omit_defaults=True):
 
     @property
     def used(self) -> set[str]:
-        """The project's variables that its templates read."""
+        """The names of the project's variables that the service's `templates` refer to."""
         texts = (f"${name}" if text is None else text for name, text in self.templates.items())
         return {name for text in texts for name in variables.names_in(text)}
 
@@ -40,18 +48,26 @@ class Settings(msgspec.Struct, omit_defaults=True):
     file_name: str = ".env"
     file: dict[str, str] = {}
     shell: dict[str, str] = {}
-    """What the recipes took from the shell of the last deploy."""
+    """The variables that the services took from the user's shell in the last deploy."""
     overrides: dict[str, str] = {}
-    """The variables of `project env`."""
+    """The variables that were set with `podling project env`, which override all others."""
     recipes: dict[str, Recipe] = {}
     fixed: list[str] = []
-    """The variables that decide more than other variables, such as a port or an image."""
+    """The variables that are also used outside `environment`, as in a port or an image's name.
+
+    `podling project env` cannot change these, because that needs the compose file.
+    """
     is_inferred: bool = False
-    """Whether all of this was inferred from running services, so that `file` may be incomplete."""
+    """Whether these settings were reconstructed from running services, so that `file` may be
+    incomplete.
+    """
     builds: bool = False
-    """Whether the project's deploys have a builder make images, as `--build` has asked."""
+    """Whether the project's images are built with Docker, Podman or buildah, as set by `--build`.
+    """
     domains: dict[str, str] | None = None
-    """The service of each name, if `--domain` or `--no-domain` has replaced those of the file."""
+    """The service of each domain if `--domain` or `--no-domain` overrides the compose file, else
+    None.
+    """
     is_behind_proxy: bool = False
 
     @property
@@ -78,19 +94,25 @@ class Settings(msgspec.Struct, omit_defaults=True):
         return _without(plain, given), secret | given
 
     def sources(self) -> dict[str, str]:
-        """Return where each variable has its value from."""
+        """Return where each variable's value comes from, such as `.env` or `the shell`, by its
+        name.
+        """
         found = {name: "the service" for each in self.recipes for name in self.values(each)}
         for source, names in (self.file_name, self.file), ("the shell", self.shell):
             found |= dict.fromkeys(names, source)
         return found | dict.fromkeys(self.overrides, "project env")
 
     def changed(self, values: Mapping[str, str], unset: Collection[str]) -> Settings:
-        """Return the settings after a `project env`. Raises ValueError."""
+        """Return the settings with these variables set and unset by `podling project env`.
+
+        Raises ValueError.
+        """
         for name in (*values, *unset):
             if name in self.fixed:
                 raise ValueError(
-                    f"{name} decides more than variables, such as a port, a command or a value in "
-                    f"a file; change it in {self.file_name}, and deploy"
+                    f"`podling project env` cannot change {name}, because the project also uses "
+                    "it outside its services' environment, for example in a port or a command; "
+                    f"change it in {self.file_name}, and deploy"
                 )
         for name in unset:
             if name not in self.known:
@@ -123,7 +145,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
 
 
 def differences(old: Settings, new: Settings) -> list[str]:
-    """Name the variables that change for the services of both, in a line for each kind."""
+    """Return lines for the user that name the variables which are added, changed or removed."""
     found: dict[str, set[str]] = {"added": set(), "changed": set(), "removed": set()}
     for service in old.recipes.keys() & new.recipes.keys():
         before, after = old.values(service), new.values(service)
@@ -134,7 +156,9 @@ def differences(old: Settings, new: Settings) -> list[str]:
 
 
 def lost(old: Settings, new: Settings) -> list[str]:
-    """Return the variables that change because something that their templates read is not set."""
+    """Return the variables whose running values would be lost, because the new settings lack the
+    `.env` entries that they came from.
+    """
     found = set()
     for service in old.recipes.keys() & new.recipes.keys():
         before, after, recipe = old.values(service), new.values(service), new.recipes[service]

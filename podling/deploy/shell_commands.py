@@ -1,4 +1,4 @@
-"""Lets the last program of `sh -c` replace the shell, which would keep SIGTERM from it. Pure."""
+"""Adds `exec` to the last program of an `sh -c` script, so that the program gets SIGTERM. Pure."""
 
 import re
 from collections.abc import Sequence

@@ -10,7 +10,11 @@ from podling.kube.objects.meta import Object
 
 
 def choose(secrets: Iterable[Object], now: float, name: str, *, has_acme: bool) -> Tls | None:
-    """A certificate that the user has stored goes before one that the cluster would order."""
+    """Return the TLS settings for the domain `name`, or None if it can get no certificate.
+
+    A valid certificate that the user has stored is preferred to one that the cluster orders by
+    ACME.
+    """
     ordered, ends = domains.by_acme(name), {}
     for secret in (each for each in secrets if each.get("type") == "kubernetes.io/tls"):
         if end := valid_until(secret, name, now):
@@ -22,7 +26,7 @@ def choose(secrets: Iterable[Object], now: float, name: str, *, has_acme: bool) 
 
 
 def valid_until(secret: Object, name: str, now: float) -> float:
-    """Return the end of a certificate that is valid for this name now, or else 0."""
+    """Return when the Secret's certificate expires, or 0 if it is not valid for `name` now."""
     from podling.proxy.http_core import certificates  # Few projects need cryptography.
     from podling.proxy.routes import tls_secrets
 

@@ -11,31 +11,40 @@ from podling.kube.client.client import Client
 
 
 class Target(Protocol):
-    """Methods raise ProjectError, LauncherError and OSError."""
+    """A cluster to deploy to, with everything that a deploy needs to ask it or send it.
+
+    Methods raise ProjectError, LauncherError and OSError.
+    """
 
     @property
     def description(self) -> str:
-        """Such as `the cluster in /home/me/.podling`."""
+        """The cluster's name in messages, such as `the cluster in /home/me/.podling`."""
 
     @property
     def namespace(self) -> str:
-        """That of the kubeconfig's context."""
+        """The default namespace of the kubeconfig's context."""
 
     @property
     def private_paths(self) -> Sequence[str]:
-        """These must not be packed."""
+        """The local paths that must never be packed, such as the kubeconfig."""
 
     def connect(self) -> AbstractAsyncContextManager[Client]:
-        """Yield a client. The errors of its requests leave the block as LauncherError."""
+        """Yield an API client. ApiError and TransportError in the block are raised as
+        LauncherError.
+        """
 
     def volumes_of(self, image: str) -> Collection[str] | None:
         """Return the paths that an image declares as volumes, or None if they cannot be known."""
 
     def destination(self) -> AbstractContextManager[Destination]:
-        """Yield a store whose blobs stay until the block is left."""
+        """Yield the local image store to pack into. Its blobs are not removed until
+        the block ends.
+        """
 
     def upload(self, to: Destination, images: Sequence[str], seconds: float) -> None:
-        """Make images available to all nodes. `seconds` is that of an `Offer`."""
+        """Upload images from `to`, and wait up to `seconds` for the cluster's other machines to get
+        them.
+        """
 
     def username(self) -> str:
         """Return the name by which the cluster knows this client."""
@@ -44,22 +53,30 @@ class Target(Protocol):
         """Return whether the cluster orders certificates."""
 
     def trusts_proxies(self) -> bool:
-        """Return False if the cluster's Ingress believes no proxy in front of it."""
+        """Return whether the cluster's Ingress accepts `X-Forwarded-*` headers from a proxy in
+        front of it.
+        """
 
     def salt(self) -> bytes:
-        """Return what viewers of the namespace do not know. It is only the key of an HMAC."""
+        """Return the project's secret HMAC key, with which its Secrets are named after their
+        content.
+        """
 
     def now(self) -> float:
         """Return the cluster's time."""
 
     def machines(self) -> Mapping[str, str]:
-        """Return what `Facts.machines` needs."""
+        """Return the machine of each node, by the node's name, for the diagnosis."""
 
     def aimed(self, diagnosis: Diagnosis) -> Diagnosis:
-        """Return the diagnosis with remedies whose commands reach this cluster."""
+        """Return the diagnosis with the commands in its remedies rewritten to
+        address this cluster.
+        """
 
     def is_stand_in(self, image: str, image_id: str) -> bool:
-        """Return whether a container with this status runs a program that nobody has mapped."""
+        """Return whether a container runs a built-in stand-in: a program of the node that replaces
+        its image, without the user having mapped it.
+        """
 
     async def addresses(self, client: Client, project: Project) -> list[str]:
-        """Return lines that say where the deployed project is reached."""
+        """Return lines for the user that list the URLs of the deployed project's services."""

@@ -15,7 +15,7 @@ from podling.kube.objects.project_users import LIMITED
 PRE_STOP_SECONDS = 5
 PROBE_SECONDS_MAX = 5
 TOGETHER = "podling.io/volumes"
-"""The label of the pods that must be on one node, because each volume lies on one."""
+"""The label shared by pods that must run on one node, because they share node-local volumes."""
 _SEEDS = "/run/podling/seeds"
 
 
@@ -38,9 +38,10 @@ class Template:
         self._mount_claims()
         self._mount_files()
         only = self._container() | present(volumeMounts=self._mounts)
-        # A pod that has no successor yet would only lengthen the outage by waiting.
+        # The pause lets traffic move to the new pod. Without one, it would only lengthen the
+        # outage.
         pause = 0 if service.stops_first or self._ends or not service.ports else PRE_STOP_SECONDS
-        pre_stop = pause and {"sleep": {"seconds": pause}}
+        pre_stop = {"sleep": {"seconds": pause}} if pause else None
         only |= present(lifecycle=present(preStop=pre_stop, stopSignal=service.stop_signal))
         spec = {
             "containers": [only],
@@ -51,30 +52,35 @@ class Template:
             volumes=[*self._volumes.values()],
             # As PID 1, Node.js would survive the SIGTERM that its own handler raises again.
             shareProcessNamespace=bool(service.build) if service.init is None else service.init,
-            os=service.stop_signal and {"name": "linux"},
-            restartPolicy=self._ends and "Never",
+            os={"name": "linux"} if service.stop_signal else None,
+            restartPolicy="Never" if self._ends else None,
         )
         labels = self.selector | {WRITES + each: self._sharing(each) for each in service.written}
-        labels |= {TOGETHER: group} if (group := self._group()) else {}
+        if group := self._group():
+            labels[TOGETHER] = group
         metadata = present(labels=labels, annotations=self._annotations())
         return {"metadata": metadata, "spec": spec | service.pod | self._scheduling()}
 
     def _annotations(self) -> Object:
         service = self._service
         ulimits = ",".join(f"{name}={each}" for name, each in sorted(service.ulimits.items()))
-        wanted = {
-            notes.CODE_AT: service.code_at != APP and service.code_at,
-            notes.CODE_READ_ONLY: service.is_code_read_only and "true",
-            notes.FILL_VOLUMES: self._fills and orjson.dumps(self._fills).decode(),
-            notes.MAY_COMPLETE: service.may_complete and not self._ends and "true",
-            notes.SIGNAL_ALL: service.build and "true",
-            notes.OWN_NAMES: service.aliases
-            and ",".join([service.name, *addresses.aliases(service)]),
-            notes.USER: not self._user_ids() and service.user,
-            notes.ULIMITS: ulimits,
-            LIMITED: "true",
-        }
-        return {name: str(value) for name, value in wanted.items() if value}
+        found = {}
+        if service.code_at != APP:
+            found[notes.CODE_AT] = service.code_at
+        if service.is_code_read_only:
+            found[notes.CODE_READ_ONLY] = "true"
+        if self._fills:
+            found[notes.FILL_VOLUMES] = orjson.dumps(self._fills).decode()
+        if service.may_complete and not self._ends:
+            found[notes.MAY_COMPLETE] = "true"
+        if service.build:
+            found[notes.SIGNAL_ALL] = "true"
+        if service.aliases:
+            found[notes.OWN_NAMES] = ",".join([service.name, *addresses.aliases(service)])
+        if not self._user_ids():
+            found[notes.USER] = service.user
+        found |= {notes.ULIMITS: ulimits, LIMITED: "true"}
+        return {name: str(value) for name, value in found.items() if value}
 
     def _user_ids(self) -> list[int]:
         parts = self._service.user.split(":")
@@ -85,14 +91,17 @@ class Template:
         return "true" if len(writers) == 1 and self._service.stops_first else "shared"
 
     def _group(self) -> str:
-        """Name the volumes that services join together, unless no node could be the wrong one."""
+        """Return the value of the pod's TOGETHER label, or "" if it needs none.
+
+        It needs one if several services are connected through several volumes, which the scheduler
+        could otherwise create on different nodes.
+        """
         mounted = [{claim.name for claim in each.claims} for each in self._project.services]
         claims = {each.name for each in self._service.claims}
         while (wider := claims.union(*(each for each in mounted if each & claims))) != claims:
             claims = wider
-        return (
-            min(claims) if len(claims) > 1 and sum(bool(it & claims) for it in mounted) > 1 else ""
-        )
+        users = [each for each in mounted if each & claims]
+        return min(claims) if len(claims) > 1 and len(users) > 1 else ""
 
     def _scheduling(self) -> Object:
         service, affinity = self._service, {}
@@ -185,7 +194,7 @@ class Template:
                 {"secret": secret},
                 target,
                 readOnly=True,
-                subPath="" in files and "file",
+                subPath="file" if "" in files else None,
             )
         for target, directory, part in service.packed_mounts:
             self._mount_packed(self._images[directory], target, part)

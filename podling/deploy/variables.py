@@ -79,10 +79,10 @@ def read_env(
     note: Callable[[str], None] = print,
     earlier: Mapping[str, str] | None = None,
 ) -> dict[str, str]:
-    """Return the assignments of a file. Raises ValueError, which quotes no value.
+    """Parse a `.env` file. Raises ValueError, whose message never quotes a value.
 
-    With `known`, variables outside single quotes are replaced, as Compose does: by those, or else
-    by the file's own, or else by those of `earlier` files.
+    If `known` is given, variables outside single quotes are replaced, as in Compose. They are
+    looked up in `known`, then in the file itself, and then in `earlier`.
     """
     values: dict[str, str] = {}
 
@@ -103,7 +103,8 @@ def read_env(
             values[name] = value if known is None else interpolate(value, visible, keep)
         elif known and name in known:
             values[name] = known[name]
-        if (size := size + len(values.get(name, ""))) > EXPANDED_MAX:
+        size += len(values.get(name, ""))
+        if size > EXPANDED_MAX:
             raise ValueError(TOO_LARGE)
     return values
 

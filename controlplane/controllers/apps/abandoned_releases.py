@@ -1,4 +1,4 @@
-"""Takes a project's Deployments back if the `podling deploy` that changed them is gone."""
+"""Restores a project's Deployments if the `podling deploy` that changed them has died."""
 
 import asyncio
 import contextlib
@@ -22,7 +22,11 @@ _OF_A_DEPLOY: Final = "app.kubernetes.io/managed-by=podling-deploy"
 
 
 class AbandonedReleasesController(Controller):
-    """It reads the Lease, the record and the Jobs directly, and only during a trial."""
+    """Undoes a pending release on a Deployment once the deploy's Lease is gone or has expired.
+
+    It reads the Lease, the release's ConfigMap and the Jobs without informers, since it needs them
+    only while a release is pending.
+    """
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__(context, kinds.DEPLOYMENT, name="abandoned-releases")
@@ -52,7 +56,7 @@ class AbandonedReleasesController(Controller):
             return DONE
         jobs = await client.list(kinds.JOB, namespace, label_selector=_OF_A_DEPLOY)
         is_migrating = any(each.get("status", {}).get("ready") for each in jobs.items)
-        if is_migrating and release_labels.is_complete(deployment):  # It may be the database.
+        if is_migrating and release_labels.is_complete(deployment):  # The Job may be using it.
             return RequeueAfter(LOOK_SECONDS)
         replica_sets = indexes.controlled_by(self._replica_sets, deployment)
         await self._patch(deployment, release_labels.undone(deployment, pending, replica_sets))
@@ -66,10 +70,9 @@ class AbandonedReleasesController(Controller):
         if not (failed := meta.labels(deployment).get(release_labels.FAILED)):
             return DONE
         own = indexes.controlled_by(self._replica_sets, deployment)
+        current = revisions.find_new(deployment, own)
         for each in own:
-            if release_labels.hash_of(each) == failed and each is not revisions.find_new(
-                deployment, own
-            ):
+            if release_labels.hash_of(each) == failed and each is not current:
                 if each["spec"].get("replicas") or not release_labels.is_observed(deployment):
                     return RequeueAfter(LOOK_SECONDS)
                 with contextlib.suppress(NotFound):
@@ -83,12 +86,12 @@ class AbandonedReleasesController(Controller):
         lease = await self._get(kinds.LEASE, release_labels.LEASE, namespace)
         if lease is None:
             return True
-        now = asyncio.get_running_loop().time()  # A jump of the cluster's time ends no deploy.
+        now = asyncio.get_running_loop().time()  # Monotonic, so a clock jump expires no Lease.
         seen = self._leases.setdefault(key, lease_record.Observed())
         seen.see(lease, now)
         if now <= seen.expires:
             return False
-        # A deploy that was only suspended can then no longer declare its release a success.
+        # Without its Lease, a deploy that was only suspended cannot mark the release as succeeded.
         version = meta.resource_version(lease)
         with contextlib.suppress(NotFound):
             await self.context.client.delete(

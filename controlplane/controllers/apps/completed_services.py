@@ -1,4 +1,4 @@
-"""Scales a Deployment to zero once its pods have completed, so that no drain repeats their work."""
+"""Scales a Deployment to zero once its pods have completed, so that a drain does not rerun them."""
 
 from typing import Final
 
@@ -31,9 +31,8 @@ class CompletedServicesController(Controller):
         deployment = self._deployments.view(_owner_key(replica_set))
         if deployment is None or not deployment["spec"]["replicas"]:
             return DONE
-        if release_labels.of(
-            deployment
-        ):  # The deploy has yet to say whether this end is a failure.
+        # While a release is pending, the deploy decides whether this exit is a failure.
+        if release_labels.of(deployment):
             return RequeueAfter(LOOK_SECONDS)
         client, namespace = self.context.client, meta.namespace(pod)
         if not revisions.has_template(replica_set, deployment["spec"]["template"]):

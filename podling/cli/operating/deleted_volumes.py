@@ -58,7 +58,7 @@ def undelete(claim: tuple[str, str], volume: str, timeout: float) -> None:
 @_volume
 @releases.reported()
 def discard(claim: tuple[str, str], volume: str) -> None:
-    """Erase a project's deleted volume now, to free its room."""
+    """Erase a project's deleted volume now, to free its disk space."""
     from podling.deploy.deleted_volumes import DeletedVolumes
 
     project, name = claim

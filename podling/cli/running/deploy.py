@@ -138,7 +138,9 @@ def deploy(context: click.Context, /, **options: Any) -> None:
     if options["file"] and command:
         raise click.UsageError("--file excludes a COMMAND")
     if not options["path"].is_dir():
-        hint = "; take its project down with: podling deploy --down --name NAME" * options["down"]
+        hint = ""
+        if options["down"]:
+            hint = "; take its project down with: podling deploy --down --name NAME"
         raise click.UsageError(f"the directory {str(options['path'])!r} does not exist{hint}")
     _run(context.obj, command, options)
 
@@ -195,7 +197,9 @@ def _manifests(runner: Runner, request: Request, layout: Layout, seconds: float)
 
 
 def _within(root: Path, file: Path | None) -> str:
-    """Return a name that also leads to the file in another clone, if it lies in the folder."""
+    """Return a file's path relative to the folder if it lies there, so that it works in other
+    clones.
+    """
     if file is None:
         return ""
     path = file.parent.resolve() / file.name

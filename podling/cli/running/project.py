@@ -1,4 +1,4 @@
-"""The command `podling project`, for what `podling deploy` has deployed."""
+"""The command `podling project`, which manages the projects that `podling deploy` has deployed."""
 
 import json
 import sys
@@ -64,9 +64,11 @@ def history(name: str, output: str) -> None:
         return
     rows = [("RELEASE", "ACTION", "TIME", "COMMIT", "BY", "OUTCOME")]
     for each in found:
-        outcome = (
-            each.outcome + ", current" * (each is current) + f": {each.reason}" * bool(each.reason)
-        )
+        outcome = each.outcome
+        if each is current:
+            outcome += ", current"
+        if each.reason:
+            outcome += f": {each.reason}"
         rows.append((str(each.number), each.summary.action, *_cells(each), outcome))
     _print(rows)
 
@@ -79,7 +81,7 @@ def history(name: str, output: str) -> None:
     "--downgrade",
     multiple=True,
     metavar="SERVICE",
-    help="Also take back this service's image, although it writes to a volume. Repeatable.",
+    help="Also roll back this service's image, although it writes to a volume. Repeatable.",
 )
 @releases.timeout
 @releases.reported()
@@ -116,7 +118,7 @@ def env(
 ) -> None:
     """Set variables in a new release, or list their names.
 
-    These variables beat those of .env and of the shell, also in later deploys.
+    These variables override those of .env and of the shell, also in later deploys.
     """
     from podling.deploy.releases.history import History
 
@@ -162,7 +164,9 @@ def run(context: click.Context, name: str, service: Sequence[str], timeout: floa
 
 def _cells(entry: Entry) -> tuple[str, str, str]:
     summary = entry.summary
-    commit = summary.commit[:8] + " (modified)" * summary.is_modified
+    commit = summary.commit[:8]
+    if summary.is_modified:
+        commit += " (modified)"
     return summary.time, commit or "-", summary.author or "-"
 
 

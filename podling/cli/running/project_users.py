@@ -1,4 +1,4 @@
-"""What `podling kubeconfig` does for the users of projects."""
+"""Creates, revokes and lists project users for `podling kubeconfig`."""
 
 import asyncio
 from collections.abc import Awaitable, Callable

@@ -1,4 +1,4 @@
-"""What the commands about projects share: their options, and how they report."""
+"""The options and the error reporting that `podling deploy` and `podling project` share."""
 
 import asyncio
 import contextlib
@@ -38,7 +38,10 @@ accept_new_answer = click.option(
 
 
 class WithCommand(click.Command):
-    """Keeps what follows `--` apart, because the argument before it is optional."""
+    """A click command that stores the arguments after `--` in `ctx.meta[COMMAND]`.
+
+    click would otherwise take the first of them for an optional argument that was left out.
+    """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         at = args.index("--") if "--" in args else len(args)
@@ -50,7 +53,9 @@ class WithCommand(click.Command):
 
 
 def cluster[Function: Callable[..., Any]](function: Function) -> Function:
-    """Accept the options that choose a cluster, which `runner` then finds in the context."""
+    """Add the options `--dir`, `--kubeconfig` and `--context` to a command, for
+    `runner` to read.
+    """
 
     @functools.wraps(function)
     def chosen(
@@ -87,7 +92,10 @@ def is_remote() -> bool:
 
 
 def runner(project: str, seconds: float = 0.0) -> Runner:
-    """Return a runner for the cluster that the options choose. $KUBECONFIG alone chooses none."""
+    """Return a `Runner` for the cluster that the command's options name, or else the local one.
+
+    $KUBECONFIG alone does not select a remote cluster.
+    """
     from podling.deploy.runner import Runner
     from podling.deploy.targets.api_target import ApiTarget
     from podling.deploy.targets.local_connection import LocalConnection
@@ -131,8 +139,9 @@ def _explain(failure: DeployFailed) -> None:
     for finding in failure.findings:
         for line in ("", *findings.paragraph(finding)):
             say(line)
-    for line in ("", "From the failed pod's log:") if failure.log else ():
-        say(line)
+    if failure.log:
+        say("")
+        say("From the failed pod's log:")
     for line in failure.log:
         say(f"  | {line}")
     for note in failure.notes:

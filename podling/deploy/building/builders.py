@@ -1,4 +1,4 @@
-"""Runs an installed builder. All three can write an image in the format of `docker save`."""
+"""Runs Docker, Podman or buildah to build an image, and exports it as `docker save` would."""
 
 import hashlib
 import os
@@ -16,7 +16,10 @@ ASK_SECONDS: Final = 30.0
 
 
 class Builder:
-    """The first builder that works here. Raises ValueError and OSError."""
+    """The first of Docker, Podman and buildah that works on this machine.
+
+    The constructor and the methods raise ValueError and OSError.
+    """
 
     def __init__(self, say: Callable[[str], None]) -> None:
         self._say = say
@@ -29,19 +32,22 @@ class Builder:
             if not (problem := self._problem("info")):
                 return
             problems.append(f"{name} does not work ({problem})")
-        found = "; ".join(problems) or (f"{chosen} is missing" if chosen else "none is installed")
+        if not problems:
+            problems.append(f"{chosen} is missing" if chosen else "none is installed")
         raise ValueError(
-            f"--build needs Docker, Podman or buildah, but {found}. "
+            f"--build needs Docker, Podman or buildah, but {'; '.join(problems)}. "
             "To pack the code instead, add --no-build"
         )
 
     def build(self, project: str, build: ImageBuild, platform: str, archive: Path) -> None:
-        """Write the image to `archive`, beside which there may be other files."""
+        """Build an image and export it to `archive`. Temporary files may be written
+        next to that.
+        """
         dockerfile = Path(build.dockerfile)
         if build.text:
             dockerfile = archive.with_name("Dockerfile")
             dockerfile.write_text(build.text)
-        # A lasting name keeps the newest layers in the builder's cache, and frees the older ones.
+        # A stable tag keeps the newest layers in the builder's cache, and frees the older ones.
         digest = hashlib.sha256(f"{build.key} {platform}".encode()).hexdigest()[:12]
         tag = f"localhost/podling/{project}:{digest}"
         options = [f"--platform={platform}", f"--file={dockerfile}", f"--tag={tag}"]
@@ -53,8 +59,8 @@ class Builder:
 
     def _own_options(self) -> list[str]:
         if self.name != DOCKER:
-            return ["--layers", "--format=docker"]  # The other format ignores `SHELL`.
-        # Some of its drivers keep the image to themselves otherwise.
+            return ["--layers", "--format=docker"]  # The OCI format ignores `SHELL`.
+        # Without --load, some drivers of buildx leave the image where `docker save` cannot see it.
         return [] if self._problem("buildx", "version") else ["--load"]
 
     def _problem(self, *arguments: str) -> str:
@@ -65,7 +71,9 @@ class Builder:
         except subprocess.TimeoutExpired:
             return "it does not answer"
         lines = done.stderr.decode(errors="replace").strip().splitlines()
-        return (lines or ["it fails"])[0] if done.returncode else ""
+        if not done.returncode:
+            return ""
+        return lines[0] if lines else "it fails"
 
     def _run(self, arguments: Sequence[str]) -> None:
         with subprocess.Popen(

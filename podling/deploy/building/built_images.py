@@ -1,7 +1,7 @@
-"""Builds a project's images, and writes their blobs into a store.
+"""Builds a project's images, and writes their blobs into an image store.
 
-Each layer is compressed here, and the manifest is our own, so that an image's name depends only on
-its content, and not on the builder or on the way in which it exports.
+The layers are compressed and the manifest is written here. So an image's digest depends only on its
+content, and not on the builder or on its export format.
 """
 
 import hashlib
@@ -25,7 +25,10 @@ from podling.node.images.image_store import ImageStore
 
 
 def stage(project: Project, to: Destination, say: Callable[[str], None]) -> dict[str, str]:
-    """Return the image of each build, by its key. Raises ProjectError and OSError."""
+    """Build the project's images, and return their names by `ImageBuild.key`.
+
+    Raises ProjectError and OSError.
+    """
     users: dict[ImageBuild, list[Service]] = {}
     for service in project.services:
         if service.built:
@@ -49,7 +52,9 @@ def stage(project: Project, to: Destination, say: Callable[[str], None]) -> dict
 
 
 def check_left_out(project: Project, files: Sequence[str]) -> None:
-    """Raise ProjectError if a builder would get one of these files, which hold credentials."""
+    """Raise ProjectError if one of these credential files is in a build's context, and its
+    `.dockerignore` does not exclude it.
+    """
     for build in {each.built for each in project.services if each.built}:
         names = f"{build.dockerfile}.dockerignore", f"{build.context}/.dockerignore"
         ignore_file = Path(next(filter(os.path.lexists, names), names[1]))
@@ -69,7 +74,10 @@ def check_left_out(project: Project, files: Sequence[str]) -> None:
 
 
 def _check_volumes(service: Service, config: ImageConfig) -> None:
-    """The manifests were planned before the build, perhaps without knowing its base."""
+    """Raise ProjectError if the built image declares a `VOLUME` for which the service has no claim.
+
+    The claims are chosen before the build, when the volumes of the base image may be unknown.
+    """
     for path in (posixpath.normpath(f"/{each.lstrip('/')}") for each in config.volumes):
         if model.lacks_volume(service, path) and not path.endswith(model.INSTALLED):
             raise ProjectError(
@@ -79,7 +87,7 @@ def _check_volumes(service: Service, config: ImageConfig) -> None:
 
 
 def _store(archive: Path, store: ImageStore, platform: str) -> tuple[str, ImageConfig]:
-    """Return the digest of the manifest, and the configuration."""
+    """Copy an exported image into the store, and return its manifest's digest and its config."""
     with archive.open("rb") as file, archives.extracted(file, "the builder's output") as folder:
         try:
             listed = json.loads((folder / "manifest.json").read_bytes())[0]

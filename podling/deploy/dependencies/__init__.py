@@ -1,5 +1,6 @@
-"""Gives packed code an environment that fits the cluster: the folder's own, or one from uv or npm.
+"""Provides the dependencies of packed code: the folder's own `.venv` or `node_modules` if they can
+run on the cluster, or else ones that uv or npm installs.
 
-The installers work on a copy of the folder, because they and the projects' own scripts write where
-they run. What they make is judged like an environment that the user has made.
+The installers work on a copy of the folder, because they and the project's install scripts write to
+their working directory. Their result is checked like an environment that the user has made.
 """

@@ -1,7 +1,8 @@
-"""Keeps the environments that deploys have installed, each under a digest of its inputs.
+"""Caches the environments that deploys have installed, each under a digest of its input files.
 
-An entry is made under another name and then renamed, so it is whole or absent. Of two deploys that
-make the same one, the first wins. Entries are removed only while no deploy uses the cache.
+An entry is built under a temporary name and then renamed, so it is either complete or absent. If
+two deploys build the same one, the first wins. Entries are removed only while no deploy uses the
+cache.
 """
 
 import contextlib
@@ -20,7 +21,10 @@ _UNFINISHED: Final = "unfinished-"
 
 
 class Cache:
-    """Its entries stay until it is closed. Methods raise OSError."""
+    """The directory of installed environments in the user's cache.
+
+    No process removes an entry while this object is open. Methods raise OSError.
+    """
 
     def __init__(self) -> None:
         self._lock: IO[str] | None = None
@@ -31,11 +35,13 @@ class Cache:
 
     @property
     def used(self) -> list[str]:
-        """The cache's directory, if any entry has been asked for."""
+        """A list with the cache's directory if `entry` has been called, or else an empty list."""
         return [str(self.folder)] if self._lock else []
 
     def entry(self, key: str, make: Callable[[Path, Path], None]) -> Path:
-        """Return a directory. `make` gets an empty one to fill, and another for its own use."""
+        """Return the cached directory for `key`. If it is missing, `make` is called with an empty
+        directory to fill and a scratch directory.
+        """
         if self._lock is None:
             self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             self._lock = (self.folder / ".lock").open("w")
@@ -55,6 +61,9 @@ class Cache:
         return path
 
     def close(self) -> None:
+        """Release the cache's lock, and remove all but the KEPT newest entries if nobody else has
+        it.
+        """
         if self._lock is None:
             return
         with self._lock, contextlib.suppress(OSError):  # Then a later deploy will tidy up.

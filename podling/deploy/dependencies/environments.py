@@ -1,4 +1,4 @@
-"""Chooses the environments with which a directory is packed, and has the missing ones installed."""
+"""Chooses the `.venv` and `node_modules` to pack with a directory, and installs missing ones."""
 
 import contextlib
 import socket
@@ -20,7 +20,10 @@ from podling.launcher.mapping import mapping_checks
 
 
 class Environments:
-    """Those of one directory. Methods raise ValueError and OSError."""
+    """Finds or installs the Python and Node.js dependencies of one directory of a project.
+
+    Methods raise ValueError and OSError.
+    """
 
     def __init__(
         self,
@@ -58,14 +61,18 @@ class Environments:
         if self._is_wanted(PYTHON, lambda: self._python.file):
             self._leave_out(venv, why)
             return self._installed_venv()
-        # Podling's own is active in many a shell, whatever the project needs.
+        # Podling's own environment is often active by chance, so it is no reason to fail.
         if venv and why and not self._is_podlings(venv) and self._may_run(PYTHON):
             raise ValueError(_error_message(venv, why, "a uv.lock or a requirements.txt"))
         self._leave_out(venv, why)
         return str(venv) if venv and not why else ""
 
     def modules(self) -> dict[str, str]:
-        """Return the installed directories that take the place of the folder's `node_modules`."""
+        """Install `node_modules` if needed, and return each installed directory with its path in
+        the project.
+
+        The result is empty if the folder's own `node_modules` is packed, or if none is needed.
+        """
         own = self._directory / MODULES
         why = foreign_environments.of_modules(own, self._platform)
         # Docker leaves an empty one where it has mounted a volume.
@@ -83,18 +90,22 @@ class Environments:
         try:
             return PythonProject(self._directory)
         except AttributeError, TypeError:
-            raise ValueError("its pyproject.toml or uv.lock is malformed") from None
+            raise ValueError(
+                "its pyproject.toml or uv.lock is malformed; correct the file"
+            ) from None
 
     @cached_property
     def _node(self) -> NodeProject:
         try:
             return NodeProject(self._directory, self._usage.words)
         except AttributeError, TypeError:
-            raise ValueError("its package-lock.json is malformed") from None
+            raise ValueError(
+                "its package-lock.json is malformed; write it again with: npm install"
+            ) from None
 
     def _may_run(self, language: str) -> bool:
         programs = {}
-        with contextlib.suppress(ValueError):  # That matters only if it is installed from.
+        with contextlib.suppress(ValueError):  # A bad lock file is reported on installing.
             programs[NODE] = self._node.programs
         with contextlib.suppress(ValueError):
             names = {each.name.lower() for each in self._python.requirements}
@@ -125,17 +136,20 @@ class Environments:
         return False
 
     def _is_incidental(self, venv: Path) -> bool:
-        """Whether an environment is conda's, or is active only to run Podling."""
+        """Return whether an environment is probably not meant for the project: it is conda's, or it
+        is Podling's own and lacks the project's requirements.
+        """
         if self._is_podlings(venv):
             with contextlib.suppress(ValueError):
                 return not self._python.is_satisfied_by(venv)
         return not (venv / "pyvenv.cfg").exists()
 
     def _why_incompatible(self, venv: Path) -> str:
+        """Return why a virtual environment cannot run on the cluster, or "" if it can."""
         if why := foreign_environments.of_venv(venv, self._platform):
             return why
         names = [each.parent.name for each in venv.glob("lib/*/site-packages")]
-        # A node also finds a Python at the path that the environment names.
+        # On this machine, a node can also use the interpreter that the environment links to.
         is_found = self._is_here and (venv / "bin/python").exists()
         if len(names) != 1 or names[0] in self._platform.pythons or is_found:
             return ""

@@ -1,4 +1,4 @@
-"""The files that decide what an installer makes: their digest, and the copy in which it works."""
+"""Hashes and copies the files that determine what uv or npm installs for a project."""
 
 import hashlib
 import os
@@ -18,16 +18,21 @@ _NEVER_COPIED: Final = {".git", "node_modules", "__pycache__"}
 
 @dataclass(slots=True)
 class Inputs:
-    """Methods raise OSError and ValueError."""
+    """The files that an installation depends on, such as lock files and local packages.
+
+    Methods raise OSError and ValueError.
+    """
 
     project: Path
     paths: set[Path] = field(default_factory=set)
-    """The files and directories whose content counts. They need not exist."""
+    """The files and directories whose content goes into the cache key. They need not exist."""
     linked: set[Path] = field(default_factory=set)
-    """The packages in the project to which the environment only refers."""
+    """The project's own packages that are installed as links (editable), instead of being copied.
+    """
 
     def key(self, *settings: object) -> str:
-        # Without links into it, all clones of a project share an environment.
+        """Return the cache key of an installation from these files with these settings."""
+        # Only `linked` has absolute paths, so without it, all clones of a project get the same key.
         digest = hashlib.sha256(ascii((FORMAT, settings, sorted(self.linked))).encode())
         for path in filter(os.path.isfile, self._files()):
             with path.open("rb") as file:
@@ -36,7 +41,12 @@ class Inputs:
         return digest.hexdigest()[:32]
 
     def copy(self, root: Path) -> Path:
-        """Put each file at its whole path below `root`, so that `..` works. Return the project."""
+        """Copy the project and its input files below `root`, and return the path of the project's
+        copy.
+
+        Each file keeps its whole absolute path below `root`, so that references such as `../lib`
+        work.
+        """
         project = _below(root, self.project)
         project.mkdir(parents=True)
         if self.linked and (self.project / ".git").exists() and shutil.which("git"):
@@ -64,7 +74,7 @@ def _below(root: Path, path: Path) -> Path:
 
 
 def _sources(top: Path, own: Path | None = None) -> Iterator[Path]:
-    """Yield the files that git does not ignore. `own` is the copy, which may lie among them."""
+    """Yield the files below `top` that git does not ignore, skipping the directory `own`."""
     level = [top]
     while level:
         found = sorted(it for each in level for it in each.iterdir())

@@ -1,4 +1,4 @@
-"""Runs uv or npm."""
+"""Runs uv or npm as a subprocess, and reports its output if it fails."""
 
 import os
 import subprocess
@@ -19,7 +19,9 @@ class InstallerFailed(ValueError):
 
 
 def run(command: Sequence[str | Path], folder: Path, variables: Mapping[str, str]) -> None:
-    """Raises InstallerFailed, with the end of the program's output."""
+    """Run an installer in `folder`. If it fails, raise InstallerFailed with its last lines of
+    output.
+    """
     done = subprocess.run(
         command,
         cwd=folder,

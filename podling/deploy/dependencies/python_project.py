@@ -1,4 +1,6 @@
-"""Reads what a directory says about its Python and its packages. uv resolves them."""
+"""Reads a project's required Python version and packages from its uv.lock, requirements.txt or
+pyproject.toml. Resolving the packages is left to uv.
+"""
 
 import contextlib
 import os
@@ -25,14 +27,19 @@ _PATH: Final = re.compile(r"(?:[^@]*@ *)??(?:file:(?://)?)?([^\s\[;#@]+)(?:[\[;#
 
 
 class PythonProject:
-    """Raises ValueError and OSError."""
+    """The Python requirements that the files of one directory declare.
+
+    The constructor and the methods raise ValueError and OSError.
+    """
 
     def __init__(self, directory: Path) -> None:
         self.inputs = Inputs(directory, {directory / PYPROJECT, directory / "uv.toml"})
         self.requirements: list[Requirement] = []
-        """Those that the project names itself."""
+        """The project's direct requirements."""
         self.is_editable = True
-        """Whether the environment may refer to local packages, since all of them are packed."""
+        """Whether local packages can be installed as editable, because all lie in the packed
+        directory.
+        """
         self._directory = directory
         self._has_more = False
         self._settings = _toml(directory / PYPROJECT)
@@ -54,7 +61,11 @@ class PythonProject:
             self.inputs.linked = set()
 
     def python(self, platform: Platform, base: str = "") -> str:
-        """Return the cluster's Python to install for. That of the image `base` is preferred."""
+        """Return the name of the cluster's Python to install for, such as `python3.14`.
+
+        If the Dockerfile's base image `base` names a version that is allowed, that one is
+        preferred.
+        """
         pinned, wanted = self._pinned(), str(self._project.get("requires-python", ""))
         usable = [each for each in platform.pythons if re.fullmatch(r"python3\.\d+", each)]
         allowed = [
@@ -64,8 +75,11 @@ class PythonProject:
             and SpecifierSet(wanted).contains(platform.version_of(each), prereleases=True)
         ]
         if not allowed:
-            asked = [f"{pinned} in .python-version"] * bool(pinned)
-            asked += [f"Python {wanted} in {PYPROJECT}"] * bool(wanted)
+            asked = []
+            if pinned:
+                asked.append(f"{pinned} in .python-version")
+            if wanted:
+                asked.append(f"Python {wanted} in {PYPROJECT}")
             raise ValueError(
                 f"it asks for {' and '.join(asked)}, but the cluster has "
                 f"{', '.join(map(platform.version_of, usable))}; install that Python on each "
@@ -75,7 +89,7 @@ class PythonProject:
         return of_base if of_base in allowed else allowed[0]
 
     def is_satisfied_by(self, venv: Path) -> bool:
-        """Whether an environment has what the project names itself."""
+        """Return whether a virtual environment has all of the project's direct requirements."""
         folders = venv.glob("lib/*/site-packages/*.dist-info")
         pairs = (each.name.removesuffix(".dist-info").partition("-") for each in folders)
         have = {canonicalize_name(name): version for name, _, version in pairs}
@@ -103,7 +117,8 @@ class PythonProject:
     def _read_project(self) -> None:
         directory = self._directory
         self.requirements += _parsed(self._project.get("dependencies", ()))
-        # Without these, its modules are found in the working directory anyway.
+        # A package without scripts or `src` needs no installing: Python finds it in the working
+        # directory.
         self._has_more = self.is_package and bool(self.scripts or (directory / "src").is_dir())
         if "dependencies" in self._project.get("dynamic", ()):
             self._has_more = True
@@ -134,7 +149,8 @@ class PythonProject:
         text = config_files.decode(input_files.read(path)) if is_new and path.is_file() else ""
         for whole in re.sub(r"\\\r?\n", " ", text).splitlines():
             line = re.sub(r"(^|\s)#.*", "", whole).strip()
-            option, value = found.groups() if (found := _OPTION.fullmatch(line)) else ("", line)
+            found = _OPTION.fullmatch(line)
+            option, value = found.groups() if found else ("", line)
             if option in ("-r", "--requirement"):
                 self._has_more |= "://" in value
                 self._read_requirements(path.parent / value)
@@ -149,7 +165,7 @@ class PythonProject:
                     self._add_local(unquote(local[1]), is_editable=bool(option))
 
     def _add_files(self, folder: Path, name: str) -> None:
-        """Add a folder of wheels, also if git ignores it."""
+        """Add the files of a `--find-links` folder to the inputs, even if git ignores them."""
         found = Path(os.path.normpath(folder / name.removeprefix("file://")))
         self.inputs.paths.update(each for each in found.glob("*") if each.is_file())
 

@@ -17,7 +17,11 @@ _RUNS_OTHER_CODE = re.compile(
 
 
 def needs(directory: str, services: Iterable[Service], venv: str) -> bool:
-    """Whether the directory has `venv` or Python's files, or its services name a program of it."""
+    """Return whether a project seems to use the virtual environment `venv`.
+
+    It does if it contains an environment, if a service's command names a program of `venv`, or if
+    it has Python files.
+    """
     project = Path(directory)
     if (project / ".venv/bin").is_dir() or Path(venv).is_relative_to(project):
         return True
@@ -38,9 +42,10 @@ def needs(directory: str, services: Iterable[Service], venv: str) -> bool:
 
 
 def has_enough_without(directory: Path, words: Set[str], venv: Path) -> bool:
-    """Whether the project visibly uses only the standard library. In any doubt, it does not.
+    """Return whether the project certainly uses only the standard library, and so does not need
+    `venv`.
 
-    `words` are those of its commands.
+    `words` are the words of its services' commands.
     """
     offered = (*venv.glob("bin/*"), *venv.glob("lib/*/site-packages/*"))
     names = {each.name.partition(".")[0] for each in offered} - {"python", "python3"}

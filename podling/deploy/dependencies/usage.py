@@ -1,6 +1,7 @@
 """Guesses from their commands whether the services of a directory run Python or Node.js.
 
-Many projects have a lock file only for their tools, and must not need the network for it.
+Many projects have a lock file only for their development tools, and deploying them should not need
+to download anything.
 """
 
 import contextlib
@@ -15,7 +16,7 @@ from podling.deploy.model import Service
 PYTHON, NODE, OTHER = "Python", "Node.js", "other"
 SCRIPT_MAX: Final = 1 << 16
 _COMPILED: Final = "\0compiled"
-"""The word that stands for the content of a compiled program."""
+"""A marker that is added to a command's words if the command names a compiled program."""
 _SIGNS: Final = {
     PYTHON: re.compile(
         r"(python|pypy)[\d.]*|.*\.py|uv|(g|uv)icorn|hypercorn|daphne|granian|uwsgi|waitress-serve"
@@ -35,10 +36,14 @@ class Usage:
             self._scripts = dict(json.loads((directory / "package.json").read_bytes())["scripts"])
         self._services = [self._words_of(it) for it in services if it.build == str(directory)]
         self.words = set[str]().union(*self._services)
-        """The last parts of all words in the commands, and in the scripts that they name."""
+        """The base names of all words in the services' commands, and in the scripts that those run.
+        """
 
     def may_run(self, language: str, programs: Mapping[str, Set[str]]) -> bool:
-        """`programs` has what each language's packages provide. An unknown command may run any."""
+        """Return whether any service may run `language`. One whose command is unknown may run any.
+
+        `programs` has, for each language, the names of the programs that its packages install.
+        """
         for words in self._services:
             found = {it for it, sign in _SIGNS.items() if any(map(sign.fullmatch, words))}
             found |= {it for it, names in programs.items() if words & names}
@@ -64,7 +69,9 @@ class Usage:
         return {each.rpartition("/")[2] for each in seen}
 
     def _within(self, word: str) -> Iterator[str]:
-        """Yield the words of a shell script of the project, or the interpreter of another one."""
+        """If `word` names a shell script of the project, yield the script's words. If it names
+        another script, yield those of its `#!` line.
+        """
         path = self._directory / word.lstrip("/")
         with contextlib.suppress(OSError):
             if not path.is_file():

@@ -1,7 +1,8 @@
-"""Has npm make a project's `node_modules` for the cluster's platform.
+"""Installs a project's `node_modules` with npm, for the cluster's platform.
 
-Install scripts compile and download for the machine that runs them, so they run only on one that is
-like the cluster's. Most native packages need none, because they bring a file for each system.
+Install scripts compile and download for the machine that runs them, so they are run only if this
+machine has the cluster's platform. Most native packages need none, because they ship a binary for
+each platform.
 """
 
 import json
@@ -20,14 +21,22 @@ from podling.deploy.packing import foreign_environments
 MODULES: Final = "node_modules"
 LOCKS: Final = "npm-shrinkwrap.json", "package-lock.json"
 _INPUTS: Final = "package.json", ".npmrc", "patches", "prisma"
-"""The last two are what a project's own `postinstall` usually reads."""
+"""The files besides the lock file that affect an installation. A project's `postinstall` script
+often reads `patches` or `prisma`.
+"""
 
 
 class NodeProject:
-    """Raises ValueError and OSError."""
+    """The Node.js dependencies that the lock file of one directory declares.
+
+    The constructor and the methods raise ValueError and OSError.
+    """
 
     def __init__(self, directory: Path, words: Set[str]) -> None:
-        """Development dependencies are installed only if one of their programs is in `words`."""
+        """Read the lock file. `words` are the words of the services' commands.
+
+        Development dependencies are installed only if `words` names one of their programs.
+        """
         self.file = next((each for each in LOCKS if (directory / each).is_file()), "")
         """The file from which to install, or "" if there is nothing to install."""
         self.inputs = Inputs(directory, {directory / each for each in (*LOCKS, *_INPUTS)})
@@ -52,12 +61,14 @@ class NodeProject:
 
     @property
     def scripted(self) -> list[str]:
-        """The packages that need their install scripts, by their places."""
+        """The paths of the packages that need their install scripts to be run."""
         found = self._packages.items()
         return [at for at, it in found if it.get("hasInstallScript") and not it.get("optional")]
 
     def places(self, entry: Path) -> dict[str, str]:
-        """Return the place in the project of each directory that `install` has made."""
+        """Return each `node_modules` that `install` has put into `entry`, with its path in the
+        project.
+        """
         return {str(entry / each): each for each in self._places() if (entry / each).is_dir()}
 
     def install(self, platform: Platform, entry: Path, scratch: Path) -> None:
@@ -66,15 +77,19 @@ class NodeProject:
                 f"npm is needed for its {self.file}; install Node.js, or add --no-install"
             )
         if outside := [it for it in self.inputs.linked if self.inputs.project not in it.parents]:
-            raise ValueError(f"it depends on {outside[0]}, which is outside it and is not packed")
+            raise ValueError(
+                f"it depends on {outside[0]}, which is outside it and is not packed; move that "
+                "package into the directory"
+            )
         copy = self.inputs.copy(scratch)
         manifest = _json(copy / "package.json")
-        # It sets up a developer's checkout, mostly with a tool that is not installed here.
+        # `prepare` sets up a developer's checkout, mostly with a tool that is not installed here.
         manifest.get("scripts", {}).pop("prepare", None)
         (copy / "package.json").write_text(json.dumps(manifest))
         options = [f"--{key}={it}" for key, it in foreign_environments.npm_names(platform).items()]
         options += ["--include=dev" if self.with_dev else "--omit=dev", "--no-audit", "--no-fund"]
-        options += [] if runs_scripts(platform) else ["--ignore-scripts"]
+        if not runs_scripts(platform):
+            options.append("--ignore-scripts")
         variables = {"npm_config_update_notifier": "false"}
         if platform.node and platform.node_abi != platforms.own().node_abi:
             variables["npm_config_target"] = platform.node
@@ -93,7 +108,9 @@ class NodeProject:
             (copy / place).rename(entry / place)
 
     def _places(self) -> list[str]:
-        """A package of a workspace may have modules of its own."""
+        """Return the relative paths of the project's `node_modules` and those of its workspace
+        packages.
+        """
         inner = (os.path.relpath(it / MODULES, self.inputs.project) for it in self.inputs.linked)
         return [MODULES, *sorted(inner)]
 
@@ -124,7 +141,7 @@ def _error_message(why: str) -> str:
 
 
 def _point_at_project(link: Path, scratch: Path) -> None:
-    """Make a link that leads to the project's files in the copy lead to the originals."""
+    """Redirect a symbolic link from the temporary copy of the project to the project itself."""
     if link.is_symlink():
         target = Path(os.path.normpath(link.parent / link.readlink()))
         if target.is_relative_to(scratch) and MODULES not in target.relative_to(scratch).parts:

@@ -1,7 +1,8 @@
-"""Has uv make a virtual environment for the cluster's platform and Python.
+"""Makes a virtual environment with uv, for the cluster's platform and Python version.
 
-This machine needs neither. Its own Python then builds the source distributions, which is right for
-those without compiled code. Any other is refused afterwards.
+This machine need not have that platform or version. Source distributions are then built with its
+own Python, which works for pure Python. Compiled code that cannot run on the cluster is detected
+afterwards and refused.
 """
 
 import os
@@ -37,7 +38,10 @@ def target(platform: Platform) -> str:
 def install(
     project: PythonProject, python: str, platform: Platform, entry: Path, scratch: Path
 ) -> None:
-    """Make `VENV` in `entry`. Raises ValueError and OSError."""
+    """Install the project's requirements into a new `.venv` in `entry`.
+
+    Raises ValueError and OSError.
+    """
     venv, copy = entry / VENV, project.inputs.copy(scratch)
     own = interpreters.installed(os.environ.get("PATH", "")).get(python, sys.executable)
     program = _program()
@@ -54,7 +58,7 @@ def install(
         uv("export", "--quiet", "--frozen", "--no-dev", *linking, "--output-file", wanted[1])
     elif project.file == PYPROJECT and project.is_package:
         wanted = ["--editable", "."]
-    # Files that uv shares with other environments would change when somebody edits those.
+    # With hard links, editing a file in another environment would change this one too.
     options = ["--python", str(venv), "--link-mode", "copy", *linking]
     options += ["--python-version", platform.version_of(python)]
     uv("pip", "install", *options, "--python-platform", target(platform), *wanted)
@@ -84,13 +88,15 @@ def _check_nothing_is_left_behind(copy: Path, project: Path) -> None:
         name = made.relative_to(copy)
         if "build" not in name.parts and not (project / name).exists():
             raise ValueError(
-                f"its own installation writes {name}, which the folder lacks; install it there "
+                f"installing the project writes {name}, which the folder lacks; install it there "
                 f"and add --include {name}, or build an image with --build"
             )
 
 
 def _detach(venv: Path, python: str, scratch: Path) -> None:
-    """Remove the traces of this machine and of the copy, so that equal inputs pack alike."""
+    """Remove the paths of this machine and of the temporary copy from a virtual environment, so
+    that the same inputs always give the same image.
+    """
     (library,) = (venv / "lib").iterdir()
     packages = library.rename(library.with_name(python)) / "site-packages"
     for each in (venv / "bin").iterdir():

@@ -1,7 +1,7 @@
-"""`podling project run`: one command in a new pod of a service.
+"""`podling project run`: runs one command in a new pod of a service.
 
-`job` makes the pod's Job and reads its state, `terminal` joins this process's streams to the pod's,
-and `session` takes the Job from its creation to its deletion.
+`job` makes the pod's Job and reads its state, `terminal` connects this process's standard streams
+to the pod's, and `session` creates the Job, waits for it and deletes it.
 """
 
 from podling.deploy.one_off.job import ONE_OFF

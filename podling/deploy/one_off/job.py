@@ -19,16 +19,20 @@ _OF_A_SERVER: Final = frozenset(
     {"args", "ports", "lifecycle", "readinessProbe", "livenessProbe", "startupProbe"}
     | {"affinity", "topologySpreadConstraints", "readinessGates"}
 )
-"""The fields of a pod or container that are left out. A volume itself brings a pod to its node."""
+"""The fields of a service's pod and container that a one-off pod does not inherit.
+
+It needs no affinity, because the scheduler already puts a pod on the node of its volumes.
+"""
 _STARTING: Final = (None, "ContainerCreating", "PodInitializing")
 
 
 def manifest(
     workload: Object, command: Sequence[str], timeout: float, *, is_terminal: bool
 ) -> Object:
-    """Return a Job without the workload's labels, so that nothing takes its pod for a replica.
+    """Return a Job that runs `command` in a copy of the workload's pod.
 
-    Its deadline ends it unless a client attaches, and then lifts that.
+    The pod lacks the workload's labels, so that it gets no traffic and is not counted as a replica.
+    The Job has a deadline, which the client removes once it has attached.
     """
     spec = _kept(workload["spec"]["template"]["spec"])
     container = _kept(spec["containers"][0])
@@ -72,7 +76,10 @@ def state(pod: Object) -> Object:
 
 
 def start_error(pod: Object, events: Sequence[Object]) -> str:
-    """Return what keeps a pod from starting, or "". `events` are its own, or else its Job's."""
+    """Return why a pod cannot start, or "" if nothing is known to be wrong.
+
+    `events` are the pod's Events, or those of its Job if there is no pod yet.
+    """
     waiting = state(pod).get("waiting", {})
     if waiting.get("reason") not in _STARTING:
         return str(waiting.get("message") or waiting["reason"])
@@ -83,7 +90,7 @@ def start_error(pod: Object, events: Sequence[Object]) -> str:
 
 
 def outcome(pod: Object) -> tuple[int, str] | None:
-    """Return the exit status of a command that has ended, and what its user should be told."""
+    """Return the command's exit status and a message for the user, or None if it has not ended."""
     if not (ended := state(pod).get("terminated")):
         return None
     reason, message = ended.get("reason"), ended.get("message", "")

@@ -1,4 +1,4 @@
-"""Takes the Job of a one-off command from its creation to its deletion."""
+"""Creates the Job of a one-off command, attaches to its pod, and deletes the Job afterwards."""
 
 import asyncio
 import contextlib
@@ -21,7 +21,9 @@ from podling.node.container_notes import OLD_SHIM
 SIGNALS: Final = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
 POLL_SECONDS: Final = 0.5
 START_ERROR_SECONDS: Final = 8.0
-"""How long an obstacle must last, since a new volume or image may be one for a moment."""
+"""How long a pod's start error must last before it is reported, since a new volume or image can
+cause one for a moment.
+"""
 STATUS_SECONDS: Final = 60.0
 
 
@@ -55,7 +57,9 @@ async def run(
 
 @contextlib.contextmanager
 def _caught_signals() -> Iterator[asyncio.Queue[int]]:
-    """Catch the signals, but none that is ignored, as SIGHUP is under nohup."""
+    """Yield a queue of the SIGNALS that arrive. Ignored ones, as SIGHUP under
+    nohup, stay ignored.
+    """
     loop, caught = asyncio.get_running_loop(), asyncio.Queue[int]()
     numbers = [each for each in SIGNALS if signal.getsignal(each) != signal.SIG_IGN]
     for number in numbers:
@@ -77,12 +81,15 @@ class _Session:
         self._say = say
         self._is_terminal = is_terminal
         self._pod: Object = {}
-        """The last that was seen of the pod, also once it is gone."""
+        """The last known state of the pod, which is kept after the pod is deleted."""
         self._changed = asyncio.Event()
         self._is_attached = False
 
     async def run(self, signals: asyncio.Queue[int], timeout: float) -> int:
-        """Return the exit status. A signal stops the pod, and a second one ends the wait."""
+        """Run the command, and return its exit status.
+
+        The first signal stops the pod and waits for it to end. A second signal returns at once.
+        """
         async with TaskSet("one-off") as tasks:
             tasks.spawn(self._watch(), name="watch")
             work = tasks.spawn(self._attempt(timeout), name="command")
@@ -128,7 +135,11 @@ class _Session:
         self._changed.clear()
 
     async def _attempt(self, timeout: float) -> int | Exception:
-        """Return an expected error, which would be logged if it ended a task."""
+        """Run the command, and return its exit status or the error that has prevented that.
+
+        Expected errors are returned instead of raised, because a task that raises is logged as a
+        crash.
+        """
         try:
             await self._wait_for_start(timeout)
             if ended := job.state(self._pod).get("terminated"):

@@ -23,7 +23,10 @@ STDIN, STDOUT, STDERR, STATUS, RESIZE, CLOSE = 0, 1, 2, 3, 4, 255
 """The protocol's channels. The first three are also the descriptors of these streams."""
 PIECE: Final = 32 << 10
 _THREADS: Final = OwnThreads()
-"""The event loop cannot wait for files, and must not make shared streams non-blocking."""
+"""The threads that read and write the standard streams.
+
+The event loop cannot wait for regular files, and must not make shared streams non-blocking.
+"""
 
 
 def is_terminal() -> bool:
@@ -31,7 +34,10 @@ def is_terminal() -> bool:
 
 
 async def relay(socket: aiohttp.ClientWebSocketResponse, *, is_raw: bool) -> None:
-    """Copy until the command has ended. Raises ProjectError, and OSError if a write fails."""
+    """Copy between the standard streams and the WebSocket until the command has ended.
+
+    Raises ProjectError, and OSError if writing the output fails.
+    """
     async with TaskSet("terminal") as tasks:
         with contextlib.ExitStack() as stack:
             if is_raw:
@@ -43,7 +49,10 @@ async def relay(socket: aiohttp.ClientWebSocketResponse, *, is_raw: bool) -> Non
 
 @contextlib.contextmanager
 def _raw_mode() -> Iterator[asyncio.Event]:
-    """Pass all keys on, also Ctrl-C. Yields an event that is set when the window has a new size."""
+    """Put the terminal into raw mode, so that all keys reach the command, including Ctrl-C.
+
+    Yields an event that is set when the window is resized.
+    """
     loop, resized, before = asyncio.get_running_loop(), asyncio.Event(), termios.tcgetattr(STDIN)
     loop.add_signal_handler(signal.SIGWINCH, resized.set)
     tty.setraw(STDIN, termios.TCSANOW)
@@ -87,7 +96,7 @@ async def _print(socket: aiohttp.ClientWebSocketResponse) -> None:
 
 
 def _read() -> bytes:
-    if sys.stdin is None:  # It was closed, so its number may belong to another file.
+    if sys.stdin is None:  # It is closed, so descriptor 0 may belong to another file.
         return b""
     try:
         select.select([STDIN], [], [])

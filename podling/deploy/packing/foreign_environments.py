@@ -1,7 +1,7 @@
-"""Tells whether a virtual environment or a `node_modules` was installed for another system.
+"""Detects a virtual environment or `node_modules` that was installed for another platform.
 
-The evidence is a clause, or "" if there is none. It comes from what installers record about
-packages, and from the compiled files that were made on the spot.
+The functions return the reason as a clause for an error message, or "" if they find none. They look
+at the package metadata that installers write, and at locally compiled files.
 """
 
 import contextlib
@@ -28,7 +28,10 @@ _ELF_MACHINES: Final = {3: "386", 21: "ppc64le", 40: "arm", 62: "amd64", 183: "a
 _OF_A_MAC: Final = re.compile(r"(?m)^home *= *(/(Users|Library|opt/homebrew)/|.*/Cellar/)")
 _LINUX_TAG: Final = re.compile(r"(many|musl|)linux(?:_(\d+)_(\d+)|\d*)_(\w+)")
 _ADDONS: Final = "build/Release/*.node", "lib/binding/*/*.node"
-"""Where install scripts put what they compile or download. `prebuilds` has all systems."""
+"""Where install scripts put the native addons that they compile or download.
+
+`prebuilds` is not checked, because it has binaries for all platforms.
+"""
 
 
 def refuse(project: str, venv: str, platform: Platform) -> None:
@@ -41,7 +44,10 @@ def refuse(project: str, venv: str, platform: Platform) -> None:
 
 
 def of_venv(venv: Path, platform: Platform) -> str:
-    """Whether the platform has its version of Python is left to the caller."""
+    """Return why a virtual environment cannot run on the platform, or "".
+
+    The caller must check that the platform has the environment's Python version.
+    """
     with contextlib.suppress(OSError):
         is_gone = not (venv / "bin/python").exists()  # As in a folder that was copied.
         if is_gone and _OF_A_MAC.search(os.fsdecode((venv / "pyvenv.cfg").read_bytes())):
@@ -55,6 +61,7 @@ def of_venv(venv: Path, platform: Platform) -> str:
 
 
 def of_modules(modules: Path, platform: Platform) -> str:
+    """Return why a `node_modules` cannot run on the platform, or ""."""
     wanted = npm_names(platform)
     chosen = defaultdict[str, dict[str, str]](dict)
     for package in _packages(str(modules)):
@@ -76,14 +83,17 @@ def of_modules(modules: Path, platform: Platform) -> str:
 
 
 def npm_names(platform: Platform) -> dict[str, str]:
-    """Return the platform as the fields of a `package.json` name it."""
+    """Return the platform's `os`, `cpu` and `libc`, spelled as in a `package.json`."""
     different = {"amd64": "x64", "386": "ia32", "ppc64le": "ppc64"}
     cpu = different.get(platform.architecture, platform.architecture)
     return {"os": "linux", "cpu": cpu, "libc": "glibc" if platform.glibc else "musl"}
 
 
 def of_program(path: Path, platform: Platform) -> str:
-    """Return only what a compiled file is for, such as `macOS`, if that is not the platform."""
+    """Return what a compiled file needs that the platform lacks, such as `macOS` or `glibc 2.38`.
+
+    The result is "" if the file can run on the platform.
+    """
     if other := _system_of(path, platform):
         return other
     with (

@@ -41,14 +41,17 @@ def of_docker(text: str) -> list[Rule]:
 
 
 def docker_excludes(rules: Sequence[Rule], path: str) -> bool:
-    """The last rule that matches a relative path, or a directory above it, decides."""
+    """Return whether the rules of a `.dockerignore` exclude a relative path.
+
+    The last rule that matches the path, or a directory above it, decides.
+    """
     parts = path.split("/")
     paths = ["/".join(parts[: length + 1]) for length in range(len(parts))]
     return next((rule.excludes for rule in reversed(rules) if any(map(rule.matches, paths))), False)
 
 
 def docker_may_keep_below(rules: Sequence[Rule], directory: str) -> bool:
-    """Whether an exception could match something in an excluded directory."""
+    """Return whether a `!` rule could include something from an excluded directory."""
     for rule in rules:
         if not rule.excludes:
             parts = rule.glob.split("/")
@@ -94,6 +97,7 @@ def _translated(token: str, negations: str) -> str:
     if not token.startswith("["):
         return {"*": "[^/]*", "?": "[^/]"}.get(token) or re.escape(token[-1])
     is_negated = token[1] in negations
-    members = re.findall(r"\\.|.", token[1 + is_negated : -1], re.DOTALL)
+    start = 2 if is_negated else 1
+    members = re.findall(r"\\.|.", token[start:-1], re.DOTALL)
     inside = "".join(each if each == "-" else re.escape(each[-1]) for each in members)
-    return f"(?!/)[{'^' * is_negated}{inside}]"
+    return f"(?!/)[^{inside}]" if is_negated else f"(?!/)[{inside}]"

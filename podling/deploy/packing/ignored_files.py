@@ -1,7 +1,8 @@
 """Finds the files of a project that git ignores or tracks.
 
-Git is asked first. If it is missing, or refuses or lacks a repository, the ignore files are read
-here. The settings of a refused repository are never used, since they can name programs to run.
+Git is asked first. If it is not installed, distrusts the repository or finds none, this module
+reads the ignore files itself. It never uses the configuration of a distrusted repository, which can
+name programs to run.
 """
 
 import functools
@@ -30,7 +31,7 @@ def without_ignored(project: Path, paths: Iterable[Path], top: Path | None = Non
 
 
 class IgnoredFiles:
-    """Does what `without_ignored` does for many lists, and reads each of git's files once.
+    """Filters out the paths that git ignores, and caches git's index and rules between calls.
 
     Paths are strings, since `Path` would take most of the time for a large project.
     """
@@ -115,7 +116,10 @@ def _tracked_and_parents(root: Path) -> set[str]:
 
 
 def _by_files(root: Path, directory: Path) -> Callable[[str], bool]:
-    """Apply the ignore files from `root` down, without the rules that exclude `directory`."""
+    """Return a function that tells whether a path is ignored, by the ignore files from `root` down.
+
+    Rules that exclude `directory` itself are skipped, since the user has asked for its files.
+    """
     general, own_path = [_users_ignore_file()], str(directory)
     if os.path.exists(root / ".git"):
         own = _git_directory(root)
@@ -182,7 +186,9 @@ def _repository(directory: Path) -> Path | None:
 
 
 def _git_directory(root: Path) -> Path:
-    """In a worktree or a submodule, `.git` is a file that names the directory."""
+    """Return a repository's git directory. In a worktree or a submodule, the file
+    `.git` names it.
+    """
     return root / (_text(root / ".git").removeprefix("gitdir:").strip() or ".git")
 
 

@@ -13,14 +13,19 @@ _OWN_LINE = re.compile(rb"\S: watching /| changed; (restarting \S|no pod to rest
 
 
 class OwnOutput:
-    """Pipes lead to most such files. Others, as those of `script` or tmux, show by their text."""
+    """Detects log files that receive this command's output, so that they cause no restarts.
+
+    It looks for the command's own lines in what was appended to a file. That finds the logs of
+    `script` or tmux, which `piped_files` misses.
+    """
 
     def __init__(self) -> None:
         self._logs: set[Path] = set()
-        """The files that have only grown since one of our lines was appended to them."""
+        """The files that got a line of this command's output, and have only been appended to since.
+        """
 
     def is_in(self, path: Path, before: Stamp | None, after: Stamp | None) -> bool:
-        """Return whether a change of a file only continues a log of our output."""
+        """Return whether a file's change only appends to a log of this command's output."""
         if not after or (before and (before.inode != after.inode or before.size > after.size)):
             self._logs.discard(path)
         elif path not in self._logs:

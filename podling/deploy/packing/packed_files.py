@@ -1,4 +1,4 @@
-"""Chooses the files of a project and its environments that are packed, and their places in /app."""
+"""Chooses which files of a project and its environments are packed, and their paths below /app."""
 
 import operator
 import os
@@ -24,14 +24,17 @@ _EXAMPLE: Final = (".example", ".sample", ".template", ".dist")
 _CREDENTIALS: Final = tuple(f"/{name}" for name in credentials.IN_A_HOME)
 _CREDENTIAL: Final = re.compile(rf"(?:{'|'.join(map(re.escape, _CREDENTIALS))})(?=/|\Z)")
 _OFTEN_OWN: Final = {".docker", ".npmrc"}
-"""The names of credentials that projects also use for settings. Those are packed if tracked."""
+"""Names of credential files that projects also use for plain settings.
+
+Such a file is packed if git tracks it and it contains no login.
+"""
 _LOGIN: Final = re.compile(rb'(?m)^[^#;\n]*(_auth\w*|_password) *= *(?!"?\$)\S|"auths"')
 _LFS_POINTER: Final = b"version https://git-lfs.github.com/spec/"
 _LFS_SIZES: Final = range(120, 150)
 
 
 class Entry(NamedTuple):
-    """A file, a link or, with none of the other fields, a directory."""
+    """A file, symbolic link or directory to pack. A directory has neither `source` nor `link`."""
 
     name: str
     """The absolute path in the image."""
@@ -41,12 +44,16 @@ class Entry(NamedTuple):
     """What is packed instead of the bytes of `source`."""
     link: str = ""
     mode: int | None = None
+    """The entry's own permissions, or None for the defaults 644 and 755."""
     time: int | None = None
-    """These two replace the uniform mode and time."""
+    """The entry's own modification time, or None for the fixed time of packed files."""
 
 
 class PackedFiles:
-    """The files of one project. Its methods raise OSError and ValueError."""
+    """Lists the files of one project that go into its image, and notes what it leaves out.
+
+    Methods raise OSError and ValueError.
+    """
 
     def __init__(
         self,
@@ -58,7 +65,9 @@ class PackedFiles:
         ignore_file: str = "",
         top: str = "",
     ) -> None:
-        """`project`, `venv` and `include` are absolute, without links before their last part."""
+        """`project`, `venv` and the paths in `include` must be absolute, and their parent
+        directories must have no symbolic links.
+        """
         self._top = Path(os.path.realpath(top or project))
         self._rules = (
             ignored_files.read_rules(Path(project, ignore_file), ignore_patterns.of_docker)
@@ -76,7 +85,10 @@ class PackedFiles:
         self._secret.update(map(str, project_files.credentials()))
         self._places = {project: APP}
         self.environments: dict[str, str] = {}
-        """The place in the image of each environment. It is complete after `of_project`."""
+        """The path in the image of each `.venv` and `node_modules`, by its local path.
+
+        It is complete once `of_project` has been iterated to its end.
+        """
         if venv:
             self._places = {venv: self.place(venv) or f"{APP}/.venv", project: APP}
             self.environments[venv] = self._places[venv]
@@ -87,9 +99,10 @@ class PackedFiles:
     def choose_modules(
         self, installed: Mapping[str, str], why_incompatible: Callable[[Path], str]
     ) -> None:
-        """Add each `installed` directory at its place in the project.
+        """Pack each directory in `installed` as the `node_modules` at the given path in the
+        project.
 
-        Any other `node_modules` is left out if `misfit` gives a reason.
+        Any other `node_modules` is left out if `why_incompatible` returns a reason for it.
         """
         places = {directory: f"{APP}/{place}" for directory, place in installed.items()}
         self._places = places | self._places
@@ -99,12 +112,13 @@ class PackedFiles:
     def place(self, path: str) -> str:
         """Return where a path of this machine is in the image, or "" if it is outside."""
         for directory, place in self._places.items():
-            if path.startswith(directory) and path[(end := len(directory)) : end + 1] in "/":
+            end = len(directory)
+            if path.startswith(directory) and path[end : end + 1] in ("", "/"):
                 return place + path[end:]
         return ""
 
     def among(self, paths: Set[str]) -> set[str]:
-        """Return those of some existing paths that are packed, or have something that is."""
+        """Return those of the given local paths that are packed, or contain a file that is."""
         missing = {place: path for path in paths if (place := self.place(path))}
         known = set(missing.values())
 
@@ -145,7 +159,8 @@ class PackedFiles:
                         yield entry
                 else:
                     waiting.append(found.path)
-                    yield from [Entry(self.place(found.path))] if is_included else ()
+                    if is_included:
+                        yield Entry(self.place(found.path))
         # The environments are mounted on these.
         yield from map(Entry, sorted(self.environments.values()))
 
@@ -166,7 +181,7 @@ class PackedFiles:
                     yield entry
 
     def notes(self) -> list[str]:
-        """Say what has been left out so far, and what will not work."""
+        """Return notes for the user about the files that were left out or will not work."""
         notes = []
         for remark, paths in self._remarks.items():
             more = " and more" if len(paths) > EXAMPLES else ""
@@ -212,7 +227,10 @@ class PackedFiles:
         return False
 
     def _is_credential(self, found: os.DirEntry[str]) -> bool:
-        """Including a directory above a credential does not include the credential."""
+        """Return whether a file or directory probably holds credentials, and must be left out.
+
+        `--include` overrides this only if it names the credential itself, not a directory above it.
+        """
         if not (match := _CREDENTIAL.search(found.path, len(self._project))):
             return False
         path, credential = Path(found), Path(found.path[: match.end()])
@@ -269,6 +287,6 @@ def _is_in(path: str, directory: str) -> bool:
 
 
 def _next_stop(link: str) -> str:
-    """Follow one link. If it leads to another, that one is judged on its own."""
+    """Return the path that a symbolic link points to, without following a further link there."""
     parent, name = os.path.split(os.path.join(os.path.dirname(link), os.readlink(link)))
     return os.path.normpath(os.path.join(os.path.realpath(parent), name))

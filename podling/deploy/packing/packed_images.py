@@ -32,11 +32,13 @@ _NODE_CACHES: Final = re.compile(r"\.cache|\.vite")
 _REMEDY: Final = "keep data in a volume, and let git ignore it"
 
 Result = tuple[str, tuple[str, ...]]
-"""An image's complete name, and the notes about it."""
+"""An image's name with its digest, and the notes for the user about how it was packed."""
 
 
 def of_project(layout: Layout, name: str, image: MappedImage, files: PackedFiles) -> Result:
-    """Raises LauncherError."""
+    """Pack a project into the local cluster's image store, and name it there.
+    Raises LauncherError.
+    """
     complete, notes = _call(layout, partial(_named, name, image, files))
     file = layout.cluster_file
     if file.exists() and not cluster_file.load(file).registries.policy.is_local(complete):
@@ -47,12 +49,18 @@ def of_project(layout: Layout, name: str, image: MappedImage, files: PackedFiles
 def staged_project(
     store: Path, platform: Platform, name: str, image: MappedImage, files: PackedFiles
 ) -> Result:
-    """Raises ValueError and OSError."""
+    """Write the blobs of a project's image into `store`, without naming the image there.
+
+    Raises ValueError and OSError.
+    """
     return _store(name, image, files, platform.name, ImageStore(store))
 
 
 def staged_data(store: Path, platform: Platform, name: str, folder: str) -> Result:
-    """Raises ValueError and OSError."""
+    """Write the blobs of an image with a whole data folder into `store`, without naming it there.
+
+    Raises ValueError and OSError.
+    """
     notes: list[str] = []
     entries, to = partial(whole_folders.entries, folder, notes), ImageStore(store)
     remedy = "copy it into the volume yourself"
@@ -151,7 +159,9 @@ def _with_programs(image: MappedImage, files: PackedFiles) -> Iterator[Entry]:
 
 
 def _placed(word: str, files: PackedFiles) -> str:
-    """Translate the paths in a word such as `/home/me/shop/run` or `--config=/home/me/shop/a`."""
+    """Replace the local paths in a word such as `--config=/home/me/shop/a` by those
+    in the image.
+    """
     parts = re.split("([=:])", word)
     return "".join(files.place(part) or part for part in parts)
 

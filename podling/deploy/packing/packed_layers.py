@@ -1,8 +1,11 @@
-"""Writes files as the pieces of a layer; see `packed_format`. Equal files give equal pieces.
+"""Writes files as an image layer that is split into small blobs, called pieces; see
+`packed_format`.
 
-Unless a bundle grows too large, the name and size of its last entry decide where it ends, so a new
-or edited file does not move the other bundles. A memo in the store has the pieces of each bundle by
-the status of its files, and those that it has are neither read nor written again.
+Consecutive files are grouped into bundles, and each bundle is compressed into one or more pieces.
+The same files always give the same pieces. A bundle's end depends on the name and size of its last
+file, unless it grows too large, so adding or editing a file leaves the other bundles unchanged. A
+cache in the store, the memo, maps the `stat` results of each bundle's files to its pieces, so that
+unchanged files are not read again.
 """
 
 import contextlib
@@ -26,15 +29,18 @@ from podling.node.images.packed_format import PIECE_BYTES, PIECES_MAX, Bundle, I
 
 MAX_BYTES: Final = 2 << 30
 MAX_FILES: Final = 300_000
-"""The limits of one layer. Together they stay below what a store unpacks."""
+"""The limits on a layer's size and number of files, which are below what an image store unpacks."""
 TIME: Final = 315_619_200
-"""The time in a project's layers: the second day of 1980, since ZIP knows no earlier year.
+"""The modification time of packed files: January 2, 1980, since ZIP supports no earlier year.
 
 Nodes replace it; see `packed_dates`.
 """
 BUNDLE_BYTES: Final = 512 << 10
 ENTRY_WEIGHT: Final = 4096
-"""A bundle has BUNDLE_BYTES on average, if each entry counts this much besides its content."""
+"""The bytes that each file adds to a bundle's size besides its content.
+
+Counted this way, a bundle has BUNDLE_BYTES on average.
+"""
 ATTEMPTS: Final = 5
 MEMO_FORMAT: Final = 2
 _WITHOUT_REFERENCES: Final = 2
@@ -42,16 +48,17 @@ _WITHOUT_REFERENCES: Final = 2
 
 
 class _Changed(Exception):
-    """The file at this path is not what it was when it was listed."""
+    """A file has shrunk between being listed and being read. The argument is its path."""
 
 
 def write(
     store: ImageStore, entries: Callable[[], Iterable[Entry]], what: str, key: str, remedy: str
 ) -> tuple[Bundle, ...]:
-    """Store a layer, which errors call `what`. Raises ValueError and OSError.
+    """Store a layer, and return its bundles. Raises ValueError and OSError.
 
-    `entries` is called until it lists only what has been read, so that the layer has the files as
-    they were at one time. `key` names the memo.
+    `entries` is called again until no file has changed since it was read, so that the layer is a
+    consistent snapshot. `key` names the layer's cache. Error messages call the layer `what`, and
+    end with `remedy`.
     """
     store.folder.mkdir(mode=0o755, parents=True, exist_ok=True)
     memo = _Memo(store, key)
@@ -83,7 +90,9 @@ def write(
 
 
 class _Memo:
-    """The pieces of bundles by their fingerprints, from the last pack and from this one."""
+    """A cache of the stored pieces of each bundle of files, by a hash of the files'
+    `stat` results.
+    """
 
     def __init__(self, store: ImageStore, key: str) -> None:
         name = hashlib.sha256(os.fsencode(key)).hexdigest()[:32]
@@ -107,13 +116,18 @@ class _Memo:
         return self._present.get(fingerprint)
 
     def add(self, fingerprint: str, bundle: Bundle, *, is_settled: bool) -> None:
-        """A bundle that was read right after a change serves only this pack."""
+        """Remember a bundle's pieces. Unless `is_settled`, they are not saved for later runs,
+        because a file was read so soon after a write that a further write could go unnoticed.
+        """
         self._present[fingerprint], self._has_written = bundle, True
         if not is_settled:
             self._unsettled.add(fingerprint)
 
     def save(self, fingerprints: Iterable[str]) -> None:
-        """Put the pieces on disk first, since the next pack does not read those of the memo."""
+        """Write the cache to disk, with only these fingerprints.
+
+        The pieces are synced first, because a later run trusts them without reading them.
+        """
         if not self._has_written:
             return
         durable_files.sync_file_system(self._store.folder)
@@ -140,7 +154,10 @@ def _fingerprint(group: Sequence[Entry]) -> tuple[str, int]:
 
 
 def _is_settled(changed: int, listed: int) -> bool:
-    """Two writes within one tick of the file system's clock leave the same times."""
+    """Return whether a file's last change was at least one clock tick before it was listed.
+
+    Two writes within one tick of the file system's clock get the same timestamp.
+    """
     tick = 20_000_000 if changed % 10**9 else 2 * 10**9
     return listed - changed > tick
 
@@ -163,7 +180,7 @@ def _limited(entries: Iterable[Entry], what: str, remedy: str) -> Iterator[Entry
 
 
 def _grouped(entries: Iterable[Entry]) -> Iterator[list[Entry]]:
-    """Yield the entries of each bundle. A large file has one to itself."""
+    """Split the entries into bundles. A large file gets a bundle of its own."""
     group, total = list[Entry](), 0
     for entry in entries:
         weight = ENTRY_WEIGHT + _size(entry)

@@ -30,7 +30,10 @@ _PATH_LITERAL: Final = re.compile(r"""(?<![\w"'])r?(["'])(/[^"'\\\n]+)\1""")
 
 
 class PackedVenv:
-    """One virtual environment. Its methods raise ValueError and OSError."""
+    """Lists the files of a virtual environment for packing, rewritten to work at another path.
+
+    Methods raise ValueError and OSError.
+    """
 
     def __init__(self, venv: str, files: PackedFiles) -> None:
         self._venv = venv
@@ -102,7 +105,11 @@ class PackedVenv:
         )
 
     def _is_of_a_venv(self, python: Path) -> bool:
-        """A copied or moved environment names its former place, which may be gone."""
+        """Return whether the interpreter in a script's `#!` line belongs to a virtual environment.
+
+        The scripts of a copied or moved environment name its former path, which may no longer
+        exist.
+        """
         home = python.parent.parent
         is_venv = os.path.exists(home / "pyvenv.cfg") or not os.path.exists(python.parent)
         is_python = python.parent.name == "bin" and python.name.startswith(("python", "pypy"))
@@ -113,7 +120,7 @@ class PackedVenv:
         return os.path.relpath(place, os.path.dirname(file)) if place else line[0]
 
     def _expression(self, module: str, literal: re.Match[str]) -> str:
-        """Return code with which a module finds a path from its own place in the project."""
+        """Return a Python expression that computes a path literal from the module's `__file__`."""
         if not (place := self._placed(literal[2])):
             return literal[0]
         depth = module.removeprefix(APP).count("/")

@@ -1,6 +1,7 @@
-"""Stores a project as it is now, as an image that is named by its content.
+"""Packs a project's current files into an image that is named by its digest.
 
-The image store is imported only when something is packed, so that `would_pack` is cheap.
+The module of the image store is imported only when something is packed, so that `would_pack` starts
+quickly.
 """
 
 import os
@@ -30,7 +31,8 @@ class Packed:
     name: str
     """The complete name, for a container's `image`."""
     notes: tuple[str, ...]
-    """What was left out, and what may keep it from running."""
+    """Notes for the user about files that were left out, or that may keep the image from running.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,9 +41,9 @@ class Destination:
 
     store: Path
     platform: Platform
-    """That of the cluster which is to run the image."""
+    """The platform of the cluster that will run the image."""
     layout: Layout | None = None
-    """The cluster of this machine whose store it is, unless it is only a cache for uploads."""
+    """The local cluster that owns the store, or None if the store is only a cache for uploads."""
 
 
 def pack(
@@ -79,9 +81,10 @@ def stage(
     top: str = "",
     modules: Mapping[str, str] | None = None,
 ) -> Packed:
-    """Like `pack`, but only write the blobs. The caller must keep the store from being swept.
+    """Pack a project like `pack`, but only write its blobs, without naming or unpacking the image.
 
-    `modules` has the place in the project of each `node_modules` that was installed elsewhere.
+    The caller must keep the store from being garbage-collected meanwhile. `modules` maps each
+    `node_modules` that was installed outside the project to its path in the project.
     """
     from podling.deploy.packing import packed_images
 
@@ -92,7 +95,9 @@ def stage(
 
 
 def stage_whole(to: Destination, name: str, directory: str) -> Packed:
-    """Like `stage`, for all of a folder of data, with its modes and times, for an image volume."""
+    """Write the blobs of an image with all files of a data folder, keeping their
+    modes and times.
+    """
     from podling.deploy.packing import packed_images
 
     _check_name(name)
@@ -153,7 +158,9 @@ def would_pack(
 
 
 def _resolved(path: Path, venv: str) -> str:
-    """Follow links, except that to the environment's Python, which the node provides."""
+    """Resolve a path's symbolic links, except for programs in `venv`, whose Python the node
+    provides.
+    """
     parent = os.path.realpath(path.parent)
     is_program = venv and parent == f"{venv}/bin"
     return os.path.normpath(f"{parent}/{path.name}") if is_program else os.path.realpath(path)

@@ -13,7 +13,7 @@ from podling.kube.objects.meta import Object
 
 
 class PodLogs:
-    """Follows each run of a container once."""
+    """Streams the logs of containers, with one stream for each start of a container."""
 
     def __init__(self, client: Client, tasks: TaskSet, say: Callable[[str], None]) -> None:
         self._client = client
@@ -23,7 +23,10 @@ class PodLogs:
         """The container IDs that were followed and the problems that were printed, by pod UID."""
 
     def follow(self, pod: Object, containers: Iterable[Object], tail: int | None = None) -> None:
-        """Print what is new in these container statuses. `tail` limits the earlier lines."""
+        """Start printing the logs of these containers, and print any new reason why one is failing.
+
+        `containers` are container statuses, and `tail` limits how many earlier lines are shown.
+        """
         for status in containers:
             prefix = f"[{meta.name(pod)}/{status['name']}]"
             if self._is_new(pod, _last_run(status)):

@@ -29,9 +29,10 @@ _KEPT_METADATA = ("name", "namespace", "labels", "annotations", "ownerReferences
 
 
 def is_restartable(pod: Object) -> bool:
-    """Return whether replacing a pod is harmless and has an effect.
+    """Return whether `podling image watch` may replace a pod to restart it.
 
-    A Job would count it as a failure, and deleting a static pod's mirror restarts nothing.
+    It may not replace a Job's pod, which would count as a failure, or a static pod's mirror, which
+    would restart nothing.
     """
     owner = meta.controller_of(pod) or {}
     is_done = pod["status"].get("phase") == "Succeeded"

@@ -17,12 +17,12 @@ from podling.node.images.mapped_images import MappedImage
 from podling.node.runtime import project_files
 
 QUIET_SECONDS = 0.025
-"""Changes are collected until there has been none for this long, since a save has several steps."""
+"""How long files must stay unchanged before an edit is reported, since a save has several steps."""
 BATCH_SECONDS = 0.3
 PAUSE_MIN = 0.1
 PAUSE_MAX = 5.0
 PAUSE_FACTOR = 10
-"""A pause lasts this many times as long as a scan, so that a large project takes no whole CPU."""
+"""The pause between scans as a multiple of a scan's duration, which limits the CPU usage."""
 
 #: Returns the directories and files of this machine that pods can write.
 Writable = Callable[[], Collection[Path]]
@@ -53,7 +53,10 @@ class ProjectChanges:
         }
 
     async def follow(self, writable: Writable = tuple) -> AsyncGenerator[Change]:
-        """Yield the changes for as long as the caller asks. Raises OSError and ImageError."""
+        """Yield a `Change` for each edit to a project or its mapping, without end.
+
+        Raises OSError and ImageError.
+        """
         known: dict[str, object] | None = None
         watched: dict[str, _Project] = {}
         while True:
@@ -78,7 +81,9 @@ class ProjectChanges:
 
 
 class _Project:
-    """Tells the edits in one project from the changes that the watch and the pods cause."""
+    """Watches one project's files, and ignores changes made by pods or by this command's own
+    output.
+    """
 
     def __init__(
         self, name: str, image: MappedImage, cluster: Path, say: Callable[[str], None]
@@ -96,7 +101,7 @@ class _Project:
         self._tell(f"watching {self._root}")
 
     async def edited(self, writable: Writable) -> str:
-        """Name the files that have changed since the last call, or return an empty string."""
+        """Return a short description of the files that have changed since the last call, or ""."""
         before = self._stamps
         await self._scan_until_quiet()
         paths = self._loops.unblocked(self._now())
@@ -110,7 +115,11 @@ class _Project:
         return f"{first} and {len(paths) - 1} more" if len(paths) > 1 else first
 
     async def _scan_until_quiet(self) -> None:
-        """A change is always looked at twice, so that a short-lived file does not count."""
+        """Scan the files until two scans agree or BATCH_SECONDS have passed.
+
+        A change is always scanned a second time, so that a short-lived temporary file does not
+        count.
+        """
         end = None
         while True:
             before = self._stamps
@@ -163,7 +172,10 @@ class _Project:
 
 
 def _state(image: MappedImage) -> object:
-    """Return what identifies a mapping and its directories; None if one of those is missing."""
+    """Return a value that changes when a mapping is changed or its project's directory is replaced.
+
+    It is None if one of the mapping's directories is missing.
+    """
     with contextlib.suppress(FileNotFoundError):
         if not project_files.missing(image):
             return tuple(image), vars(image), os.stat(image.project).st_ino

@@ -1,4 +1,4 @@
-"""Ends the loop in which each restart makes a pod write the file that causes the next. Pure."""
+"""Stops the endless restarts that occur if a pod writes to a watched file at each start. Pure."""
 
 import math
 from collections import Counter
@@ -6,17 +6,20 @@ from collections.abc import Collection
 from pathlib import Path
 
 SECONDS = 10.0
-"""A change this soon after a restart, or after the same file's last change, may be a pod's."""
+"""A file that changes this soon after a restart, or after its own last change, may have been
+written by a pod.
+"""
 ROUNDS = 3
 
 
 class RestartLoops:
-    """Judges the files that pods can write. The file system does not say who has changed one.
+    """Decides which changes to files that pods can write should restart those pods.
 
-    A file is trusted until it has changed `ROUNDS` times in a row, each time within `SECONDS`. Then
-    it is held. Since a person may save that quickly too, it causes one more restart when it has
-    come to rest. If it changes again right after that, it is a pod's, and causes no more. A change
-    after a quiet time makes it trusted again.
+    The file system does not say who has changed a file. So a file causes restarts until it has
+    changed `ROUNDS` times in a row, each time within `SECONDS`. Then it is blocked. Since a person
+    may save that quickly too, it causes one more restart once it has stopped changing. If it
+    changes again right after that, a pod is writing it, and it stays blocked. A change after a
+    quiet period unblocks it.
     """
 
     def __init__(self) -> None:
@@ -26,7 +29,9 @@ class RestartLoops:
         self._rounds: Counter[Path] = Counter()
 
     def blocked(self, paths: Collection[Path], now: float) -> set[Path]:
-        """Take note of changes, and return those that must cause no restart now."""
+        """Record that these files have changed, and return those that must not
+        cause a restart now.
+        """
         for path in paths:
             if now - max(self.restarted, self._changed.get(path, -math.inf)) > SECONDS:
                 self._rounds[path] = 0
@@ -36,7 +41,7 @@ class RestartLoops:
         return {path for path in paths if self._rounds[path] >= ROUNDS}
 
     def unblocked(self, now: float) -> set[Path]:
-        """Return the held files whose last restart is due."""
+        """Return the blocked files that have stopped changing, and now cause one more restart."""
         due = {
             path
             for path, rounds in self._rounds.items()

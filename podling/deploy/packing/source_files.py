@@ -1,7 +1,8 @@
-"""Finds the edits in a project by comparing its files with those of the scan before.
+"""Finds the edits in a project by polling: each scan of its files is compared with the one before.
 
-Notifications would be cheaper, but they fail in silence: inotify runs out of watches and of queue,
-reports a linked directory under any one of its names, and sees nothing on NFS or in a VM's share.
+Notifications would be cheaper, but they fail silently. inotify runs out of watches, overflows its
+queue, reports a linked directory under only one of its names, and sees nothing on NFS or in a
+folder that is shared with a VM.
 """
 
 import contextlib
@@ -29,7 +30,7 @@ _GIT_RULES = ".git/index", ".git/info/exclude"
 
 
 class Stamp(NamedTuple):
-    """What an edit changes about a file."""
+    """The fields of a file's `stat` result by which an edit is detected."""
 
     inode: int
     size: int
@@ -41,18 +42,22 @@ Stamps = dict[str, Stamp]
 
 
 class SourceFiles:
-    """The files of one mapping: its project, what that links to, and what its command names."""
+    """Scans the files of a mapped image for edits: those in its project, in directories that the
+    project links to, and those that its command names.
+    """
 
     def __init__(self, image: MappedImage, cluster: Path, warn: Callable[[str], None]) -> None:
-        """`warn` is told what is not watched, in each scan that finds it."""
+        """`warn` is called with a message about each path that a scan cannot or will not watch."""
         self._project = image.project
         self._excluded = {str(cluster), image.venv}
         self._warn = warn
         self._named = {os.path.normpath(Path(image.project, word)) for word in _words(image)}
         self._roots: list[Path] = []
-        """The project and the targets of its links. Each has git's rules applied from there on."""
+        """The project and the directories that it links to. Git's ignore rules apply within each.
+        """
         self._is_ignored: dict[str, bool] = {}
-        """What git has said about each directory, while its files of rules were as in `_rules`."""
+        """A cache of whether git ignores each directory. It is cleared when an ignore file changes.
+        """
         self._rules: Stamps = {}
 
     def scan(self) -> Stamps:
@@ -146,13 +151,15 @@ class SourceFiles:
 
 
 def _words(image: MappedImage) -> set[str]:
-    """Return what may be a file's name in the mapped commands, also within a shell's script."""
+    """Return the words of the mapped commands that could be file names, including
+    those in `sh -c`.
+    """
     words = {word for command in (image, *image.paths.values()) for word in command}
     return words | {part for word in words for part in re.split(r"""[\s;&|'"]+""", word)}
 
 
 def _stamps(paths: Collection[str], look: Callable[[str], os.stat_result] = os.stat) -> Stamps:
-    """Sockets, pipes and devices have none, since using them is no edit."""
+    """Return the `Stamp` of each regular file and link. Sockets, pipes and devices are skipped."""
     found = {}
     for path in paths:
         with contextlib.suppress(OSError):
@@ -163,7 +170,7 @@ def _stamps(paths: Collection[str], look: Callable[[str], os.stat_result] = os.s
 
 
 def _not_ignored(root: Path, paths: set[Path]) -> set[Path]:
-    """An ignore file that cannot be applied only causes needless restarts here."""
+    """Return the paths that git does not ignore, or all of them if an ignore file is invalid."""
     try:
         return ignored_files.without_ignored(root, paths)
     except ValueError:

@@ -1,4 +1,4 @@
-"""Runs `podling image watch`: joins the changes of projects to the pods that use them."""
+"""Runs `podling image watch`, which restarts the pods of a mapped image when its files change."""
 
 import asyncio
 import contextlib
@@ -29,13 +29,16 @@ from podling.node.images.image_store import ImageStore
 from podling.node.runtime.cri.images import ImageTable
 
 EARLIER_LINES = 10
-"""How much of the log is shown of a container that ran before the watch began."""
+"""How many earlier log lines are shown for a container that was running before the watch began."""
 
 
 async def run(
     layout: Layout, names: Collection[str], grace_period: float, say: Callable[[str], None]
 ) -> None:
-    """Watch until a signal cancels this task. Raises LauncherError and OSError."""
+    """Restart the pods of the named mappings whenever their files change, until a signal arrives.
+
+    Raises LauncherError and OSError.
+    """
     table = ImageTable(images.ImageTable(layout))
     changes = ProjectChanges(layout, [*map(table.mapped_name, names)], say)
     remedy = "see: podling image map --help"

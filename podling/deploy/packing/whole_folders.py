@@ -1,4 +1,4 @@
-"""Lists all of a folder of data, as it is, for packing."""
+"""Lists every file of a data folder for packing, with its own mode and modification time."""
 
 import os
 import stat
@@ -11,14 +11,18 @@ from podling.node.runtime.packed_label import APP
 
 
 def entries(folder: str, notes: list[str]) -> Iterator[Entry]:
-    """Yield the files, and add to `notes` what is left out. Raises ValueError and OSError."""
+    """Yield an entry for everything in `folder`, and add a note for each special file that is
+    skipped.
+
+    Raises ValueError and OSError.
+    """
     waiting = [folder]
     while waiting:
         path = waiting.pop()
         name, status = APP + path.removeprefix(folder), os.lstat(path)
         if f"/{WHITEOUT}" in name:
             raise ValueError(f"{one_line(path)} cannot be copied: an image cannot hold that name")
-        # In an image the owner is root, whose rights a program must not get.
+        # Files in an image belong to root, so the setuid and setgid bits are dropped.
         mode, time = status.st_mode & 0o1777, int(status.st_mtime)
         if stat.S_ISREG(status.st_mode):
             yield Entry(name, path, status, mode=mode, time=time)

@@ -1,4 +1,8 @@
-"""Turns a service's `build` into packed code that runs as its Dockerfile says, or into a build."""
+"""Reads a service's `build`, either as a directory to pack or as an image to build.
+
+Packed code gets the command, variables and paths that its Dockerfile describes, but no `RUN` is
+executed.
+"""
 
 import contextlib
 import os
@@ -16,23 +20,24 @@ from podling.deploy.reading.compose_files import ComposeFiles
 from podling.deploy.reading.copy_targets import OF_THE_SYSTEM, CopyTargets, joined
 
 USER_ID: Final = "1000"
-"""The ID of a user or group that only `RUN` would have created."""
+"""The ID given to a named user or group that a `RUN` in the Dockerfile would have created."""
 MOUNTS_MAX: Final = 100
 _KNOWN_IDS: Final = {"www-data": "33", "nobody": "65534", "nogroup": "65534"}
 _INTERPRETERS: Final = re.compile(
     r"(.*/)?(python|pypy|uv|node|bun|deno|ruby|php|perl|golang|rust|elixir|.*jdk.*|.*temurin|maven"
     r"|gradle|sdk|aspnet|debian|ubuntu|alpine|busybox|fedora|.*linux|scratch)([-:@].*)?"
 )
-"""The images whose programs packed code takes from the machine."""
+"""Base images with only a language or a distribution. Packed code uses the node's instead."""
 _SERVERS: Final = re.compile(
     r"(.*/)?(nginx|httpd|caddy|haproxy|traefik|postgres|mysql|mariadb|mongo|redis)([-:@].*)?"
 )
-"""The images that are a program with its settings, for which the machine's files cannot stand."""
+"""Base images of servers such as nginx, which must be pulled: the node's files cannot replace them.
+"""
 _OF_THE_ENVIRONMENT: Final = frozenset(
     {"PATH", "HOME", "VIRTUAL_ENV", "PYTHONHOME", "UV_PROJECT_ENVIRONMENT"}
     | {"GEM_HOME", "BUNDLE_PATH", "LD_PRELOAD", "LD_LIBRARY_PATH"}
 )
-"""The variables that lead to what the build installs. The packed environment takes its place."""
+"""The `ENV` variables that point to what a build would have installed. Packed code ignores them."""
 _INSTALLED: Final = re.compile(r"/(.*(env|/\.local)/bin|usr/local/s?bin|(usr/)?sbin)/(?=[^/]+$)")
 _INITS: Final = frozenset({"tini", "tini-static", "dumb-init"})
 _PROGRAM_FILE: Final = re.compile(r"[-\w./]+\.(py|[cm]?js|ts|rb|php|sh|jar|dll)")
@@ -43,7 +48,10 @@ _WITHOUT_EFFECT: Final = "labels", "tags", "cache_from", "cache_to", "platforms"
 
 
 class Build:
-    """Every method raises ValueError."""
+    """Applies a Compose service's `build` section and its Dockerfile to the `Service`.
+
+    The constructor and the methods raise ValueError.
+    """
 
     def __init__(
         self, file: ComposeFiles, service: Service, value: Any, *, with_builder: bool
@@ -74,7 +82,7 @@ class Build:
 
     @contextlib.contextmanager
     def naming_the_builder(self) -> Iterator[None]:
-        """Add the way out to the refusal of a Dockerfile that cannot be packed."""
+        """Add a hint about `--build` to any error that says why a Dockerfile cannot be packed."""
         try:
             yield
         except ValueError as error:
@@ -99,7 +107,7 @@ class Build:
             try:
                 self.stage = dockerfile.read(text, arguments, target)
             except ValueError as error:
-                if not with_builder:  # That is the better judge.
+                if not with_builder:  # Otherwise the builder reports the mistake.
                     raise ValueError(f"{path.name}: {error}") from None
         if with_builder:
             whole = (
@@ -114,7 +122,11 @@ class Build:
             )
 
     def prepare(self, entrypoint: Sequence[str] | None, command: Sequence[str] | None) -> None:
-        """Give the service the Dockerfile's settings. The arguments are the compose file's."""
+        """Give the service its Dockerfile's command, user and variables, and choose its image or
+        code.
+
+        `entrypoint` and `command` are from the compose file, and override the Dockerfile's.
+        """
         service, stage = self._service, self.stage
         if command is None and entrypoint is None:
             command = stage.command
@@ -128,7 +140,7 @@ class Build:
             is_image = True
         elif stage.builds:
             is_image = False
-        if is_image:  # Its base and its files are all that a build would give.
+        if is_image:  # A build would only add files to the base image.
             service.image = stage.base
             service.recipe.defaults = {it: each for it, each in stage.env.items() if it != "PATH"}
             return
@@ -171,7 +183,11 @@ class Build:
             )
 
     def finish(self) -> None:
-        """Complete the service once its volumes are known."""
+        """Add the mounts for the Dockerfile's `COPY`s, and adapt the user and command to packed
+        code.
+
+        This must be called after the service's volumes have been read.
+        """
         service = self._service
         mounts = {each.target: each for each in self._mounts()}
         if len(mounts) > MOUNTS_MAX:
@@ -200,7 +216,9 @@ class Build:
         )
 
     def _mounts(self) -> Iterator[PackedMount]:
-        """Yield the copies that lie elsewhere than in the folder, unless a volume hides them."""
+        """Yield a mount for each path that the Dockerfile copies to another place than it has in
+        the packed directory, unless a volume covers that place.
+        """
         service = self._service
         root = service.code_at if service.build else None
         hidden = [*service.targets, "/tmp", *([root] if root and service.is_code_read_only else [])]
@@ -224,7 +242,9 @@ class Build:
         )
 
     def _runnable(self, words: list[str]) -> list[str]:
-        """Return the command without what only the image would have."""
+        """Adapt a command to packed code: drop an init such as tini, and the directories of
+        programs that only the built image would have.
+        """
         if os.path.basename(words[0]) in _INITS:
             rest = words[1:]
             words = (
@@ -272,7 +292,10 @@ class Build:
         return None if source is None else self.context / source
 
     def _interpreter(self, program: str) -> list[str]:
-        """Return what runs a script that only a `chmod` of the build would make executable."""
+        """Return the interpreter for a script that is not executable, or an empty list.
+
+        A Dockerfile often makes its script executable with `RUN chmod`, which packing does not run.
+        """
         path = self._file_at(program) if "/" in program else None
         if path is None or os.access(path, os.X_OK):
             return []

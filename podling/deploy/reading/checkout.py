@@ -10,7 +10,9 @@ from podling.deploy.releases.origins import Origin
 
 
 class Checkout:
-    """Outside a repository, and without git, all that git would tell is empty."""
+    """The git metadata of a folder. All of it is empty outside a repository, or if
+    git is missing.
+    """
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
@@ -21,7 +23,9 @@ class Checkout:
 
     @property
     def top(self) -> str:
-        """The repository's directory. A home that is one does not count."""
+        """The root directory of the repository, or "" if that is the user's home directory or above
+        it.
+        """
         top = "".join(self._git("rev-parse", "--show-toplevel"))
         return "" if Path.home().is_relative_to(top or "/") else top
 
@@ -47,7 +51,7 @@ class Checkout:
         )
 
     def _git(self, *arguments: str) -> list[str]:
-        # A hook that deploys has variables that name the repository which was pushed to.
+        # In a git hook, variables such as GIT_DIR would point to the repository that was pushed to.
         environment = {name: it for name, it in os.environ.items() if not name.startswith("GIT_")}
         try:
             done = subprocess.run(

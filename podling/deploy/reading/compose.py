@@ -1,4 +1,4 @@
-"""Reads the services of a compose project, and collects all that is wrong with them."""
+"""Reads the services of a compose project, and collects an error message for each mistake."""
 
 import os
 import posixpath
@@ -20,7 +20,7 @@ IGNORED: Final = frozenset(
     {"labels", "annotations", "logging", "attach", "platform", "pull_policy", "develop"}
     | {"cpu_shares", "memswap_limit", "mem_swappiness"}
 )
-"""The keys that cannot change what an application does."""
+"""The keys of a Compose service that are ignored, since they do not affect how it behaves."""
 _READ_ELSEWHERE: Final = frozenset({"profiles", "links", "volumes_from", "entrypoint", "command"})
 _OTHERWISE: Final = "remove it, or add its equivalent to the manifests of --dry-run"
 _KEYS_OF_SECTIONS: Final = {
@@ -34,7 +34,10 @@ ImageVolumes = Callable[[str], Collection[str] | None]
 
 
 class ComposeProject:
-    """Mistakes go into the `problems` of the files."""
+    """Turns the merged compose files into `Service`s.
+
+    Mistakes are not raised, but added to `file.problems`.
+    """
 
     def __init__(
         self,
@@ -44,7 +47,9 @@ class ComposeProject:
         *,
         builds: bool = False,
     ) -> None:
-        """In `env_file`, each of `own_files` stands for the project's file of variables."""
+        """`own_files` are the paths of the project's `.env`. If a service's `env_file` names one,
+        the service gets the project's variables.
+        """
         self.file = file
         self.claims = claims
         self.own_files = own_files
@@ -53,7 +58,11 @@ class ComposeProject:
         self._readers: dict[str, _ServiceReader] = {}
 
     def services(self, profiles: Collection[str], deployed: Collection[str]) -> list[Service]:
-        """If no profile is chosen, a server that is `deployed` stays, as in Compose."""
+        """Return the services that are active with these profiles.
+
+        If no profile is chosen, a service with ports or a healthcheck stays active if it is already
+        `deployed`, since Compose would leave it running.
+        """
         for key, value in self.file.top.items():
             with self.file.at(key):
                 self._check_section(key, value)
@@ -76,7 +85,7 @@ class ComposeProject:
             )
         self._share_builds()
         self._readers = {name: _ServiceReader(self, name) for name in self.active}
-        # A folder is a volume for its readers too if any service writes data to it.
+        # Writers go first: if one makes a folder a volume, its readers must mount that volume too.
         for reader in sorted(self._readers.values(), key=lambda each: each.reads_folders):
             reader.read()
         for name, reader in self._readers.items():
@@ -103,7 +112,7 @@ class ComposeProject:
                         raise ValueError("`driver` is not supported; remove it")
                     if str(given.get("external", "false")).lower() not in ("false", "no"):
                         raise ValueError(
-                            "`external` is not supported, since projects share nothing"
+                            "`external` is not supported, since projects share nothing; remove it"
                         )
         elif key in SECTIONS:
             values.mapping(value)
@@ -111,7 +120,9 @@ class ComposeProject:
             raise ValueError("it is not supported; remove it")
 
     def _share_builds(self) -> None:
-        """Give a service whose `image` another one builds the same `build`."""
+        """Copy the `build` of a service to the other services that use the image
+        which it builds.
+        """
         builders = [each for each in self.active.values() if "build" in each and "image" in each]
         builds = {str(each["image"]).removesuffix(":latest"): each["build"] for each in builders}
         for given in self.active.values():
@@ -123,7 +134,8 @@ class ComposeProject:
         with self.file.at(f"services.{name}.links"):
             for each in values.items(given.get("links", [])):
                 other, alias = self._other(each)
-                other.aliases += [alias] if alias else []
+                if alias:
+                    other.aliases.append(alias)
                 service.needs.append(other.name)
         with self.file.at(f"services.{name}.volumes_from"):
             for each in values.items(given.get("volumes_from", [])):
@@ -191,7 +203,9 @@ class _ServiceReader:
             read()
 
     def _readers(self) -> dict[str, Callable[[Any], None]]:
-        """Return the reader of each key. Later ones build on what earlier ones have read."""
+        """Return the function that reads each key of a service, in the order in which they must
+        run.
+        """
         return {
             "build": self._read_build,
             "image": self._image,
@@ -212,9 +226,10 @@ class _ServiceReader:
 
     def _command(self) -> None:
         entrypoint, command = self._words("entrypoint"), self._words("command") or []
-        is_off = entrypoint in ([], [""])  # That turns off the image's own.
-        self.service.entrypoint = command if is_off else entrypoint or []
-        self.service.command = [] if is_off else command
+        if entrypoint in ([], [""]):  # An empty entrypoint turns off that of the image.
+            self.service.entrypoint, self.service.command = command, []
+        else:
+            self.service.entrypoint, self.service.command = entrypoint or [], command
 
     def _image(self, value: Any) -> None:
         if "build" not in self._given:
@@ -286,9 +301,8 @@ class _ServiceReader:
             source = values.mapping(self._file.section(section).get(name))
             if "file" in source:
                 content = self._files.content(values.text(source["file"]))
-                self.service.secret_files += [str(self._files.path(source["file"]))] * (
-                    section == "secrets"
-                )
+                if section == "secrets":
+                    self.service.secret_files.append(str(self._files.path(source["file"])))
             elif "content" in source:
                 content = values.text(source["content"]).encode()
             elif (variable := str(source.get("environment"))) in self._file.known:
@@ -306,7 +320,10 @@ class _ServiceReader:
             if condition == "service_completed_successfully":
                 self.jobs.add(model.service_name(name))
             elif condition not in ("service_started", "service_healthy"):
-                raise ValueError(f"{condition!r} is not a condition")
+                raise ValueError(
+                    f"{condition!r} is not a condition; use service_started, service_healthy or "
+                    "service_completed_successfully"
+                )
             if name in self._project.active or values.flag(options.get("required", "y")):
                 self.service.needs.append(model.service_name(name))
 
@@ -315,7 +332,9 @@ class _ServiceReader:
         declared = self._file.section("networks")
         for name, each in networks.items():
             if name != "default" and name not in declared:
-                raise ValueError(f"declare {name} under the file's own `networks`")
+                raise ValueError(
+                    f"declare {name} under the file's own `networks` key, at its top level"
+                )
             aliases = values.mapping(each, ("aliases", "priority")).get("aliases", [])
             self.service.aliases += map(values.text, values.items(aliases))
         self.service.networks = [*networks]

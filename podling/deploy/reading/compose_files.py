@@ -15,12 +15,19 @@ from podling.kube.encoding import config_files, strict_yaml
 FILES_MAX: Final = 200
 SECTIONS: Final = "services", "volumes", "networks", "secrets", "configs"
 _OF_A_VARIABLE: Final = re.compile(r"x-|services\.[^.]+\.(environment|x-(?!podling))")
-"""The places whose values end up in variables. An `x-` key counts where it is merged in."""
+"""Matches the places in a compose file whose values only become environment variables.
+
+An `x-` key matches, because its content is checked again wherever it is merged in.
+"""
 Document = dict[str, Any]
 
 
 class ComposeFiles:
-    """Raises ValueError if a file is no YAML mapping. Other mistakes go into `problems`."""
+    """A project's compose files, interpolated and merged into the document `top`.
+
+    The constructor raises ValueError if a file is not a YAML mapping. Other mistakes are added to
+    `problems`.
+    """
 
     def __init__(self, files: ProjectFiles, names: Sequence[str], known: Mapping[str, str]) -> None:
         self.files = files
@@ -28,7 +35,9 @@ class ComposeFiles:
         self.problems: list[str] = []
         self.notes: list[str] = []
         self.fixed: set[str] = set()
-        """The variables that are read for anything else than a service's `environment`."""
+        """The variables that the files use outside `environment`, for example in a port or an
+        image.
+        """
         self._size = self._loaded = 0
         self.top = self._merged(names, ".", known)
 
@@ -40,10 +49,11 @@ class ComposeFiles:
             self.problems.append(f"{place}: {error}")
 
     def section(self, key: str) -> dict[str, Any]:
-        return section if isinstance(section := self.top.get(key), dict) else {}
+        section = self.top.get(key)
+        return section if isinstance(section, dict) else {}
 
     def _merged(self, names: Sequence[str], folder: str, known: Mapping[str, str]) -> Document:
-        """Return the document of these files, whose paths start at `folder`."""
+        """Load and merge these files, whose relative paths start at `folder`."""
         top: Document = {}
         for name in names:
             document = self._document(name, folder, known)
@@ -85,7 +95,9 @@ class ComposeFiles:
     def _extended(
         self, document: Document, service: Any, folder: str, known: Mapping[str, str]
     ) -> Any:
-        """`folder` is where the document's paths start."""
+        """Return a service merged with the one that it `extends`. Relative paths
+        start at `folder`.
+        """
         own = dict(values.mapping(service))
         if (parent := own.pop("extends", None)) is None:
             return own
@@ -105,7 +117,8 @@ class ComposeFiles:
         self._loaded += 1
         if self._loaded > FILES_MAX:
             raise ValueError(
-                f"more than {FILES_MAX} files and services are read, or one reads itself"
+                f"more than {FILES_MAX} files and services are read, or one reads itself; look "
+                "for a cycle of `include` or `extends`"
             )
 
     def _document(self, name: str, folder: str, known: Mapping[str, str]) -> Document:
@@ -160,7 +173,8 @@ class ComposeFiles:
 
 
 def _services(document: Document) -> dict[str, Any]:
-    return services if isinstance(services := document.get("services"), dict) else {}
+    services = document.get("services")
+    return services if isinstance(services, dict) else {}
 
 
 def _scalar(text: str) -> str | None:

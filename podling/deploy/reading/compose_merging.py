@@ -27,7 +27,10 @@ _LONG_FORMS: Final[Mapping[str, Callable[[Any], Any]]] = {
 
 
 def merged(base: Any, other: Any, key: str = "", depth: int = 0) -> Any:
-    """Return `other` laid over `base`. `depth` is 2 for a service, and `key` is its own."""
+    """Merge `other` into `base`, and return the result.
+
+    `key` is the key under which both stand, and `depth` is its level in the file: 2 for a service.
+    """
     if isinstance(other, dict) and OVERRIDE in other:
         return merged(None, other[OVERRIDE], key, depth)
     if other is None:
@@ -52,7 +55,9 @@ def merged(base: Any, other: Any, key: str = "", depth: int = 0) -> Any:
 
 
 def _identity(key: str, item: Any) -> str:
-    """Return what makes an item of a list replace an earlier one."""
+    """Return the key of a list item. When lists are merged, a later item replaces
+    one with its key.
+    """
     if key == "volumes" and isinstance(item, str):
         return posixpath.normpath(item.split(":")[:2][-1])
     if key in ("volumes", "secrets", "configs") and isinstance(item, dict):
@@ -61,7 +66,7 @@ def _identity(key: str, item: Any) -> str:
 
 
 def moved(service: Any, folder: str) -> dict[str, Any]:
-    """Return a service whose paths start at the project, instead of at `folder`."""
+    """Return a service with its relative paths rebased from `folder` to the project's root."""
     result = dict(values.mapping(service))
     if "build" in result:
         build = values.mapping(_build(result["build"]))

@@ -34,7 +34,9 @@ def _switch(fields: Callable[[Service], dict[str, Any]], name: str) -> Reader:
 def _only(*allowed: str, remedy: str) -> Reader:
     def read(_: Service, value: Any) -> None:
         if values.text(value).lower() not in allowed:
-            raise ValueError(f"it needs the host; {remedy}")
+            raise ValueError(
+                f"it needs the host's privileges or network, which services do not get; {remedy}"
+            )
 
     return read
 
@@ -74,13 +76,13 @@ def _deploy(service: Service, value: Any) -> None:
 
 def _resources(service: Service, kind: str, value: Any) -> None:
     for key, each in values.mapping(value, ("cpus", "memory")).items():
-        amount, name = (
-            values.cores(each) if key == "cpus" else values.size(each),
-            key.removesuffix("s"),
-        )
+        if key == "cpus":
+            name, amount = "cpu", values.cores(each)
+        else:
+            name, amount = "memory", values.size(each)
         if amount not in ("0", "0m"):  # Zero means no limit.
             service.resources.setdefault(kind, {})[name] = amount
-            # Kubernetes would reserve as much as the limit.
+            # Without a request, Kubernetes would reserve as much as the limit.
             service.resources.setdefault("requests", {}).setdefault(name, "0")
 
 
@@ -136,10 +138,14 @@ def _groups(service: Service, value: Any) -> None:
 
 def _extra_hosts(service: Service, value: Any) -> None:
     if isinstance(value, list):
-        value = dict([*re.split("[=:]", values.text(each), maxsplit=1), ""][:2] for each in value)
+        pairs = [re.split("[=:]", values.text(each), maxsplit=1) for each in value]
+        value = {name: "".join(address) for name, *address in pairs}
     for name, address in values.mapping(value).items():
         if address == "host-gateway":
-            raise ValueError("`host-gateway` needs the host; give that machine's address")
+            raise ValueError(
+                "`host-gateway` needs the host, but a pod may run on any node; give that "
+                "machine's address"
+            )
         entry = {"ip": values.text(address).strip("[]"), "hostnames": [name]}
         service.pod.setdefault("hostAliases", []).append(entry)
 

@@ -23,7 +23,10 @@ _SIZE = re.compile(r"(\d{1,15}(?:\.\d+)?) ?([kmgt]?)i?b?", re.I | re.A)
 
 
 class Interpolated(str):
-    """Text with the value of a variable in it, which may be a secret."""
+    """A string into which a variable was substituted, so that it may contain a secret.
+
+    `template` is the string as it was before the substitution.
+    """
 
     __slots__ = ("template",)
     template: str
@@ -50,12 +53,12 @@ def _assignment(item: Any) -> tuple[str, str | None]:
 
 
 def several(value: Any) -> list[Any]:
-    """Read a list, or the only item of one."""
+    """Return a list as it is, and wrap any other value in a list."""
     return value if isinstance(value, list) else [value]
 
 
 def names(value: Any) -> dict[str, Any]:
-    """Read a mapping, or a list of its keys."""
+    """Return a mapping as it is, and turn a list of names into a mapping with those keys."""
     return dict.fromkeys(map(text, value)) if isinstance(value, list) else mapping(value)
 
 
@@ -72,7 +75,9 @@ def items(value: Any) -> list[Any]:
 
 
 def mapping(value: Any, keys: Collection[str] | None = None) -> dict[str, Any]:
-    """Return a mapping. If its `keys` are given, others are refused, and extensions left out."""
+    """Return a YAML value as a mapping. If `keys` is given, any other key is an error, except that
+    `x-` extensions are dropped.
+    """
     if value is None:
         return {}
     if not isinstance(value, dict):
@@ -126,7 +131,8 @@ def words(value: Any) -> list[str]:
         return list(map(text, items(value)))
     if operator := next(filter(None, _OPERATOR.findall(value)), None):
         raise ValueError(
-            f"no shell reads `{operator}`, and Compose drops the rest; use sh -c '...'"
+            f"no shell reads `{operator}`, because the command is run directly, and Compose would "
+            "drop the rest of it; use sh -c '...'"
         )
     return shlex.split(value)
 

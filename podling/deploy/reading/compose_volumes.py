@@ -1,4 +1,4 @@
-"""Decides what each of a service's `volumes` becomes, so that no data is lost."""
+"""Decides whether each of a service's `volumes` becomes a claim, a tmpfs or read-only files."""
 
 import hashlib
 import os
@@ -21,13 +21,15 @@ _USUAL_VOLUMES: Final = {
     "mariadb": ["/var/lib/mysql"],
     "mongo": ["/data/db"],
 }
-"""What databases without a stand-in declare, in case their registry does not answer in time."""
+"""The `VOLUME`s of common database images, for when their registry does not answer in time."""
 _CLOCK: Final = "/etc/localtime", "/etc/timezone"
 _OF_THE_HOST: Final = re.compile(r"/(dev|proc|sys|run|var/run|tmp)(/|$)|.*\.sock$")
 _DATA: Final = re.compile(
     r"(?i)data|\bdb\b|postgres|mysql|mongo|redis|upload|media|storage|backup|\blogs?\b|cache|/var/lib/"
 )
-"""What a folder that git does not track is probably for, by its own name or its target's."""
+"""Matches a folder's name or mount path that suggests data. It applies only if git tracks no file
+in the folder.
+"""
 _OUTPUT: Final = re.compile("(backup|upload|log)s?")
 """The folders that programs write to, even if git tracks an example in them."""
 _BUILT: Final = re.compile("dist|build")
@@ -36,19 +38,23 @@ _PLACEHOLDERS: Final = re.compile(r"(.*/)?(\.git\w*|\.keep|\.empty|README(\.\w+)
 
 
 class Claims:
-    """Names the claims of a project. A claim that exists stays the volume that it is."""
+    """Chooses the names of a project's claims, so that each volume keeps the claim that it has."""
 
     def __init__(self, project: str, stored: Mapping[str, str]) -> None:
-        """`stored` has the identity of each claim, or "" if it was made without one."""
+        """`stored` has the `Claim.identity` of each existing claim by its name, or "" if it has
+        none.
+        """
         self.project = project
         self._identities = dict(stored)
 
     def name(self, identity: str, key: str) -> str:
-        """`key` is what the file calls the volume."""
+        """Return the name of the claim for a volume: the existing one, or else a new one made from
+        `key`, which is the volume's name in the compose file.
+        """
         if found := next((it for it, each in self._identities.items() if each == identity), None):
             return found
         name = model.as_name(key)[-63:].strip("-") or "data"
-        is_folder = identity.startswith((".", "/", "~"))  # No claim without an identity was one.
+        is_folder = identity.startswith((".", "/", "~"))  # Old claims were never made for folders.
         if self._identities.get(name) or (is_folder and name in self._identities):
             name = f"{name[:54]}-{hashlib.sha256(identity.encode()).hexdigest()[:8]}"
         self._identities[name] = identity
@@ -75,7 +81,10 @@ class _Volume(NamedTuple):
 
 
 class Volumes:
-    """Every method raises ValueError."""
+    """Adds the entries of a Compose service's `volumes` to the `Service`, as claims and mounts.
+
+    Methods raise ValueError.
+    """
 
     def __init__(self, file: ComposeFiles, claims: Claims, service: Service) -> None:
         self._file = file
@@ -90,14 +99,17 @@ class Volumes:
         elif volume.kind == "bind":
             self._bind(volume)
         elif volume.source and volume.source not in self._file.section("volumes"):
-            raise ValueError(f"declare {volume.source} under the file's own `volumes`")
+            raise ValueError(
+                f"declare {volume.source} under the file's own `volumes` key, at its top level"
+            )
         elif not (self._has_packed_code(volume.target) and volume.target.endswith(model.INSTALLED)):
             self._claim(volume, *self._identity(volume))
 
     def imply(self, paths: Iterable[str] | None, own: Iterable[str]) -> None:
-        """Keep the volumes of the image and of the Dockerfile.
+        """Add a claim for each `VOLUME` of the image (`paths`) and of the Dockerfile (`own`).
 
-        If the image's are unknown, keep what was kept so far.
+        If `paths` is None, because the image cannot be inspected, the service keeps its earlier
+        claims.
         """
         service = self._service
         if paths is None:
@@ -110,7 +122,7 @@ class Volumes:
 
     def _has_packed_code(self, path: str) -> bool:
         service = self._service
-        if service.built:  # A volume would keep the first release's modules for ever.
+        if service.built:  # A volume would keep the first release's dependencies forever.
             return any(is_within(path, each) for each in service.built.copied_to)
         return bool(service.build) or any(
             is_within(path, it.target) for it in service.packed_mounts
@@ -155,11 +167,14 @@ class Volumes:
             self._copy(volume, path)
 
     def _copy(self, volume: _Volume, path: Path) -> None:
-        """Have each release bring the path, read-only."""
+        """Mount a local file or folder read-only, from a copy that is uploaded with
+        each release.
+        """
         service, root, is_there = self._service, self._files.root, os.path.lexists(path)
         if not self._is_near(path) and (is_there or _OF_THE_HOST.match(volume.source)):
             raise ValueError(
-                f"{volume.source} belongs to this machine, and others lack it; use a named volume, "
+                f"{volume.source} belongs to this machine, and the cluster's other machines lack "
+                "it; use a named volume, "
                 "or copy it into the project"
             )
         if not is_there and _is_file_name(volume):
@@ -169,7 +184,10 @@ class Volumes:
         elif os.path.isfile(path) and os.path.getsize(path) > model.SECRET_MAX:
             part = os.path.relpath(path, root)
             if part.startswith("..") or not packing.would_pack(root, [part]):
-                raise ValueError(f"{volume.source} is larger than 1 MB, and would not be packed")
+                raise ValueError(
+                    f"{volume.source} is larger than 1 MB, and would not be packed; move it into "
+                    "the project, where no ignore file excludes it"
+                )
             service.packed_mounts.append(PackedMount(volume.target, str(root), part))
         elif os.path.isdir(path) and (root.is_relative_to(path) or self._is_large(path)):
             service.packed_mounts.append(PackedMount(volume.target, str(path)))
@@ -191,7 +209,9 @@ class Volumes:
         )
 
     def _is_data(self, volume: _Volume, path: Path) -> bool:
-        """Whether a writable path is for data, and not for what each release should bring."""
+        """Guess whether a writable bind mount holds data, which needs a volume, instead of code or
+        configuration, which each release replaces.
+        """
         if not os.path.lexists(path):
             is_other = _OF_THE_HOST.match(volume.source) or _BUILT.fullmatch(path.name)
             return not (is_other or _is_file_name(volume))
@@ -215,7 +235,10 @@ class Volumes:
 
 
 def _is_file_name(volume: _Volume) -> bool:
-    """Whether a file is probably meant, in whose place a folder would only hide the mistake."""
+    """Return whether a bind mount's source and target both look like file names.
+
+    If such a source is missing, mounting an empty folder would hide the mistake.
+    """
     return all(
         re.search(r"[^/]\.(?!d$)[A-Za-z]\w*$", each) for each in (volume.source, volume.target)
     )
@@ -224,7 +247,8 @@ def _is_file_name(volume: _Volume) -> bool:
 def _volume(value: Any) -> _Volume:
     if isinstance(value, str):
         parts = value.split(":")
-        source, target, mode = [*parts, "rw"][:3] if len(parts) > 1 else ["", value, "rw"]
+        source, target = parts[:2] if len(parts) > 1 else ("", value)
+        mode = parts[2] if len(parts) > 2 else "rw"
         options = set(mode.split(","))
         if len(parts) > 3 or options - _OPTIONS or (len(parts) > 1 and not source):
             raise ValueError(f"{value!r} is not SOURCE:TARGET, with `:ro` or `:rw` at most")

@@ -1,4 +1,6 @@
-"""Finds where a Dockerfile's `COPY`s put the files of its context."""
+"""Finds the path in the image to which a Dockerfile's `COPY`s put each file of its
+build context.
+"""
 
 import glob
 import os
@@ -16,12 +18,12 @@ OF_THE_SYSTEM: Final = frozenset(
     {"/", "/bin", "/etc", "/lib", "/run", "/sbin", "/tmp", "/usr", "/var"}
     | {"/usr/bin", "/usr/lib", "/usr/local", "/usr/local/bin", "/usr/local/lib"}
 )
-"""The directories that packed code needs from the machine, so that nothing may cover them."""
+"""The system directories that packed code takes from the node, which no mount may cover."""
 
 
 class CopyTarget(NamedTuple):
     source: str
-    """A path in the context, which itself is `.`."""
+    """A path relative to the build context, or `.` for the whole context."""
     target: str
 
 
@@ -30,7 +32,10 @@ def joined(folder: str, path: str) -> str:
 
 
 class CopyTargets:
-    """Raises ValueError."""
+    """The source and target of everything that a Dockerfile's stage copies from its build context.
+
+    The constructor raises ValueError if there are too many.
+    """
 
     def __init__(self, context: Path, stage: Stage) -> None:
         self._context = context
@@ -38,19 +43,24 @@ class CopyTargets:
         self.all = self._of(stage)
 
     def code_at(self, workdir: str) -> str:
-        """Return where most of the context lies as it does in the folder."""
+        """Return the directory in the image to which the Dockerfile copies most of the build
+        context.
+        """
         votes = Counter[str]()
         for source, target in reversed(self.all):
             if source == ".":
                 votes[target] += TARGETS_MAX
             elif target.endswith(f"/{source}"):
                 root = target.removesuffix(f"/{source}")
-                votes[root] += bool(root and workdir) and is_within(workdir, root)
+                is_likely = bool(root and workdir) and is_within(workdir, root)
+                votes[root] += 1 if is_likely else 0
         likely = [*(each for each, count in votes.most_common() if count), workdir or APP]
         return likely[0] if likely[0] not in OF_THE_SYSTEM else APP
 
     def made(self, stage: Stage) -> dict[str, str | None]:
-        """Return what the stage takes from others, each with the path for it in the folder."""
+        """Return each path that the stage copies from another stage or image, with its source in
+        the build context, or with None if it does not come from there.
+        """
         return {
             pattern: self._found(joined("/", pattern), self._of(each.origin))
             for each in stage.copies
@@ -59,7 +69,9 @@ class CopyTargets:
         }
 
     def source_of(self, path: str) -> str | None:
-        """Return the file of the context that lies at this path of the image."""
+        """Return the file of the build context that is copied to this path of the
+        image, or None.
+        """
         return self._found(path, self.all)
 
     def _found(self, path: str, targets: Sequence[CopyTarget]) -> str | None:
@@ -85,7 +97,8 @@ class CopyTargets:
             sources = sorted(glob.glob(inside, root_dir=self._context, include_hidden=True))
         else:
             inner, path = self._of(copy.origin), joined("/", pattern)
-            sources = [*filter(None, [self._found(path, inner)])]
+            found = self._found(path, inner)
+            sources = [found] if found else []
             for source, target in inner:
                 if target != path and is_within(target, path):
                     yield CopyTarget(source, joined(copy.target, posixpath.relpath(target, path)))

@@ -21,13 +21,13 @@ class Copy(NamedTuple):
     target: str
     """An absolute path, which ends with a slash if it must be a directory."""
     origin: Stage | None = None
-    """None is the context."""
+    """The stage that `COPY --from` names, or None if the files come from the build context."""
 
 
 @dataclass(slots=True)
 class Stage:
     base: str = ""
-    """The image that the first stage of its line begins with."""
+    """The image in the stage's `FROM`. If that names another stage, it is the base of that one."""
     env: dict[str, str] = field(default_factory=dict)
     workdir: str = ""
     user: str = ""
@@ -47,7 +47,9 @@ class Stage:
 
 
 def read(text: str, arguments: Mapping[str, str], target: str = "") -> Stage:
-    """Return the stage `target`, or else the last. Raises ValueError."""
+    """Parse a Dockerfile, and return its stage `target`, or else its last stage.
+    Raises ValueError.
+    """
     stages: dict[str, Stage] = {}
     first = reader = _StageReader(Stage(), arguments, {}, stages)
     for count, (instruction, rest) in enumerate(_instructions(text)):
@@ -86,7 +88,9 @@ def _instructions(text: str) -> Iterator[tuple[str, str]]:
         instruction, whole = instruction.upper(), ""
         if instruction in ("RUN", "COPY", "ADD"):
             for end in _HEREDOC.findall(rest):
-                next((each for each in lines if each.strip() == end), None)
+                for skipped in lines:
+                    if skipped.strip() == end:
+                        break
         yield instruction, rest.strip()
 
 
@@ -98,7 +102,9 @@ class _StageReader:
         defaults: Mapping[str, str],
         earlier: Mapping[str, Stage],
     ) -> None:
-        """`defaults` are the values of the `ARG`s above the first stage."""
+        """`arguments` are the build arguments, `defaults` the values of the `ARG`s before the first
+        `FROM`, and `earlier` the previous stages by name.
+        """
         self.stage = stage
         self._given = arguments
         self._defaults = defaults
@@ -139,12 +145,14 @@ class _StageReader:
 
     def _read_command(self, instruction: str, rest: str) -> None:
         stage = self.stage
-        words = [*stage.shell, rest] if (listed := _listed(rest)) is None else listed
+        listed = _listed(rest)
+        words = [*stage.shell, rest] if listed is None else listed
         if instruction == "CMD":
             stage.command, self._has_command = words, True
         elif instruction == "ENTRYPOINT":
             stage.entrypoint = words
-            stage.command = stage.command if self._has_command else None
+            if not self._has_command:  # A new ENTRYPOINT resets an inherited CMD.
+                stage.command = None
         elif instruction == "SHELL":
             stage.shell = listed or stage.shell
 
@@ -171,9 +179,8 @@ class _StageReader:
             origin = self._earlier.get(self._expanded(options["from"]).lower(), Stage())
         elif any(each.startswith("<<") or "://" in each for each in sources):
             origin = Stage()
-        self.stage.copies.append(
-            Copy(sources, self._absolute(target).rstrip("/") + "/" * is_folder, origin)
-        )
+        target = self._absolute(target).rstrip("/")
+        self.stage.copies.append(Copy(sources, f"{target}/" if is_folder else target, origin))
 
     def _paths(self, rest: str) -> list[str]:
         listed = _listed(rest)
@@ -195,12 +202,14 @@ class _StageReader:
     def _replaced(self, text: str) -> str:
         try:
             return variables.interpolate(text, self.known, lambda *_: "")
-        except ValueError:  # It is a form that only cuts a value, such as `${A%.*}`.
+        except ValueError:  # Forms such as `${A%.*}` are not supported, and stay as they are.
             return text
 
 
 def _listed(text: str) -> list[str] | None:
-    """Return the words of an instruction in its JSON form."""
+    """Parse the JSON form of an instruction's arguments, or return None if they are
+    in shell form.
+    """
     try:
         words = json.loads(text)
     except ValueError, RecursionError:

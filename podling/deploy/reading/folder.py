@@ -1,4 +1,6 @@
-"""Finds out what a folder describes, and refuses it unless all of it can be deployed."""
+"""Reads a folder's compose file, Procfile or command into a `Project`, or reports
+all its mistakes.
+"""
 
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -22,7 +24,7 @@ _OVERRIDES = [each.replace(".", ".override.") for each in COMPOSE_FILES]
 
 
 class Choices(NamedTuple):
-    """What the command line says about a folder."""
+    """The options of `podling deploy` that affect how a folder is read."""
 
     files: Sequence[str] = ()
     command: Sequence[str] = ()
@@ -34,24 +36,34 @@ class Choices(NamedTuple):
     build: bool | None = None
     domains: Sequence[str] | None = None
     behind_proxy: bool | None = None
-    """For these three, None keeps what the project's last deploy did."""
+    """For `build`, `domains` and `behind_proxy`, None keeps the setting of the project's last
+    deploy.
+    """
 
 
 class Past(NamedTuple):
-    """What the cluster has of the project."""
+    """What the cluster already knows about a project, such as its stored variables
+    and its claims.
+    """
 
     settings: Settings | None = None
     claims: Mapping[str, str] = {}
-    """The identity of each claim, by its name."""
+    """The `Claim.identity` of each existing claim, by the claim's name."""
     volumes_of: ImageVolumes = lambda _: None
     other_writer: str = ""
-    """Another project user who has written the settings, and must not choose what is read here."""
+    """The project user who has stored `settings`, if that is not the user who is deploying now.
+
+    Such settings must not decide which local file of variables is read.
+    """
     certificates: domains.Certificates = domains.by_acme
     trusts_proxies: Callable[[], bool] = lambda: True
 
 
 class Folder:
-    """Every method raises ProjectError. `shell` has the variables of the user's shell."""
+    """A local folder to deploy. `shell` has the environment variables of the user's shell.
+
+    The constructor and the methods raise ProjectError.
+    """
 
     def __init__(
         self, directory: Path, shell: Mapping[str, str], choices: Choices | None = None
@@ -63,7 +75,9 @@ class Folder:
         self._notes: list[str] = []
         self._top_domains: list[str] = []
         self._is_compose = False
-        self._names = [] if choices.command else [*choices.files] or self._default_files()
+        self._names: list[str] = []
+        if not choices.command:
+            self._names = [*choices.files] or self._default_files()
         self._is_compose = any(each.endswith((".yaml", ".yml")) for each in self._names[:1])
 
     @property
@@ -76,9 +90,9 @@ class Folder:
 
     @property
     def kind(self) -> str:
-        return (
-            "command" if self._choices.command else "compose file" if self._is_compose else PROCFILE
-        )
+        if self._choices.command:
+            return "command"
+        return "compose file" if self._is_compose else PROCFILE
 
     def name(self, given: str = "") -> str:
         """Return the project's name, even if its services have mistakes."""
@@ -111,7 +125,7 @@ class Folder:
         shell = {"COMPOSE_PROJECT_NAME": name, **self._shell}
         used = {one for each in services for one in each.recipe.used}
         now.shell = {each: shell[each] for each in sorted(used & shell.keys())}
-        if services or not problems:  # Otherwise those say why there is no service.
+        if services or not problems:  # Otherwise `problems` explains why there is no service.
             problems += model.problems(services, now)
         if problems:
             raise ProjectError(*problems)
@@ -123,25 +137,29 @@ class Folder:
     def _domains(
         self, name: str, services: Sequence[Service], now: Settings, past: Past
     ) -> list[Domain]:
-        """The options replace the file's domains, so that a copy for staging can have its own."""
-        kept, given, servers = (
-            past.settings or Settings(),
-            self._choices.domains,
-            addresses.servers(services),
-        )
+        """Return the project's domains, and record in `now` what the next deploy must remember.
+
+        `--domain` replaces the domains of the compose file, so that a staging copy can have its
+        own.
+        """
+        kept = past.settings or Settings()
+        given = self._choices.domains
+        servers = addresses.servers(services)
         if given is None and kept.domains is not None:
             given = [f"{service}={domain}" for domain, service in kept.domains.items()]
         written = [f"{each.name}={domain}" for each in services for domain in each.domains]
         try:
             chosen = of_file = domains.parsed([*self._top_domains, *written], servers)
-            if given is not None and (chosen := domains.parsed(given, servers)) != of_file:
+            if given is not None:
+                chosen = domains.parsed(given, servers)
+            if chosen != of_file:
                 now.domains = chosen
         except ValueError as error:
             raise ProjectError(f"domains: {error}") from None
         if of_file and chosen != of_file:
             self._notes.append(f"--domain or --no-domain has replaced {', '.join(of_file)}")
         is_plain = self._choices.behind_proxy
-        # It ends with the last domain, so that a later one does not lack TLS by accident.
+        # The setting is dropped with the last domain, so that a later domain gets TLS by default.
         now.is_behind_proxy = bool(chosen) and (
             kept.is_behind_proxy if is_plain is None else is_plain
         )
@@ -154,17 +172,16 @@ class Folder:
         return domains.secured(name, chosen, past.certificates)
 
     def _default_files(self) -> list[str]:
-        own = (
-            self._variables(None).file
-            if self._first(*COMPOSE_FILES) or not self._first(PROCFILE)
-            else {}
-        )
+        own = {}
+        if self._first(*COMPOSE_FILES) or not self._first(PROCFILE):
+            own = self._variables(None).file
         known = {**own, **self._shell}
         if chosen := known.get("COMPOSE_FILE"):
             return chosen.split(known.get("COMPOSE_PATH_SEPARATOR") or ":")
         if first := self._first(*COMPOSE_FILES):
-            return [first, *filter(None, [self._first(*_OVERRIDES)])]
-        return [*filter(None, [self._first(PROCFILE)])]
+            override = self._first(*_OVERRIDES)
+            return [first, override] if override else [first]
+        return [PROCFILE] if self._first(PROCFILE) else []
 
     def _scale(self, services: Sequence[Service]) -> Iterator[str]:
         by_name = {each.name: each for each in services}
@@ -172,7 +189,10 @@ class Folder:
             if service := by_name.get(model.service_name(name)):
                 service.replicas = replicas
             else:
-                yield f"--scale names {name}; choose from: {', '.join(by_name)}"
+                yield (
+                    f"--scale names {name}, which is not a service; choose from: "
+                    f"{', '.join(by_name)}"
+                )
 
     def _first(self, *names: str) -> str:
         return next((each for each in names if os.path.lexists(self.root / each)), "")
@@ -232,7 +252,8 @@ class Folder:
             own = values.mapping(file.top.get("x-podling"), ("domains",))
             self._top_domains = [*map(values.text, values.items(own.get("domains", [])))]
         problems = [f"{self._names[0]}: {each}" for each in file.problems]
-        if not (problems := [*problems, *self._scale(services)]):
+        problems += self._scale(services)
+        if not problems:
             project.keep_image_volumes(past.volumes_of)
         now.fixed = sorted({*now.fixed, *file.fixed, "COMPOSE_FILE", "COMPOSE_PROFILES"})
         self._notes += file.notes
@@ -265,7 +286,9 @@ class Folder:
 
 
 def _outages(services: Sequence[Service]) -> Iterator[str]:
-    """Yield a note for each site that stops first only because it has a volume."""
+    """Yield a note for each HTTP service that is down during updates because it
+    writes to a volume.
+    """
     servers = addresses.servers(services)
     for each in services:
         is_database = any(model.is_database(each, claim.target) for claim in each.claims)

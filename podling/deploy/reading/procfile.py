@@ -8,7 +8,9 @@ from podling.deploy.settings import Recipe
 
 WEB = "web"
 JOBS = "release", "migrate"
-"""The lines that run to their end, in this order, before the others start."""
+"""The process types of a Procfile that run as Jobs, in this order, before the other processes
+start.
+"""
 PORT = 8000
 GRACE_SECONDS = 30
 _OF_BASH = re.compile(r"(^|[;&|]) *(source |\[\[ )")

@@ -1,4 +1,4 @@
-"""Reads the files that a project's description names, within limits of size."""
+"""Reads the local files that a compose file or Procfile refers to, with limits on their size."""
 
 import os
 from collections.abc import Sequence
@@ -14,12 +14,15 @@ _NEVER_MOUNTED = {".git", ".env"}
 
 
 class ProjectFiles:
-    """Every method raises ValueError, with a sentence for the user."""
+    """Reads files by their paths relative to a project's folder.
+
+    Methods raise ValueError, with a message for the user.
+    """
 
     def __init__(self, directory: Path, include: Sequence[Path] = ()) -> None:
         self.root = directory.resolve()
         self.include = include
-        """What is packed although an ignore file names it."""
+        """The paths from `--include`, which are packed even if an ignore file excludes them."""
 
     def path(self, name: str) -> Path:
         return Path(os.path.realpath(self.root / os.path.expanduser(name)))
@@ -40,7 +43,7 @@ class ProjectFiles:
             raise ValueError(f"{name}: {error}") from None
 
     def is_large(self, directory: Path) -> bool:
-        """Whether a directory has too much for `mounted`."""
+        """Return whether a directory has too many files or bytes to be mounted from a Secret."""
         size = 0
         for count, path in enumerate(directory.rglob("*")):
             size += os.path.getsize(path) if os.path.isfile(path) else 0

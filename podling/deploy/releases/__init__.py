@@ -1,1 +1,1 @@
-"""The numbered releases that a project's namespace remembers."""
+"""The numbered releases of a project, which are recorded in its namespace."""

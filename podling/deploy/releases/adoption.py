@@ -1,4 +1,6 @@
-"""Makes a release of a project that runs without a record of one. Pure."""
+"""Reconstructs a release from the running objects of a project that has no release
+records. Pure.
+"""
 
 import base64
 import copy
@@ -28,10 +30,13 @@ def adopted(live: Live, number: int) -> Release | None:
         return None
     objects = [_manifest(live, each) for kind in _KEPT_FIELDS for each in live.own(kind).values()]
     packed = [name for name, each in workloads.items() if _is_packed(each)]
-    # The order of the file is unknown. Migrations need the images, and the code needs both.
+    # The original dependencies are unknown. Assume that Jobs need the services that run pulled
+    # images, such as databases, and that packed code needs the Jobs.
     jobs = list(live.own(kinds.JOB))
     images = [name for name in workloads if name not in packed and name not in jobs]
-    needs = {name: images if name in jobs else jobs if name in packed else [] for name in workloads}
+    needs: dict[str, list[str]] = {name: [] for name in workloads}
+    needs |= dict.fromkeys(packed, jobs)
+    needs |= dict.fromkeys(jobs, images)
     began = max(each["metadata"]["creationTimestamp"] for each in workloads.values())
     return Release(
         number,
@@ -63,7 +68,8 @@ def _manifest(live: Live, stored: Object) -> Object:
         labels = meta.labels(spec["template"]).items()
         marks = project_users.marks(spec["template"])
         spec["template"]["metadata"] = {"labels": {k: v for k, v in labels if k.startswith(ours)}}
-        spec["template"]["metadata"] |= {"annotations": marks} if marks else {}
+        if marks:
+            spec["template"]["metadata"]["annotations"] = marks
         made["metadata"]["annotations"] = dict(meta.annotations(stored))
     elif kind == kinds.DEPLOYMENT:
         spec["strategy"] = (
@@ -75,7 +81,10 @@ def _manifest(live: Live, stored: Object) -> Object:
 
 
 def _settings(live: Live, workloads: dict[str, Object], packed: list[str]) -> Settings:
-    """What all packed services have in common was probably the project's file."""
+    """Reconstruct a project's variables from its running workloads.
+
+    The secret variables that all packed services share are assumed to come from its `.env`.
+    """
     secret = {name: _secret_variables(live, each) for name, each in workloads.items()}
     common = dict(set.intersection(*({*secret[it].items()} for it in packed))) if packed else {}
     recipes = {}

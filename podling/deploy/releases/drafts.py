@@ -1,7 +1,4 @@
-"""Makes the next release from a folder, an earlier release, or new variables. Pure.
-
-Each function raises ProjectError.
-"""
+"""Makes the next release from a folder, from an earlier release, or from new variables. Pure."""
 
 import dataclasses
 from collections.abc import Collection, Mapping, Sequence
@@ -26,15 +23,21 @@ from podling.node.images import packed_names
 
 @dataclass(frozen=True, slots=True)
 class Draft:
+    """A release that has not been rolled out yet, with the Secrets and options for its rollout."""
+
     release: Release
     secrets: Sequence[Object] = ()
     runs_jobs: bool = True
     notes: Sequence[str] = ()
     accepts_new_answers: bool = False
-    """Whether a site's `/` may turn from a success into a refusal."""
+    """Whether the release succeeds even if `GET /` used to work and now gives a 4xx or a redirect
+    loop.
+    """
 
 
 class Drafts:
+    """Drafts the release that follows a project's history. Methods raise ProjectError."""
+
     def __init__(self, history: History, live: Live, salt: bytes, author: str, time: str) -> None:
         self.history = history
         self.live = live
@@ -43,16 +46,22 @@ class Drafts:
         self._time = time
 
     def deploy(self, project: Project, images: Mapping[str, str], source: Summary) -> Draft:
-        """`source` has the origin and the commit."""
+        """Draft a release of a folder. `source` says which folder and commit it is from."""
         if model.image_keys(project.services) - images.keys():
-            raise ProjectError(f"{project.name} has changed meanwhile; deploy again")
+            raise ProjectError(
+                f"{project.name} has changed meanwhile: another command changed its settings "
+                "while this one was packing; deploy again"
+            )
         objects = manifests.objects(project, images, self._secrets)
         given = [each.name for each in project.services if each.replicas is not None]
         summary = msgspec.structs.replace(source, needs=model.needs_of(project.services))
         return self._draft("deploy", summary, objects, project.settings, given)
 
     def down(self) -> Draft:
-        """The variables stay, because the data in the volumes may need their passwords."""
+        """Draft a release without any objects, which takes the project down.
+
+        It keeps the variables, because the data in the volumes may need the passwords among them.
+        """
         current = self.history.current
         settings = msgspec.structs.replace(current.settings, recipes={}) if current else Settings()
         source = Summary("", origin=current.summary.origin if current else None)
@@ -78,11 +87,9 @@ class Drafts:
         objects, recipes = list(goal.objects), dict(goal.settings.recipes)
         writer = goal.writer
         for name, workload in goal.workloads.items():
-            later = (
-                None
-                if name in downgraded
-                else self._release_with_newer_volume(name, workload) or self._last_writer(workload)
-            )
+            if name in downgraded:
+                continue
+            later = self._release_with_newer_volume(name, workload) or self._last_writer(workload)
             if later is None:
                 continue
             writer = writer or later.writer
@@ -99,13 +106,13 @@ class Drafts:
             )
             notes.append(
                 f"{name} stays as it is, because {image} has written to its volume; "
-                f"--downgrade {name} would take it back too"
+                f"--downgrade {name} would roll it back too"
             )
         current = self.history.need_current().settings
         settings = msgspec.structs.replace(
             goal.settings,
             recipes=recipes,
-            # The next deploy reads these three.
+            # These three are defaults for the next deploy, so they keep their current values.
             builds=current.builds,
             domains=current.domains,
             is_behind_proxy=current.is_behind_proxy,
@@ -119,9 +126,12 @@ class Drafts:
         return dataclasses.replace(draft, runs_jobs=False, notes=notes)
 
     def _with_what_stays(self, goal: Release) -> tuple[Release, list[str]]:
-        """Return the release with today's domains and data volumes, and notes that say so."""
+        """Return the release to roll back to, changed to keep the current domains and data volumes,
+        and notes that tell the user so.
+        """
         today = next(each for each in self.history.succeeded if each.objects)
-        # A database's variables say where in a volume its data is, so `_keeper` keeps all of it.
+        # A database's variables say where in a volume its data is, so `rollback` keeps the whole
+        # service instead.
         others = {name: it for name, it in today.workloads.items() if not _is_database(it)}
         objects, notes = kept_volumes.applied(goal, today, others)
         objects = kept_domains.applied(objects, today.objects)
@@ -144,7 +154,9 @@ class Drafts:
         return found
 
     def _release_with_newer_volume(self, name: str, workload: Object) -> Release | None:
-        """Return the current release if its image writes to a volume that the old one lacks."""
+        """Return the current release if this service runs a third-party image in it, and writes to
+        a volume that its older `workload` lacks. A rollback then leaves the service as it is.
+        """
         current = self.history.previous
         now = current.workloads.get(name) if current else None
         if now is None or _is_own_code(now):
@@ -152,7 +164,11 @@ class Drafts:
         return current if own_objects.written(now) - own_objects.written(workload) else None
 
     def _last_writer(self, workload: Object) -> Release | None:
-        """Return the release in which another image last wrote to this Deployment's volume."""
+        """Return the release that last wrote to this Deployment's volume, if it did so with another
+        image.
+
+        Going back to an older image, such as a database's, could damage the data.
+        """
         image, claims = own_objects.container(workload)["image"], own_objects.written(workload)
         if _is_own_code(workload) or workload["kind"] == "Job":
             return None
@@ -182,15 +198,13 @@ class Drafts:
         writer: str = "",
     ) -> Draft:
         previous = self.history.previous
-        counts = {
-            name: pending.replicas
-            if (pending := pending_release(each, previous))
-            else each["spec"]["replicas"]
-            for name, each in self.live.own(kinds.DEPLOYMENT).items()
-            if name not in scaled
-            and not release_labels.completed_at(each)
-            and (previous is None or name in previous.workloads)
-        }
+        counts = {}
+        for name, deployment in self.live.own(kinds.DEPLOYMENT).items():
+            if name in scaled or release_labels.completed_at(deployment):
+                continue
+            if previous is None or name in previous.workloads:
+                pending = pending_release(deployment, previous)
+                counts[name] = pending.replicas if pending else deployment["spec"]["replicas"]
         summary = msgspec.structs.replace(
             source, action=action, author=self._author, time=self._time
         )
@@ -202,7 +216,10 @@ class Drafts:
 
 
 def _is_own_code(workload: Object) -> bool:
-    """A database that is built on another image is guarded like that image."""
+    """Return whether a workload runs the project's own code, instead of a third-party image.
+
+    A built image that mounts a database's directory counts as third-party.
+    """
     container = own_objects.container(workload)
     paths = (each["mountPath"] for each in container.get("volumeMounts", ()))
     if packed_names.is_built(container["image"]):

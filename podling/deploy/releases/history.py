@@ -1,4 +1,6 @@
-"""A project's releases, and which of them a new one follows. Pure."""
+"""Reads a project's release history, and finds its current release and the one to
+go back to. Pure.
+"""
 
 import dataclasses
 from collections.abc import Sequence
@@ -18,7 +20,7 @@ KEPT: Final = 10
 
 
 def entries(live: Live) -> list[Entry]:
-    """Return what the ConfigMaps say, oldest first. Raises ProjectError."""
+    """Return the summary of each recorded release, oldest first. Raises ProjectError."""
     found = filter(None, map(release.entry, live.own(kinds.CONFIG_MAP).values()))
     return sorted(found, key=lambda each: each.number)
 
@@ -26,13 +28,19 @@ def entries(live: Live) -> list[Entry]:
 def pending_release(
     deployment: Object, previous: Release | None
 ) -> release_labels.PendingRelease | None:
-    """Return the Deployment's trial, unless its release has succeeded."""
+    """Return the pending release that a Deployment's labels name, or None.
+
+    Labels of a release that has since succeeded are ignored.
+    """
     pending = release_labels.of(deployment)
     return pending if pending and previous and pending.release > previous.number else None
 
 
 class History:
-    """Raises ProjectError."""
+    """The releases that are recorded in a project's namespace, oldest first.
+
+    The constructor raises ProjectError if a newer Podling has written one.
+    """
 
     def __init__(self, live: Live) -> None:
         self.project = live.project
@@ -42,9 +50,14 @@ class History:
         whole = filter(None, (release.decode(each, secrets.get(name)) for name, each in records))
         self.releases: list[Release] = sorted(whole, key=lambda each: each.number)
         self.adopted = None if self.releases else adoption.adopted(live, self.next_number)
-        """A release that has yet to be recorded."""
+        """For a project without records, the release that was reconstructed from its running
+        objects.
+        """
         self.recovered: Release | None = None
-        """A first release that became ready after its command had ended, and has yet to say so."""
+        """A first release that became ready only after its command had ended.
+
+        It counts as succeeded, and the next rollout records that.
+        """
         if self.adopted:
             self.releases.append(self.adopted)
             self._numbers.append(self.adopted.number)
@@ -59,21 +72,31 @@ class History:
 
     @property
     def succeeded(self) -> list[Release]:
-        """Newest first."""
+        """The releases that have succeeded, newest first."""
         return [each for each in reversed(self.releases) if each.outcome == SUCCEEDED]
 
     @property
     def previous(self) -> Release | None:
-        """What a failed release goes back to: the last that succeeded, unless it runs nothing."""
+        """The release that a failed rollout goes back to: the last one that succeeded.
+
+        It is None if there is none, or if that release took the project down.
+        """
         return next((each for each in self.succeeded[:1] if each.objects), None)
 
     @property
     def current(self) -> Release | None:
-        """What the namespace has. A first release stays even if it fails."""
+        """The release whose objects are in the namespace.
+
+        That is the last successful one, or else the newest, since a first release stays even if it
+        fails.
+        """
         return self.previous or next(reversed(self.releases), None)
 
     def expired(self, newest: int) -> Sequence[int]:
-        """Return the numbers to forget. Failures never push out what a rollback needs."""
+        """Return the numbers of the releases whose records can be deleted once `newest` is added.
+
+        The last two successful releases are always kept, so that a rollback stays possible.
+        """
         numbers = sorted({*self._numbers, newest})
         needed = {newest, *(each.number for each in self.succeeded[:2])}
         return [each for each in numbers if each not in needed][: max(0, len(numbers) - KEPT)]

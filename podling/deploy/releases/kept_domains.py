@@ -1,6 +1,6 @@
-"""Gives an earlier release today's domains in place of its own. Pure.
+"""Replaces the domains of an earlier release by the current ones, for a rollback. Pure.
 
-Domains follow DNS, which no rollback changes.
+A rollback does not change DNS records, so it must not change which domains are served.
 """
 
 import copy
@@ -19,7 +19,10 @@ class _Backend(NamedTuple):
 
 
 def applied(goal: Sequence[Object], today: Sequence[Object]) -> list[Object]:
-    """Return the goal's objects with today's domains. One that nothing can serve is left out."""
+    """Return the objects of the rollback's target release, `goal`, with the domains of `today`.
+
+    A domain is left out if no service in `goal` can serve it.
+    """
     had, wanted = domains.among(goal), domains.among(today)
     if had == wanted:
         return list(goal)
@@ -43,12 +46,16 @@ def applied(goal: Sequence[Object], today: Sequence[Object]) -> list[Object]:
 def _server(
     goal: Sequence[Object], today: Sequence[Object], ingress: Object, former: Object | None
 ) -> _Backend | None:
-    """Return what serves a domain in the old release, where its service may have another name."""
+    """Return the service and port that should serve a current domain in the older release `goal`.
+
+    The service may have had another name there.
+    """
     if same := _port_of(goal, _backend(ingress)):
         return same
     if former:
         return _backend(former)
-    # Only a lone server is taken for a renamed one, so that no internal service becomes public.
+    # Assume a rename only if each release has one HTTP service, so that no internal one becomes
+    # public.
     old, new = ({*map(_backend, _ingresses(each))} for each in (goal, today))
     names = {meta.name(each) for each in today if each["kind"] == "Service"}
     gone = [each for each in old if each.service not in names]
@@ -66,7 +73,7 @@ def _port_of(goal: Sequence[Object], wanted: _Backend) -> _Backend | None:
 
 
 def _asked_at(obj: Object, host: str) -> Object:
-    """Let a new pod be checked with the name at which visitors call it."""
+    """Return a Deployment whose startup request uses `host` as its Host header."""
     request = FirstRequest.of(obj["spec"]["template"]) if obj["kind"] == "Deployment" else None
     if request is None or not host or request.host == host:
         return obj

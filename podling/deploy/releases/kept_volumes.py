@@ -1,6 +1,6 @@
-"""Gives the workloads of an earlier release the data volumes that were added since. Pure.
+"""Adds the data volumes of the current release to an earlier one, for a rollback. Pure.
 
-Without them, old code would not find the data, and would write where a new pod loses it.
+Without them, the old code would not find the data, and what it writes would be lost with its pod.
 """
 
 import copy
@@ -21,7 +21,9 @@ _TERMS = "requiredDuringSchedulingIgnoredDuringExecution"
 def applied(
     goal: Release, today: Release, services: Container[str]
 ) -> tuple[list[Object], list[str]]:
-    """Return the goal's objects with the further volumes of these services, and a note for each."""
+    """Return the objects of the rollback's target release, `goal`, with the volumes that `services`
+    have gained since, and a note for the user about each such volume.
+    """
     objects, notes, kept = [], [], set[str]()
     for obj in goal.objects:
         now = today.workloads[meta.name(obj)] if meta.name(obj) in services else None
@@ -40,7 +42,7 @@ def applied(
 
 
 def _added(goal: Release, old: Object, now: Object) -> dict[str, str]:
-    """Return the path of each claim that a workload has today, where it had none."""
+    """Return the mount path of each claim that a workload has now, but did not have in `goal`."""
     had, labels = claim_paths(old), meta.labels(now["spec"]["template"])
     of_others = {claim for each in goal.workloads.values() for claim in own_objects.written(each)}
     return {
@@ -80,7 +82,10 @@ def _claim(volume: Object) -> str:
 
 
 def _set_mounts(workload: Object, mounts: Sequence[tuple[Object, Object]]) -> None:
-    """Number the volumes as a deploy does, so that a pod is not replaced for their names alone."""
+    """Replace a workload's volumes and mounts.
+
+    The volumes are named as a deploy would name them, so that the names alone replace no pod later.
+    """
     sources: list[Object] = []
     volumes: list[Object] = []
     renamed = []
@@ -95,7 +100,10 @@ def _set_mounts(workload: Object, mounts: Sequence[tuple[Object, Object]]) -> No
 
 
 def _merge_scheduling(spec: Object, todays: Object) -> None:
-    """A pod with a volume runs where that is, and never beside another sole writer of it."""
+    """Add the current pod's affinity rules to an older pod spec that is given its volumes.
+
+    They keep the pod on the volumes' node, and keep two writers of one volume from running at once.
+    """
     spec.pop("topologySpreadConstraints", None)
     before = spec.get("affinity", {})
     affinity = before | copy.deepcopy(todays.get("affinity", {}))
@@ -106,7 +114,10 @@ def _merge_scheduling(spec: Object, todays: Object) -> None:
 
 
 def _stop_first(deployment: Object) -> None:
-    """A pod that has no successor yet would only lengthen the outage by waiting."""
+    """Switch a Deployment to the Recreate strategy, and remove its preStop pause.
+
+    No new pod serves during that pause, so it would only lengthen the outage.
+    """
     deployment["spec"]["strategy"] = release_labels.RECREATE
     container = own_objects.container(deployment)
     lifecycle = container.pop("lifecycle", {})

@@ -1,4 +1,4 @@
-"""Where a release comes from, so that two folders with one name are told apart. Pure."""
+"""Identifies the folder that a release is from, to tell apart two folders with one name. Pure."""
 
 import re
 
@@ -7,13 +7,13 @@ import msgspec
 
 class Origin(msgspec.Struct, frozen=True, omit_defaults=True):
     kind: str
-    """`compose file`, `Procfile` or `command`."""
+    """What described the project: `compose file`, `Procfile` or `command`."""
     path: str
     subfolder: str = ""
     roots: tuple[str, ...] = ()
-    """The repository's first commits. There are none outside git."""
+    """The hashes of the repository's root commits. It is empty outside a git repository."""
     remotes: tuple[str, ...] = ()
-    """Each is HOST/PATH, or the absolute path of another repository."""
+    """The repository's git remotes, each as HOST/PATH or as an absolute local path."""
 
     def __str__(self) -> str:
         if not self.hosted:
@@ -30,7 +30,7 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def remote_name(url: str) -> str:
-    """Return what all URLs of a repository have in common, which includes no credential."""
+    """Normalize a git remote's URL to HOST/PATH, without its scheme, port or credentials."""
     url = url.removeprefix("file://")
     if not url.startswith("/"):
         address = re.split("[?#]", re.sub("^.*@|^[-+.\\w]+://", "", url))[0]
@@ -39,7 +39,9 @@ def remote_name(url: str) -> str:
 
 
 def is_same_place(old: Origin, new: Origin, *, has_old_commit: bool) -> bool:
-    """Whether both are one folder, or the same subfolder in clones of one repository."""
+    """Return whether two origins are the same folder, or the same subfolder of clones of one
+    repository.
+    """
     if not (old.roots and new.roots):
         return old.path == new.path
     if old.subfolder != new.subfolder:

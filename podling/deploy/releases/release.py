@@ -40,7 +40,9 @@ _UNPACKED_MAX: Final = 128 << 20
 
 
 class Summary(msgspec.Struct, frozen=True):
-    """What anyone who may view the namespace can read."""
+    """The part of a release's record that has no secrets, and that any viewer of the namespace can
+    read.
+    """
 
     action: str
     author: str = ""
@@ -50,13 +52,15 @@ class Summary(msgspec.Struct, frozen=True):
     is_modified: bool = False
     needs: dict[str, list[str]] = {}
     images: dict[str, str] = {}
-    """A packed image is kept while it is named here."""
+    """The images that the release uses. The cluster does not remove a packed image that is listed
+    here.
+    """
     format: int = FORMAT
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """A release as its ConfigMap shows it."""
+    """A release's number, summary and outcome, which can be read from its ConfigMap alone."""
 
     number: int
     summary: Summary
@@ -70,7 +74,10 @@ class Release(Entry):
     """The manifests, without the Secrets. A release that takes the project down has none."""
     settings: Settings
     writer: str = ""
-    """The project's user who has chosen any of this, and within whose limits it must stay."""
+    """The project user who wrote any part of this release, or "" if only administrators did.
+
+    The release is always applied with that user's limits.
+    """
 
     @property
     def workloads(self) -> dict[str, Object]:
@@ -78,19 +85,23 @@ class Release(Entry):
 
     @property
     def state(self) -> str:
-        """What to say of it once it is in place, after its name."""
+        """The end of the sentence "release N ..." that is printed once the release
+        is rolled out.
+        """
         counts = [it["spec"]["replicas"] for it in self.objects if it["kind"] == "Deployment"]
         return "is serving" if any(counts) else "is in place, but has no replicas to serve"
 
 
 def encode(project: str, release: Release) -> tuple[Object, Object]:
-    """Return the Secret and the ConfigMap, in the order of their creation. Raises ProjectError."""
+    """Return the Secret and the ConfigMap that record a release, to be created in this order.
+
+    Raises ProjectError if they would be too large.
+    """
     images = {name: own_objects.container(it)["image"] for name, it in release.workloads.items()}
     for name, workload in release.workloads.items():
         for each in workload["spec"]["template"]["spec"].get("volumes", ()):
-            images |= (
-                {f"{name}/{each['name']}": each["image"]["reference"]} if "image" in each else {}
-            )
+            if "image" in each:
+                images[f"{name}/{each['name']}"] = each["image"]["reference"]
     summary = msgspec.json.encode(msgspec.structs.replace(release.summary, images=images)).decode()
     objects, settings = _packed(release.objects), _packed(release.settings)
     if max(len(summary) + len(objects), len(settings)) > SECRET_MAX:
@@ -107,18 +118,24 @@ def encode(project: str, release: Release) -> tuple[Object, Object]:
 
 
 def ending(outcome: str, reason: str) -> Object:
-    """Return the merge patch that gives a record its outcome."""
+    """Return the merge patch that sets the outcome on a release's ConfigMap."""
     return {
         "metadata": {"labels": {release_labels.OUTCOME: outcome}, "annotations": {REASON: reason}}
     }
 
 
 def entry(record: Object) -> Entry | None:
-    """Return None if the ConfigMap is no record. Raises ProjectError for a newer format."""
+    """Parse a release's ConfigMap, or return None if it is not a valid record.
+
+    Raises ProjectError if a newer Podling has written it.
+    """
     try:
         fields = msgspec.json.decode(record["data"][_SUMMARY], type=dict)
         if fields["format"] > FORMAT:
-            raise ProjectError(f"a newer Podling has deployed {meta.namespace(record)}; upgrade")
+            raise ProjectError(
+                f"a newer Podling has deployed {meta.namespace(record)}; upgrade Podling on this "
+                "machine"
+            )
         return Entry(
             int(meta.labels(record)[NUMBER]),
             msgspec.convert(fields, Summary),
@@ -130,7 +147,11 @@ def entry(record: Object) -> Entry | None:
 
 
 def decode(record: Object, secret: Object | None) -> Release | None:
-    """Return None unless the record is whole, and as it was written. Raises ProjectError."""
+    """Parse a release from its ConfigMap and Secret, or return None if they are incomplete or
+    altered.
+
+    Raises ProjectError if a newer Podling has written them.
+    """
     found, data = entry(record), (secret or {}).get("data", {})
     try:
         if found is None or data[_DIGEST] != _digest(record):

@@ -1,1 +1,3 @@
-"""Plans the way from what runs to a release, takes the steps, and judges the result."""
+"""Plans the steps from a project's running objects to a new release, runs them, and judges the
+result.
+"""

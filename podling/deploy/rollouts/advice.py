@@ -1,6 +1,7 @@
-"""Rewrites findings for someone who edits a folder, and not manifests. Pure.
+"""Rewrites the findings of a diagnosis for a user who edits a compose file or a Procfile. Pure.
 
-A finding's own remedy would change the version that serves, or name a pod that is gone.
+A finding's usual remedy is a kubectl command. After a failed deploy, that would change the restored
+old version, or name a pod that no longer exists.
 """
 
 import dataclasses
@@ -42,13 +43,16 @@ _BY_CAUSE: Final = {
     "image": ("Correct that", "Correct the service's `image`"),
     "too-large": ("Correct that", "Lower the service's limits or reservations"),
 }
-"""The advice for a Procfile or a command, and that for a compose file."""
+"""For each cause of a finding, the advice for a Procfile or a command, and that for a compose file.
+"""
 
 
 def relevant(
     findings: Sequence[Finding], project: str, unstarted: Collection[str]
 ) -> list[Finding]:
-    """Return the namespace's findings, but none about an address whose pods have yet to start."""
+    """Return the findings about the project, except those about the Service or Ingress of a service
+    whose Deployment has not been created yet.
+    """
     return [
         each
         for each in findings
@@ -58,13 +62,17 @@ def relevant(
 
 
 def for_folder(finding: Finding, live: Live, *, is_compose: bool) -> Finding:
-    """`live` has the pods that going back will remove."""
+    """Return a finding whose remedy says what to change in the folder, and which names services
+    instead of their pods in `live`.
+    """
     if finding.subject.name not in live.own(kinds.DEPLOYMENT) | live.own(kinds.JOB):
         return finding
     remedy = finding.remedy
     if finding.cause in _BY_CAUSE or _ABOUT_OBJECTS.search(remedy):
-        what = _BY_CAUSE.get(finding.cause, ("Correct that",) * 2)[is_compose]
-        remedy = f"{what}{'. Then' if ', ' in what or '. ' in what else ', and'} deploy again."
+        for_procfile, for_compose = _BY_CAUSE.get(finding.cause, ("Correct that", "Correct that"))
+        what = for_compose if is_compose else for_procfile
+        is_long = ", " in what or ". " in what
+        remedy = f"{what}. Then deploy again." if is_long else f"{what}, and deploy again."
     names = {meta.name(it): meta.labels(it).get(own_objects.NAME) for it in live.all(kinds.POD)}
 
     def without_pods(text: str) -> str:
@@ -75,7 +83,9 @@ def for_folder(finding: Finding, live: Live, *, is_compose: bool) -> Finding:
 
 
 def without_log(finding: Finding, service: str) -> Finding:
-    """Leave out what a finding quotes of a service, since its log and `failed_pulls` follow."""
+    """Remove the log lines and failed pulls of `service` from a finding, since they are shown
+    later.
+    """
     if finding.subject.name != service:
         return finding
     pulls = failed_pulls([finding], service)
@@ -84,6 +94,8 @@ def without_log(finding: Finding, service: str) -> Finding:
 
 
 def failed_pulls(findings: Sequence[Finding], service: str) -> list[str]:
-    """Return the evidence that a service runs on a stand-in, where that is not the cause."""
+    """Return the lines of the findings that say that a service's image could not be pulled, where
+    that is only a side note, because the pod runs a stand-in for the image.
+    """
     symptoms = (each for each in findings if each.is_symptom and each.subject.name == service)
     return [line for each in symptoms for line in each.evidence if _FAILED_PULL.match(line)]

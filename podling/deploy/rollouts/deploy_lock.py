@@ -1,9 +1,10 @@
-"""Lets one deploy at a time change a project, from whichever machine it runs.
+"""The lock that lets only one deploy at a time change a project, from whichever machine it runs.
 
-The turn is a Lease, which its holder renews, and deletes at the end. Once it has not changed for
-LEASE_SECONDS, another deploy may take it, and the cluster takes an unfinished release back. A
-holder that was only suspended or cut off finds that out, because it renews the Lease before each
-change. Unlike a leader, it outlasts an outage of the API.
+The lock is a Lease, which its holder renews, and deletes at the end. Once it has not been renewed
+for LEASE_SECONDS, another deploy may take it, and the cluster undoes an unfinished release. A
+holder that was only suspended or disconnected notices that, because it renews the Lease before each
+change. Unlike in leader election, the holder keeps the lock through an outage of the API, unless
+another deploy takes it.
 """
 
 import asyncio
@@ -28,16 +29,21 @@ from podling.kube.objects.meta import Object
 LEASE_SECONDS: Final = 15
 RENEW_SECONDS: Final = 2.0
 FRESH_SECONDS: Final = 1.0
-"""For so long, one renewal serves all changes."""
+"""For this long after a renewal, further changes do not renew the Lease again."""
 POLL_SECONDS: Final = 0.5
 
 
 class LockNotHeld(Exception):
-    """Another deploy has the turn, so this one may change nothing, not even to go back."""
+    """This deploy does not hold the project's lock, so it must change nothing, not even to roll
+    back.
+    """
 
 
 class DeployLock:
-    """Methods raise NoTurn, ApiError and TransportError."""
+    """The Lease that gives one deploy the exclusive right to change a project.
+
+    Methods raise LockNotHeld, ApiError and TransportError.
+    """
 
     def __init__(self, client: Client, project: str, clock: WallClock) -> None:
         self._client = client
@@ -48,7 +54,10 @@ class DeployLock:
 
     @contextlib.asynccontextmanager
     async def acquired(self, seconds: float, say: Callable[[str], None]) -> AsyncIterator[None]:
-        """Wait for the turn, and keep it. A dead holder is outwaited, however few the `seconds`."""
+        """Wait up to `seconds` for the lock, and hold it until the block ends.
+
+        The wait is always long enough for the Lease of a dead holder to expire.
+        """
         try:
             await self._take(max(seconds, 2 * LEASE_SECONDS), say)
             async with TaskSet("deploy-lock") as tasks:
@@ -76,7 +85,10 @@ class DeployLock:
         )
 
     def _now(self) -> tuple[float, float]:
-        """The monotonic clock stands still while a laptop sleeps, and the other one may be set."""
+        """Return the monotonic time and the wall-clock time.
+
+        Both are needed: the first stops while a laptop sleeps, and the second can be set back.
+        """
         return asyncio.get_running_loop().time(), self._clock()
 
     async def _take(self, seconds: float, say: Callable[[str], None]) -> None:
@@ -91,7 +103,8 @@ class DeployLock:
             other = f"another deploy of {self._project} ({seen.holder.partition('/')[0]})"
             if now() > deadline:
                 raise LockNotHeld(f"{other} is still running, so this one has changed nothing")
-            if said != (said := other):
+            if other != said:
+                said = other
                 say(f"waiting for {other}")
             await asyncio.sleep(POLL_SECONDS)
 
@@ -119,7 +132,9 @@ class DeployLock:
             return lease_record.Observed()
 
     async def _claim(self, seen: Object | None) -> bool:
-        """Write this deploy into the Lease, unless that has changed since it was seen."""
+        """Make this deploy the Lease's holder. Return False if the Lease has changed since it was
+        `seen`.
+        """
         lease = seen or lease_record.new_lease(self._project, LEASE)
         write = self._client.update if seen else self._client.create
         try:

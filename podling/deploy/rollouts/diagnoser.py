@@ -1,4 +1,4 @@
-"""Has a project diagnosed through the API, with whatever rights the client has."""
+"""Diagnoses why a project's services fail, through the API and with the client's own rights."""
 
 import asyncio
 from collections.abc import Mapping, Sequence
@@ -28,12 +28,12 @@ class Diagnoser:
         self._forbidden: set[Kind] = set()
 
     async def findings(self) -> Sequence[Finding]:
-        """Return none while the cluster does not answer."""
+        """Return the problems that the diagnosis finds, or none if the cluster does not answer."""
         try:
             objects = {kind: await self._listed(kind, fields) for kind, fields in LISTED.items()}
         except ApiError, TransportError:
             return ()
-        if self._forbidden:  # Why a pod finds no node, only the nodes and volumes can tell.
+        if self._forbidden:  # An unscheduled pod cannot be diagnosed without reading nodes.
             objects[kinds.POD] = [*filter(pod_state.node_name, objects[kinds.POD])]
         facts = Facts(objects, self._target.now(), self._target.machines())
         for _ in range(ROUNDS):
@@ -47,7 +47,10 @@ class Diagnoser:
         ]
 
     async def _listed(self, kind: Kind, fields: str) -> Sequence[Object]:
-        """Other namespaces can explain a failed call or a full node, if they may be read."""
+        """List the objects of a kind in all namespaces, or only the project's if that is forbidden.
+
+        Objects of other namespaces can explain a failed call or a full node.
+        """
         if kind not in self._forbidden:
             try:
                 return (await self._client.list(kind, field_selector=fields)).items

@@ -1,7 +1,8 @@
-"""Notices a release that turns a site's `/` from a success into a refusal or a loop of redirects.
+"""Detects a release after which `GET /` gives a 4xx status or a redirect loop, but worked before.
 
-Such a program is ready and has no errors of its own, as Django is with a wrong `ALLOWED_HOSTS`. So
-the deploy visits a pod as a browser would through the Ingress, before the release and during it.
+Such a program is ready and logs no errors, as with Django and a wrong `ALLOWED_HOSTS`. So the
+deploy requests `/` from a pod, with the headers that the Ingress would send, both before the
+release and during it.
 """
 
 import asyncio
@@ -18,9 +19,9 @@ from podling.kube.objects import meta, pod_proxy, pod_state
 from podling.kube.objects.meta import Object
 
 REDIRECTS_MAX: Final = 20
-"""Browsers give up after so many."""
+"""The number of redirects after which browsers give up, and which counts as a loop here."""
 LASTING_SECONDS: Final = 2.0
-"""For how long a page must stay broken, since a program may still be loading its routes."""
+"""How long `GET /` must keep failing to fail the release, since a program may still be starting."""
 REMEDY: Final = (
     "check which hosts and proxies the program accepts, as with Django's ALLOWED_HOSTS and "
     "SECURE_PROXY_SSL_HEADER. If the change is intended, add --accept-new-answer."
@@ -30,19 +31,24 @@ _TRANSIENT: Final = HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS
 
 
 class Site(NamedTuple):
-    """What a service's Ingresses say about its visitors."""
+    """The host names at which a service's Ingresses serve it, and the port that they forward to."""
 
     hosts: tuple[str, ...]
     port: int
 
     @property
     def scheme(self) -> str:
-        """A domain always has TLS, from the cluster or from a proxy in front of it."""
+        """The scheme that visitors use: `http` below `localhost`, and `https` for
+        any real domain.
+        """
         return "http" if self.hosts[0].endswith(".localhost") else "https"
 
 
 class Visit(NamedTuple):
-    """The end of a visit. One that tells nothing, such as a timeout, has neither field."""
+    """The result of requesting `/` and following its redirects.
+
+    If it is inconclusive, as after a timeout, `has_succeeded` is false and `fault` is empty.
+    """
 
     has_succeeded: bool = False
     fault: str = ""
@@ -52,7 +58,7 @@ def sites(objects: Iterable[Object]) -> dict[str, Site]:
     """Return the site of each service that has an Ingress among a deploy's objects."""
     found: dict[str, Site] = {}
     for ingress in sorted((it for it in objects if it["kind"] == "Ingress"), key=meta.name):
-        with contextlib.suppress(LookupError):  # A release may have adopted one that was edited.
+        with contextlib.suppress(LookupError):  # An adopted Ingress may have another shape.
             rule = ingress["spec"]["rules"][0]
             backend = rule["http"]["paths"][0]["backend"]["service"]
             known = found.get(backend["name"], Site((), backend["port"]["number"]))
@@ -65,7 +71,8 @@ async def visit(objects: ProjectObjects, pod: Object, site: Site) -> Visit:
     host, target, cookies = site.hosts[0], "/", dict[str, str]()
     for _ in range(REDIRECTS_MAX):
         headers = {pod_proxy.HOST: host, "X-Forwarded-Host": host, "X-Forwarded-Proto": site.scheme}
-        headers |= {"Cookie": "; ".join(cookies.values())} if cookies else {}
+        if cookies:
+            headers["Cookie"] = "; ".join(cookies.values())
         status, answered = await objects.page(pod, site.port, target, headers)
         if status not in _REDIRECTS or "location" not in answered:
             is_refused = 400 <= status < 500 and status not in _TRANSIENT
@@ -84,7 +91,7 @@ async def visit(objects: ProjectObjects, pod: Object, site: Site) -> Visit:
 
 
 class FrontPages:
-    """Watches the sites whose `/` has succeeded before an attempt."""
+    """Checks during a rollout that `GET /` still works for the services where it worked before."""
 
     def __init__(self, objects: ProjectObjects, watched: Mapping[str, Site]) -> None:
         self._objects = objects
@@ -96,7 +103,11 @@ class FrontPages:
     async def before(
         cls, objects: ProjectObjects, live: Live, old: Iterable[Object], new: Iterable[Object]
     ) -> Self:
-        """`old` and `new` are the objects of the release that runs, and of the one to come."""
+        """Request `/` from the running pods, and return a checker for the services where that
+        works.
+
+        `old` and `new` are the objects of the running release and of the new one.
+        """
         had, watched = sites(old), sites(new)
 
         async def works(name: str) -> bool:
@@ -110,14 +121,14 @@ class FrontPages:
 
     @property
     def in_doubt(self) -> list[str]:
-        """The services whose page is broken, but has not been for long."""
+        """The services whose `GET /` is failing, but has not yet failed for LASTING_SECONDS."""
         return [*self._broken_since]
 
     async def broken(self, live: Live, *, is_last: bool) -> tuple[str, str] | None:
-        """Return a service whose page stays broken, and a sentence about that.
+        """Return a service whose `GET /` keeps failing, with an error message, or None.
 
-        A good page is visited again with `is_last`, when all services are done, because one of
-        them may be a proxy that has so far reached the old pods of another.
+        Once all services are ready, the caller sets `is_last`, and the pages that worked are
+        requested again. A proxy among them may so far have reached the old pods of another service.
         """
         now = asyncio.get_running_loop().time
         for name, site in self._watched.items():

@@ -1,7 +1,7 @@
-"""Applies a release within the limits of the project's user who has recorded it.
+"""Applies a release as the project user who wrote it, so that this user's limits are enforced.
 
-Such a user can write any manifests into a record. An administrator who rolls back to it, or whose
-failed deploy goes back to it, must not lend them more rights.
+A project user can store any manifests in a release's record. If an administrator rolls back to that
+release, or a failed deploy goes back to it, it must not get the administrator's rights.
 """
 
 from dataclasses import replace
@@ -13,11 +13,18 @@ from podling.kube.client.transport import HttpRequest, HttpResponse, HttpStream,
 from podling.kube.objects import project_users
 
 _AUTHORIZED: Final = "system:masters"
-"""Admission goes by the name alone. This group keeps the releases of a revoked user usable."""
+"""The group to impersonate, so that RBAC still permits the releases of a revoked user.
+
+It lifts no limits, because admission applies those by the user's name.
+"""
 
 
 def client_for(writer: str, client: Client, own_name: str) -> Client:
-    """`writer` is a release's, and `own_name` is that of the user whom `client` stands for."""
+    """Return a client that impersonates a release's `writer`, or `client` itself if that is
+    needless.
+
+    It is needless if no project user wrote the release, or if the caller, `own_name`, is one.
+    """
     if not writer or project_users.is_one(own_name):
         return client
     return Client(_Impersonating(client.transport, writer), user_agent=own_objects.MANAGER)
@@ -35,7 +42,7 @@ class _Impersonating:
         return await self._transport.stream(self._marked(request), timeout=timeout)
 
     async def close(self) -> None:
-        """The connections are another client's."""
+        """Do nothing, because the wrapped transport belongs to another client, which closes it."""
 
     def _marked(self, request: HttpRequest) -> HttpRequest:
         return replace(request, headers={**request.headers, **self._headers})

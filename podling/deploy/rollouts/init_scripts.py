@@ -1,7 +1,7 @@
-"""Tells from a database's log whether its init scripts have run. Pure.
+"""Tells from a database's log whether its init scripts have finished. Pure.
 
 The images of PostgreSQL, MySQL, MariaDB and MongoDB run them only on an empty volume. So after a
-script has failed, the next start succeeds, with half a database.
+script has failed, the next start succeeds, but the database is only partly initialized.
 """
 
 import re
@@ -22,7 +22,10 @@ def are_mounted(container: Object) -> bool:
 
 
 def are_unfinished(start: str, end: str) -> bool:
-    """Judge one run of a container by the start and the end of its log."""
+    """Return whether a container began its init scripts and has not finished them.
+
+    `start` and `end` are the first and the last part of its log.
+    """
     return bool(_BEGUN.search(start + end)) and not have_ended(start + end)
 
 

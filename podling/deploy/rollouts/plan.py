@@ -1,8 +1,9 @@
-"""Turns the previous release, the cluster's objects and a new release into steps. Pure.
+"""Plans the steps that roll out a release, or that go back to the previous one. Pure.
 
-Until a release has succeeded, its plan changes nothing that the previous one needs, except for
-Deployments, whose labels say how to undo that (see `trials`). So the cluster can go back by itself
-from any step. What narrows or removes something comes afterwards.
+Until a release has succeeded, its plan removes nothing that the previous one needs. It changes only
+Deployments in ways that must be undone, and their labels say how (see `release_labels`). So the
+cluster can go back by itself after any step. Steps that restrict or delete something come after the
+success.
 """
 
 import copy
@@ -43,18 +44,20 @@ NAMING_SECRETS: Final = (
     *(kinds.CRON_JOB, kinds.STATEFUL_SET, kinds.DAEMON_SET),
 )
 SPREAD_SECONDS: Final = 1.0
-"""The time for a changed Ingress to reach the nodes, before its old port is closed."""
+"""How long to wait for a changed Ingress to reach all nodes, before its old port is closed."""
 
 
 class Plan(NamedTuple):
     attempt: Sequence[Step]
+    """The steps that start the new release, all of which can be undone."""
     conclusion: Sequence[Step]
-    """What follows once the release has succeeded."""
+    """The steps to run after the release has succeeded, which remove what only the old one needed.
+    """
     changes_pods: bool
 
 
 def forward(previous: Release | None, live: Live, draft: Draft) -> Plan:
-    """Raises ProjectError if the release must not begin."""
+    """Return the plan that rolls out `draft`. Raises ProjectError if a preflight check fails."""
     objects = [*draft.secrets, *map(manifests.as_applied, draft.release.objects)]
     if problems := list(preflight.problems(live, draft.release, objects)):
         raise ProjectError(*problems)
@@ -64,7 +67,7 @@ def forward(previous: Release | None, live: Live, draft: Draft) -> Plan:
 
 
 def back(previous: Release, live: Live) -> list[Step]:
-    """Return the steps from a failed attempt to the previous release. They touch no data."""
+    """Return the steps that undo a failed rollout and restore `previous`. They delete no volume."""
     deployments, jobs = live.own(kinds.DEPLOYMENT), live.own(kinds.JOB)
     running = live.migrations()
     wanted = {key(each): each for each in previous.objects}
@@ -76,7 +79,12 @@ def back(previous: Release, live: Live) -> list[Step]:
         pending = pending_release(deployment, previous)
         if pending and running and release_labels.is_complete(deployment):
             blocked.add(name)
-            steps.append(Say(f"{name}: the cluster takes it back when the migration has ended"))
+            steps.append(
+                Say(
+                    f"{name}: the cluster restores its previous version when the migration has "
+                    "ended"
+                )
+            )
         elif key(deployment) not in wanted:
             steps.append(Delete(deployment))
         elif pending:
@@ -86,16 +94,18 @@ def back(previous: Release, live: Live) -> list[Step]:
                 afterwards += [Delete(failed), Patch(name, release_labels.ended(deployment))]
     for kind in ADDRESSES:
         for name, obj in live.own(kind).items():
+            if name in blocked:
+                continue
             if (kind, name) not in wanted:
-                steps += [Delete(obj)] * (name not in blocked)
-            elif kind in (kinds.SERVICE, kinds.NETWORK_POLICY) and name not in blocked:
+                steps.append(Delete(obj))
+            elif kind in (kinds.SERVICE, kinds.NETWORK_POLICY):
                 steps.append(Put(wanted[kind, name]))
     names = [name for name in deployments if (kinds.DEPLOYMENT, name) in wanted]
     return [*steps, Await(names, names, is_final=True), *afterwards]
 
 
 def without_volumes(live: Live) -> Iterator[Step]:
-    """Yield the steps that delete all that is left of a project that is down."""
+    """Yield the steps that delete the claims, ConfigMaps and Secrets of a project that is down."""
     for name, claim in live.own(CLAIM).items():
         yield from (Delete(claim), AwaitGone([key(claim)]), Say(f"the volume {name} is deleted"))
     yield from map(Delete, live.own(kinds.CONFIG_MAP).values())
@@ -111,7 +121,7 @@ class _Forward:
         self._wanted = {key(it): it for it in map(manifests.as_applied, draft.release.objects)}
         self._running = live.own(kinds.DEPLOYMENT)
         self.changed: list[str] = []
-        """The services that get other pods, or another number of them."""
+        """The services whose pods this plan replaces or scales."""
 
     def attempt(self) -> Iterator[Step]:
         for obj in [*self._draft.secrets, *self._wanted.values()]:
@@ -165,7 +175,9 @@ class _Forward:
                 yield Say(f"the volume {name} is kept, although no service uses it")
 
     def _labelled(self, deployment: Object) -> Object:
-        """Return it with the labels that others have given it."""
+        """Return a stub of the Deployment with both its running labels and those of the new
+        release.
+        """
         others = meta.labels(self._running.get(meta.name(deployment), {}))
         return {"metadata": {"labels": {**others, **meta.labels(deployment)}}}
 
@@ -178,7 +190,7 @@ class _Forward:
             for each in self._live.own(kind).values()
             if key(each) not in self._wanted
         ]
-        if not self._draft.runs_jobs:  # Their failures belong to the code that is being left.
+        if not self._draft.runs_jobs:  # A rollback removes the newer code's failed Jobs.
             left += filter(_has_failed, self._live.own(kinds.JOB).values())
         if is_down:
             left += [it for it in self._live.all(kinds.JOB) if ONE_OFF in meta.labels(it)]
@@ -190,11 +202,13 @@ class _Forward:
             yield AwaitGone([*map(key, left)])
 
     def _free_volumes(self, workload: Object) -> Iterator[Step]:
-        """Stop the services that write to this one's volumes, and will no longer do so."""
+        """Yield the steps that stop any other service whose volume this release hands to
+        `workload`.
+        """
         for name, other in self._running.items():
-            given_up = _written([other]) - _written(
-                filter(None, [self._release.workloads.get(name)])
-            )
+            given_up = own_objects.written(other)
+            if successor := self._release.workloads.get(name):
+                given_up -= own_objects.written(successor)
             is_in_the_way = given_up & own_objects.written(workload)
             if is_in_the_way and key(other) != key(workload) and name not in self.changed:
                 labels = {**meta.labels(other), **self._pending_labels(name)}
@@ -211,8 +225,9 @@ class _Forward:
         if running and is_same:
             wanted["spec"]["template"] = running["spec"]["template"]
         if running and (ended := release_labels.completed_at(running)) and _may_complete(wanted):
-            is_due = not is_same or self._has_new_volume(name, ended)
-            wanted["spec"]["replicas"] *= is_due and self._draft.runs_jobs
+            must_run_again = not is_same or self._has_new_volume(name, ended)
+            if not (must_run_again and self._draft.runs_jobs):
+                wanted["spec"]["replicas"] = 0
         if running and not is_same and _excludes_successor(running):
             wanted["spec"]["strategy"] = release_labels.RECREATE
         is_resized = (
@@ -226,7 +241,11 @@ class _Forward:
         yield Put(wanted)
 
     def _pending_labels(self, name: str) -> Mapping[str, str]:
-        """Return the labels that lead back to what served. A first release has no way back."""
+        """Return the labels that tell the cluster how to restore a Deployment if this release
+        fails.
+
+        A first release has nothing to restore, and gets none.
+        """
         previous, number = self._previous, self._release.number
         running = self._live.own(kinds.DEPLOYMENT).get(name)
         if previous is None:
@@ -237,9 +256,8 @@ class _Forward:
             return earlier._replace(release=number).labels()
         own, spec = self._live.revisions(running), running["spec"]
         goal = revisions.find_new(running, own)
-        if not release_labels.is_complete(
-            running
-        ):  # Otherwise a `kubectl rollout undo` is respected.
+        # A complete rollout is what to go back to, even if it came from `kubectl rollout undo`.
+        if not release_labels.is_complete(running):
             old = previous.workloads[name]
             goal = next((each for each in own if checks.have_same_pods(each, old)), goal)
         return PendingRelease(
@@ -257,7 +275,9 @@ class _Forward:
         yield Put(job)
 
     def _has_new_volume(self, name: str, last_run: str) -> bool:
-        """Whether a volume that the service may have migrated is younger than its last run."""
+        """Return whether a volume that a Job may have migrated was created after the Job's last
+        run.
+        """
         workloads, reached = self._release.workloads, [name]
         for each in reached:
             reached += {*self._release.summary.needs.get(each, ())} - {*reached}
@@ -267,7 +287,9 @@ class _Forward:
 
 
 def unused(live: Live, expired: Iterable[int], kept: Iterable[Release]) -> Iterator[Step]:
-    """Yield the steps that delete expired records, and the Secrets that nothing names."""
+    """Yield the steps that delete the records of expired releases, and the Secrets
+    that are unused.
+    """
     records = live.own(kinds.CONFIG_MAP)
     yield from (
         Delete(records.pop(it)) for it in map(release_labels.record_name, expired) if it in records
@@ -284,7 +306,11 @@ def _written(workloads: Iterable[Object]) -> set[str]:
 
 
 def _excludes_successor(deployment: Object) -> bool:
-    """Whether no new pod could be scheduled beside the running one, which shares a volume."""
+    """Return whether a Deployment's old pod must stop before a new one can be scheduled.
+
+    That is so if it has the Recreate strategy and writes to a volume that it shares with another
+    service.
+    """
     is_sharing = "shared" in meta.labels(deployment["spec"]["template"]).values()
     return is_sharing and deployment["spec"]["strategy"] == release_labels.RECREATE
 

@@ -1,4 +1,4 @@
-"""The reasons for which a release must not begin. Pure."""
+"""The checks that stop a release before it changes anything, mostly to prevent data loss. Pure."""
 
 from collections.abc import Iterator, Sequence
 from functools import partial
@@ -18,7 +18,10 @@ from podling.kube.objects.volumes import SELECTED_NODE
 
 
 def problems(live: Live, release: Release, objects: Sequence[Object]) -> Iterator[str]:
-    """`objects` are all that the release would apply."""
+    """Yield an error message for each reason why the release must not start.
+
+    `objects` are all the objects that it would apply.
+    """
     for kind, name in map(key, objects):
         if name not in live.own(kind) and name in map(meta.name, live.all(kind)):
             yield (
@@ -27,8 +30,8 @@ def problems(live: Live, release: Release, objects: Sequence[Object]) -> Iterato
             )
     for name in live.migrations():
         yield (
-            f"{name} is still running, and is never interrupted; wait for it, or end it yourself: "
-            + kubectl(live.project, "delete", "job", name)
+            f"the Job {name} is still running, and is never interrupted by a deploy; wait for it, "
+            "or end it yourself: " + kubectl(live.project, "delete", "job", name)
         )
     yield from _scattered(live, release)
     implied = {meta.name(each) for each in objects if own_objects.IMPLIED in meta.annotations(each)}
@@ -43,8 +46,13 @@ def problems(live: Live, release: Release, objects: Sequence[Object]) -> Iterato
 
 
 def lost_databases(live: Live, release: Release) -> Iterator[str]:
-    """Refuse to take an adopted database down before a deploy has given it a volume."""
-    for name, old in live.own(kinds.DEPLOYMENT).items() if release.settings.is_inferred else ():
+    """Yield an error message for each database that would lose its data if the project went down.
+
+    Only an adopted project, which has no release records, can run a database without a volume.
+    """
+    if not release.settings.is_inferred:
+        return
+    for name, old in live.own(kinds.DEPLOYMENT).items():
         is_database = model.is_database_image(own_objects.container(old)["image"])
         if is_database and not claim_paths(old) and _has_data(live, old):
             yield (
@@ -54,9 +62,10 @@ def lost_databases(live: Live, release: Release) -> Iterator[str]:
 
 
 def deleted_claims(live: Live, release: Release) -> Iterator[str]:
-    """Refuse to stop the pods of a claim that is being deleted, or to start new ones.
+    """Yield an error message for each claim that is being deleted and whose pods the release
+    changes.
 
-    Such a claim lasts only as long as its present pods, and no other pod can get it.
+    Such a claim exists only as long as its present pods, and no new pod can mount it.
     """
     running = live.own(kinds.DEPLOYMENT)
     affected = [
@@ -85,7 +94,9 @@ def _stays(old: Object | None, new: Object) -> bool:
 
 
 def _unsaved_data(live: Live, workload: Object, claim: str) -> Iterator[str]:
-    """Refuse to replace a pod that has the data of its image's `VOLUME` only in itself."""
+    """Yield an error message if the running pod keeps data at the path of a new claim, but not on a
+    volume, so that replacing the pod would lose it.
+    """
     name, old = meta.name(workload), live.own(kinds.DEPLOYMENT).get(meta.name(workload))
     if not old or _repository(old) != _repository(workload):
         return
@@ -114,11 +125,15 @@ def _unsaved_data(live: Live, workload: Object, claim: str) -> Iterator[str]:
 
 
 def _scattered(live: Live, release: Release) -> Iterator[str]:
-    """Refuse to stop any pod for volumes that no node could reach together."""
+    """Yield an error message if services that must run on one node have volumes on
+    different nodes.
+    """
     groups: dict[str, dict[str, str]] = {}
     for workload in release.workloads.values():
         group = meta.labels(workload["spec"]["template"]).get(TOGETHER)
-        for claim in claim_paths(workload) if group else ():
+        if not group:
+            continue
+        for claim in claim_paths(workload):
             notes = meta.annotations(live.own(CLAIM).get(claim, {}))
             if own_volumes.LOCAL in notes.values() and SELECTED_NODE in notes:
                 groups.setdefault(str(group), {})[claim] = notes[SELECTED_NODE]
@@ -140,7 +155,7 @@ def _has_data(live: Live, deployment: Object) -> bool:
 
 
 def _emptied(live: Live, name: str, workload: Object) -> Iterator[str]:
-    """Refuse to replace an adopted database before a deploy has given it a volume."""
+    """Yield an error message if the release replaces the pod of a database that has no volume."""
     old, image = live.own(kinds.DEPLOYMENT).get(name), own_objects.container(workload)["image"]
     if not (old and model.is_database_image(image)) or claim_paths(old):
         return

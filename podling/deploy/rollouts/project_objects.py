@@ -24,7 +24,7 @@ from podling.kube.objects.errors import ApiError, Invalid, NotFound
 from podling.kube.objects.meta import Object
 
 WATCHED: Final = kinds.DEPLOYMENT, kinds.REPLICA_SET, kinds.JOB, kinds.POD, kinds.EVENT
-"""What changes while services start."""
+"""The kinds of objects that a rollout polls while it waits for services to start."""
 EVERYTHING: Final = (
     *WATCHED,
     *(kinds.CONFIG_MAP, kinds.SECRET, CLAIM),
@@ -44,7 +44,9 @@ async def look(client: Client, project: str, wanted: Sequence[Kind] = EVERYTHING
 
 
 async def _together[T](requests: Iterable[Awaitable[T]]) -> list[T]:
-    """Make requests at once. An error is raised only when all of them have ended."""
+    """Run requests concurrently, and return their results. Any error is raised after all have
+    ended.
+    """
     found = []
     for each in await asyncio.gather(*requests, return_exceptions=True):
         if isinstance(each, BaseException):
@@ -58,7 +60,11 @@ def is_headless(service: Object) -> bool:
 
 
 class ProjectObjects:
-    """Methods raise ApiError and TransportError, and changes raise NoTurn outside of `turn`."""
+    """Reads and writes the objects in a project's namespace. Each write first renews the deploy
+    lock.
+
+    Methods raise ApiError and TransportError, and writes raise LockNotHeld if the lock was lost.
+    """
 
     def __init__(
         self, client: Client, name: str, lock: DeployLock, user: Callable[[], str]
@@ -69,7 +75,7 @@ class ProjectObjects:
         self._own, self._user = client, user
 
     def act_for(self, release: Release) -> None:
-        """Stay within the limits of this release's writer from now on."""
+        """Send all further requests as the project user who wrote this release, if one did."""
         self._client = impersonation.client_for(release.writer, self._own, self._user())
 
     async def look(self, wanted: Sequence[Kind] = EVERYTHING) -> Live:
@@ -82,7 +88,9 @@ class ProjectObjects:
             return None
 
     async def log(self, pod: Object, **query: str) -> str:
-        """Return nothing if the log cannot be read."""
+        """Return a pod's log, or "" if it cannot be read. `query` has the options
+        of the log API.
+        """
         path = kinds.POD.path(self.name, meta.name(pod), "log")
         with contextlib.suppress(ApiError, TransportError, TimeoutError):
             async with asyncio.timeout(2 * ANSWER_SECONDS):
@@ -91,7 +99,7 @@ class ProjectObjects:
         return ""
 
     async def answer(self, pod: Object, port: int) -> int:
-        """Return the pod's status for `GET /`, or 0 if it gives none."""
+        """Return the HTTP status with which a pod answers `GET /`, or 0 if it does not answer."""
         path = kinds.POD.path(self.name, f"{meta.name(pod)}:{port}", "proxy")
         try:
             async with asyncio.timeout(ANSWER_SECONDS), self._client.stream(f"{path}/") as response:
@@ -105,7 +113,10 @@ class ProjectObjects:
     async def page(
         self, pod: Object, port: int, target: str, headers: Mapping[str, str]
     ) -> tuple[int, Mapping[str, str]]:
-        """Return the pod's status and headers for a GET with `pod_proxy.HOST`, or the status 0."""
+        """Send a GET to a pod through the API server's proxy, and return its status and headers.
+
+        `headers` must include `pod_proxy.HOST`. The status is 0 if the pod itself did not answer.
+        """
         path, _, query = target.partition("?")
         proxy = kinds.POD.path(self.name, f"{meta.name(pod)}:{port}", "proxy")
         sent = {"Accept": "text/html, */*", "User-Agent": own_objects.MANAGER, **headers}
@@ -119,7 +130,9 @@ class ProjectObjects:
         return 0, {}
 
     async def validate(self, wanted: Iterable[Object]) -> None:
-        """Raise ProjectError if an object is invalid."""
+        """Create the objects in a dry run, and raise ProjectError if the API server finds any
+        invalid.
+        """
         problems = []
         for obj in wanted:
             try:
@@ -142,7 +155,7 @@ class ProjectObjects:
                 f"the {kind.kind} {self.name}/{name} was not made by `podling deploy`"
             )
         if obj.get("immutable"):
-            if live:  # It is half a record, which a killed deploy has left.
+            if live:  # A killed deploy has left it behind, and it cannot be updated.
                 await self.delete(live | {"apiVersion": kind.api_version, "kind": kind.kind})
             await self._lock.renew()
             await self._client.create(kind, obj)
@@ -174,7 +187,11 @@ class ProjectObjects:
 
 
 def _replacing(live: Object, wanted: Object) -> list[Object]:
-    """An apply would keep what `kubectl rollout undo` has brought back, such as a volume."""
+    """Return the JSON patch that replaces a Deployment's template and settings as a whole.
+
+    Server-side apply alone would keep the fields that `kubectl rollout undo` has restored, such as
+    a volume.
+    """
     spec, template = wanted["spec"], wanted["spec"]["template"]
     others = meta.annotations(live["spec"]["template"]).items()
     notes = {name: each for name, each in others if not name.startswith("podling.io/")}

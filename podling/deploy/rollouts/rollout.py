@@ -1,4 +1,4 @@
-"""Records a release, takes the steps of its plan, and goes back if it fails."""
+"""Records a release, runs the steps of its plan, and restores the previous release if it fails."""
 
 import asyncio
 import contextlib
@@ -27,7 +27,10 @@ _LEFT_TO_THE_CLUSTER = "the cluster goes back by itself within a minute; see: po
 
 
 class Rollout:
-    """Methods raise NoTurn, ApiError and TransportError."""
+    """Rolls out one release of a project. The caller must hold the project's deploy lock.
+
+    Methods raise LockNotHeld, ApiError and TransportError.
+    """
 
     def __init__(
         self, objects: ProjectObjects, watch: Watch, timeout: float, say: Callable[[str], None]
@@ -41,7 +44,9 @@ class Rollout:
         self._pages: FrontPages | None = None
 
     async def after_migrations(self) -> Live:
-        """Return the project's objects once no Job runs, or at the timeout."""
+        """Wait until none of the project's Jobs is running or the timeout ends, and return its
+        objects.
+        """
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(self._timeout):
                 while running := (await self._objects.look([kinds.JOB, kinds.POD])).migrations():
@@ -50,7 +55,10 @@ class Rollout:
         return await self._objects.look()
 
     async def run(self, history: History, live: Live, draft: Draft) -> Release:
-        """Return what runs now. Raises ProjectError before any change, and DeployFailed later."""
+        """Roll out a draft, and return the release that is now current.
+
+        Raises ProjectError if it is refused before any change, and DeployFailed if it fails later.
+        """
         draft = await self._with_old_answers(draft, live)
         release, previous = draft.release, history.previous
         self._objects.act_for(release)
@@ -63,8 +71,9 @@ class Rollout:
             self._pages = await FrontPages.before(
                 self._objects, live, previous.objects, release.objects
             )
-        for each in record if is_new else ():
-            await self._objects.put(each)
+        if is_new:
+            for each in record:
+                await self._objects.put(each)
         self._before = live
         self._jobs = [name for name, each in release.workloads.items() if each["kind"] == "Job"]
         try:
@@ -135,8 +144,9 @@ class Rollout:
         )
 
     async def _catch_up(self, history: History) -> None:
-        for each in records.encode(history.project, history.adopted) if history.adopted else ():
-            await self._objects.put(each)
+        if history.adopted:
+            for each in records.encode(history.project, history.adopted):
+                await self._objects.put(each)
         for earlier in history.releases:
             if earlier.outcome == UNFINISHED:
                 await self._end(earlier, FAILED, "its command was killed or cut off")
@@ -156,7 +166,11 @@ class Rollout:
     async def _fail(
         self, failure: DeployFailed, history: History, release: Release, *, is_recorded: bool
     ) -> None:
-        """Explain the failure while its pods exist, and then go back."""
+        """Record a release as failed, add a diagnosis to `failure`, and restore the previous
+        release.
+
+        The diagnosis comes first, because restoring removes the failed pods.
+        """
         try:
             if is_recorded:
                 await self._end(release, FAILED, str(failure))
@@ -190,7 +204,9 @@ class Rollout:
         ]
 
     async def _go_back(self, previous: Release) -> str:
-        """Return a sentence about what runs now."""
+        """Restore the previous release, and return a sentence for the user about what is running
+        now.
+        """
         self._say(f"going back to release {previous.number}")
         self._objects.act_for(previous)
         self._before, self._jobs, self._pages = await self._objects.look(), (), None
@@ -206,7 +222,9 @@ class Rollout:
 
 
 def _is_same(old: Release, new: Release) -> bool:
-    """Whether the new release would add nothing to the history."""
+    """Return whether two releases have the same objects, variables and source, so that the new one
+    need not be recorded.
+    """
 
     def essence(release: Release) -> object:
         objects = [

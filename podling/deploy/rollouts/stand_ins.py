@@ -1,4 +1,4 @@
-"""Says which services of a project run a program of the machine in place of their image."""
+"""Reports the services that run a stand-in: a program of the node that replaces their image."""
 
 from collections.abc import Callable
 
@@ -9,7 +9,10 @@ from podling.kube.objects import meta
 
 
 async def notes(client: Client, project: str, is_stand_in: Callable[[str, str], bool]) -> list[str]:
-    """`is_stand_in` judges a container by its image and that image's ID."""
+    """Return a note for the user about each service that runs a stand-in instead of its image.
+
+    `is_stand_in` is called with the image and the image ID of each container's status.
+    """
     selector = f"{own_objects.INSTANCE}={project}"
     pods = (await client.list(kinds.POD, project, label_selector=selector)).items
     found = {

@@ -1,4 +1,4 @@
-"""The steps that a plan is made of. Pure."""
+"""The kinds of steps in a rollout's plan, which `Rollout` executes in order. Pure."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -14,7 +14,9 @@ class Put:
 
 @dataclass(frozen=True, slots=True)
 class Annotate:
-    """Give the stored object the annotations of this one, and leave the rest alone."""
+    """A step that copies the annotations of `obj` to the stored object, and changes
+    nothing else.
+    """
 
     obj: Object
 
@@ -29,7 +31,7 @@ class Patch:
 class Delete:
     obj: Object
     waits: bool = False
-    """Whether it is removed only after its pods, so that `AwaitGone` waits for them."""
+    """Whether to delete in the foreground, so that the object stays until its pods are gone."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,12 +41,14 @@ class AwaitGone:
 
 @dataclass(frozen=True, slots=True)
 class Await:
-    """Wait until the services in `needed` can be used, unless one in `started` fails."""
+    """A step that waits until the services in `needed` are usable. It fails if one in `started`
+    fails.
+    """
 
     needed: Sequence[str]
     started: Sequence[str]
     is_final: bool = False
-    """Whether they must also have lasted, and have replaced all old pods."""
+    """Whether the services must also have stayed ready, and have replaced all of their old pods."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,6 @@
-"""Makes the objects that serve old and new pods alike, while a release is being tried. Pure."""
+"""Makes the Services and NetworkPolicies that work for both old and new pods during a rollout.
+Pure.
+"""
 
 import copy
 
@@ -9,7 +11,10 @@ from podling.kube.objects.service_annotations import ALIASES, ALL_PORTS, HOST_PO
 
 
 def service(stored: Object, wanted: Object, old: Object | None, new: Object) -> Object:
-    """`old` and `new` are its Deployments."""
+    """Return a Service that reaches the pods of both Deployments, `old` and `new`.
+
+    `stored` is the Service as it is now, and `wanted` is the one in the new release.
+    """
     both = copy.deepcopy(wanted)
     before, notes = meta.annotations(stored), dict(meta.annotations(wanted))
     names = {one for each in (before, notes) for one in each.get(ALIASES, "").split(",") if one}
@@ -29,7 +34,9 @@ def service(stored: Object, wanted: Object, old: Object | None, new: Object) -> 
 
 
 def policy(stored: Object, wanted: Object) -> Object:
-    """Return the NetworkPolicy that allows what either allows."""
+    """Return a NetworkPolicy that allows all traffic that the stored or the wanted
+    policy allows.
+    """
     old, spec = stored["spec"], dict(wanted["spec"])
     spec["ingress"] = [
         *spec["ingress"],
@@ -42,6 +49,6 @@ def policy(stored: Object, wanted: Object) -> Object:
 
 
 def lost_ports(old: Object, new: Object) -> list[Object]:
-    """Return the ports of a Service that its other version lacks."""
+    """Return the ports that the Service `old` has and the Service `new` lacks."""
     kept = {(each["port"], each["protocol"]) for each in new["spec"].get("ports", ())}
     return [it for it in old["spec"].get("ports", ()) if (it["port"], it["protocol"]) not in kept]

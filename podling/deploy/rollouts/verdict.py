@@ -1,4 +1,6 @@
-"""Judges the services of an attempt by their objects. Pure."""
+"""Decides from a project's objects whether each service of a rollout is ready or
+has failed. Pure.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
@@ -16,18 +18,23 @@ from podling.kube.objects.timestamps import parse_time
 RECOVERY_SECONDS: Final = 10.0
 """How long a container that has been restarted must run to count as working."""
 ANSWERING_SECONDS: Final = 5.0
-"""After so long, a service that answers with an error may be waiting for one that needs it."""
+"""After running this long, a pod that answers with an HTTP error lets its dependents start, because
+it may be waiting for one of them.
+"""
 SETTLING_SECONDS: Final = 2.0
-"""Requests may fail for so long after another service has become ready."""
+"""A service's failed requests are ignored for this long after another service has become ready."""
 DOUBT_SECONDS: Final = 10.0
-"""How long a verdict waits for further requests after some have failed."""
+"""How long a pod must have had no failed requests before its service counts as rolled out."""
 TRANSIENT_CAUSES: Final = frozenset(
     {"readiness-probe", "first-request", "probe-port", "anti-affinity", "spread", "no-room"}
     | {"target-port", "protocol", "requests-failing"}
 )
-"""The causes that a slow start, or a pod that is still stopping, has too."""
+"""The causes of findings that do not fail a rollout, because a slow start or a terminating old pod
+can produce them too.
+"""
 CERTAIN: Final = frozenset({"localhost", "worker-memory"})
-"""The causes that are no guess even about a program that is still running."""
+"""The causes of findings that fail a rollout even if the container is running and has not crashed.
+"""
 
 
 class State(NamedTuple):
@@ -40,7 +47,10 @@ class State(NamedTuple):
 
 class Verdict:
     def __init__(self, before: Live, live: Live, now: float) -> None:
-        """`before` is from the start of the attempt, and `now` is the cluster's time."""
+        """`before` and `live` are the project's objects at the start of the rollout and now.
+
+        `now` is the cluster's time.
+        """
         self._before = before
         self._live = live
         self._now = now
@@ -53,9 +63,8 @@ class Verdict:
             is_done = conditions.status_of(workload, "Complete") == "True"
             return State("completed" if is_done else "running", is_done, is_done)
         pods, replicas = self._live.pods(workload), workload["spec"]["replicas"]
-        if release_labels.completed_at(workload) or 0 < replicas == sum(
-            map(pod_state.has_completed, pods)
-        ):
+        completed = sum(map(pod_state.has_completed, pods))
+        if release_labels.completed_at(workload) or (replicas and completed == replicas):
             return self._after_completion(meta.name(workload))
         ready = sum(map(pod_state.is_ready, pods))
         is_done = release_labels.is_complete(workload) and len(pods) == ready == replicas
@@ -72,19 +81,24 @@ class Verdict:
         old = self._before.own(kinds.DEPLOYMENT).get(name)
         pods = self._before.pods(old) if old else []
         if any(pod_state.is_ready(each) and not _has_ended_well(each) for each in pods):
-            return State("ended", failure=f"{name} ends with 0, but it kept running before")
+            return State(
+                "ended",
+                failure=f"{name} ends with 0, but it kept running before this release",
+            )
         return State("completed", is_usable=True, is_done=True)
 
     def is_answering(self, workload: Object) -> bool:
-        """Whether a service has got far enough that others cannot be waiting for it."""
+        """Return whether a Deployment has a ready pod, so that other services can
+        already call it.
+        """
         is_running = workload["kind"] != "Job"
         return is_running and any(map(pod_state.is_ready, self._live.pods(workload)))
 
     def is_current(self, finding: Finding) -> bool:
-        """Whether a finding holds for this attempt.
+        """Return whether a finding is about this rollout, and not about failures before it.
 
-        A project's user cannot ask the nodes whether requests still fail, so the diagnosis goes by
-        an Event of the last ten minutes, although the service may long have recovered.
+        A project user cannot ask the nodes whether requests still fail. The diagnosis then relies
+        on Events of the last ten minutes, although the service may have recovered since.
         """
         if finding.cause != "requests-failing":
             return True
@@ -96,12 +110,14 @@ class Verdict:
         return meta.uid(pod) not in self._old
 
     def restarts(self, pod: Object) -> int:
-        """Count the pod's restarts during the attempt."""
+        """Return how often the pod has restarted since the rollout began."""
         return pod_state.restarts(pod) - pod_state.restarts(self._old.get(meta.uid(pod), {}))
 
     def ends_attempt(self, finding: Finding, workload: Object) -> bool:
-        """Whether a finding about a service shows that waiting will not help."""
-        if workload["kind"] == "Job":  # Its own end tells more than a symptom.
+        """Return whether a finding shows that a service will not start, so that the rollout should
+        fail now.
+        """
+        if workload["kind"] == "Job":  # A Job's exit status says more than a symptom would.
             return finding.cause not in TRANSIENT_CAUSES and not finding.is_symptom
         pods = self._live.pods(workload)
         is_only_slow = bool(pods) and all(_began(it) and not pod_state.restarts(it) for it in pods)
@@ -133,12 +149,16 @@ class Verdict:
                     yield f"{name} fails its requests ({each.get('message', '')})"
 
     def _news(self, pod: Object, reason: str) -> list[Object]:
-        """Return the pod's Events that have occurred since the attempt began."""
+        """Return the pod's warning Events with this reason that have occurred since the rollout
+        began.
+        """
         known = max(map(_seen, self._before.warnings(pod, reason)), default=0.0)
         return [each for each in self._live.warnings(pod, reason) if _seen(each) > known]
 
     def _failing(self, pod: Object, reason: str) -> list[Object]:
-        """Return the Events that say that the pod's requests fail, if its service's did not."""
+        """Return the new Events about a pod's failing requests, unless the old pods' requests
+        failed too.
+        """
         events = self._news(pod, reason)
         old = self._before.own(kinds.DEPLOYMENT).get(meta.labels(pod).get(own_objects.NAME, ""))
         if not events or old is None:
@@ -154,7 +174,10 @@ class Verdict:
         return [] if is_known else events
 
     def _settled(self, name: str) -> float:
-        """Return since when no start of another service can excuse this one's failures."""
+        """Return the time from which this service's failed requests count against the release.
+
+        That is shortly after all other services became ready, and infinity until they have.
+        """
         since = 0.0
         for other, deployment in self._live.own(kinds.DEPLOYMENT).items():
             if other != name and (replicas := deployment["spec"]["replicas"]):

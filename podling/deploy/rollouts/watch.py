@@ -1,4 +1,6 @@
-"""Follows the services of one attempt, reports what happens to them, and ends a hopeless wait."""
+"""Waits for the services of a rollout, prints their progress, and fails early if
+one cannot start.
+"""
 
 import asyncio
 import contextlib
@@ -37,11 +39,11 @@ class DeployFailed(Exception):
         self.remedy = remedy
         self.findings: Sequence[Finding] = ()
         self.log: Sequence[str] = ()
-        """What one of these services has logged about its failure."""
+        """The last log lines of one of the failed services."""
         self.notes: Sequence[str] = ()
-        """What may matter too, and is shown after the log."""
+        """Further notes for the user, which are printed after the log."""
         self.outcome = ""
-        """What runs now."""
+        """A sentence for the user about which version is running after the failure."""
 
 
 class Watch:
@@ -69,7 +71,11 @@ class Watch:
         timeout: float,
         pages: FrontPages | None = None,
     ) -> None:
-        """Raises DeployFailed. Of the step's services, `jobs` are Jobs."""
+        """Poll until the services that `step` needs are ready. Raises DeployFailed if one fails.
+
+        `jobs` names the services that are Jobs, and `before` has the objects from before the
+        rollout.
+        """
         now = asyncio.get_running_loop().time
         began = diagnosed = now()
         waiting = step.needed
@@ -82,7 +88,7 @@ class Watch:
                     it for it in workloads if not await self._is_reached(it, step, live, judge)
                 ]
                 waiting = [*filter(step.needed.__contains__, map(meta.name, unready))]
-                # While a service is still starting, another may have good reason to refuse.
+                # While one service is still starting, another that calls it may answer with errors.
                 if pages and step.is_final and all(map(judge.is_answering, unready)):
                     await _check_pages(pages, live, is_last=not waiting)
                     waiting = waiting or pages.in_doubt
@@ -105,7 +111,7 @@ class Watch:
     async def failure_log(
         self, before: Live, live: Live, services: Sequence[str]
     ) -> tuple[str, list[str]]:
-        """Return one of the services, and what its newest failing pod has logged."""
+        """Return the name of one of the failed `services`, and the end of its failing pod's log."""
         judge = Verdict(before, live, self._clock())
         pods = [
             pod
@@ -166,7 +172,9 @@ class Watch:
                 await self._fail_initialization(workload)
 
     async def _may_hang(self, workload: Object, pod: Object) -> bool:
-        """Whether to wait for clients to give up, since a pod has stopped answering."""
+        """Return whether a new pod has just left `GET /` unanswered, so that the rollout should
+        wait HANG_SECONDS to see whether its clients' requests fail.
+        """
         request, now = FirstRequest.of(pod), asyncio.get_running_loop().time
         if request and request.is_http and meta.uid(pod) not in self._trusted_from:
             status = await self._objects.answer(pod, checks.probed_port(workload))
@@ -179,7 +187,7 @@ class Watch:
             return False
         start = await self._objects.log(pod, limitBytes="65536")
         end = await self._objects.log(pod, **_END)
-        if init_scripts.have_ended(end):  # Later lines will push that out of sight.
+        if init_scripts.have_ended(end):  # Later lines may push that out of the tail.
             self._initialized.add(meta.uid(pod))
         return init_scripts.are_unfinished(start, end)
 

@@ -1,10 +1,11 @@
-"""Reaches a cluster for a project's commands. Wherever it runs, they use its API alone.
+"""Connects the commands about a project to a local or remote cluster, through its API.
 
-api_target     the `Target`
-uploads        sends an image's missing blobs
-way_in         what differs between the following two
-this_machine   the cluster in a directory of this machine
-elsewhere      the cluster of a kubeconfig
-stopped        stands in for the API while manifests are made for a cluster that does not run
-reached_at     the lines that say where a project is reached
+api_target         the `Target` for a running cluster
+stopped            the `Target` for `--dry-run` on a local cluster that is not running
+connection         the interface for what differs between a local and a remote cluster
+local_connection   the cluster in a directory of this machine
+remote_connection  the cluster of a kubeconfig
+uploads            sends an image's missing blobs
+service_urls       lists the URLs of services without a domain
+domain_urls        lists the URLs of domains
 """

@@ -32,7 +32,7 @@ from podling.node.images.image_store import ImageStore
 
 class ApiTarget:
     def __init__(self, connection: Connection, project: str, say: Callable[[str], None]) -> None:
-        """`project` is "" for a command that is about all of them."""
+        """`project` is the project's name, or "" for a command such as `podling project list`."""
         self._connection = connection
         self._project = project
         self._say = say
@@ -49,7 +49,10 @@ class ApiTarget:
 
     @property
     def private_paths(self) -> Sequence[str]:
-        """Some CI systems have a job keep its caches in the checkout."""
+        """The kubeconfig and Podling's cache directory, which must never be packed.
+
+        Some CI systems put the cache directory inside the checkout.
+        """
         return [*self._connection.credential_files, str(user_home.cache())]
 
     @contextlib.asynccontextmanager
@@ -81,11 +84,12 @@ class ApiTarget:
     def upload(self, to: Destination, images: Sequence[str], seconds: float) -> None:
         store = ImageStore(to.store)
         files = {name: store.blob(name.partition("@")[2]) for name in images}
-        # A volume keeps its first seed, which another machine may have packed.
+        # The image of a volume's initial data may be missing here, if another machine packed it.
         offers = [
             Offer(it, file.stat().st_size, seconds) for it, file in files.items() if file.exists()
         ]
-        for warning in dict.fromkeys(self._offer(store, offers) if offers else ()):
+        warnings = self._offer(store, offers) if offers else []
+        for warning in dict.fromkeys(warnings):
             self._say(f"warning: {warning}")
         self._connection.uploaded(to, [each.name for each in offers])
 
@@ -102,7 +106,7 @@ class ApiTarget:
         return self._about.salt
 
     def now(self) -> float:
-        _ = self._about
+        _ = self._about  # The first access measures how far the cluster's clock is ahead.
         return system_wall_clock() + self._ahead
 
     def machines(self) -> Mapping[str, str]:

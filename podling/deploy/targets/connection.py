@@ -1,4 +1,4 @@
-"""What a project's commands know about a cluster before they have asked its API."""
+"""The interface that hides whether a deploy goes to a local cluster or to a remote one."""
 
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
@@ -14,7 +14,7 @@ from podling.kube.objects.errors import ApiError
 
 
 class LocalSite(NamedTuple):
-    """A service that has a name below `localhost`, and its port for HTTP."""
+    """An HTTP service that is served at a `*.localhost` host name."""
 
     host: str
     project: str
@@ -23,38 +23,50 @@ class LocalSite(NamedTuple):
 
 
 class Connection(Protocol):
-    """Methods raise LauncherError and OSError."""
+    """The credentials for a cluster, and the behavior that depends on whether it is local or
+    remote.
+
+    Methods raise LauncherError and OSError.
+    """
 
     @property
     def description(self) -> str:
-        """Such as `the cluster in /home/me/.podling`."""
+        """The cluster's name in messages, such as `the cluster in /home/me/.podling`."""
 
     @property
     def config(self) -> Kubeconfig: ...
 
     @property
     def credential_files(self) -> Sequence[str]:
-        """These are never packed, even if they lie in the project."""
+        """The local files with this connection's credentials, which are never packed."""
 
     async def check(self, client: Client) -> None:
-        """Raise unless Podling is on the other side."""
+        """Raise LauncherError if the API server is not Podling's."""
 
     def explain(self, error: ApiError | TransportError, project: str) -> str: ...
 
     def destination(self, project: str, platform: Platform) -> AbstractContextManager[Destination]:
-        """Yield a store whose blobs stay until the block is left."""
+        """Yield the local image store to pack into. Its blobs are not removed until
+        the block ends.
+        """
 
     def uploaded(self, to: Destination, images: Sequence[str]) -> None:
-        """Free what the next deploy of these images will not need."""
+        """After an upload, remove the local blobs that are not part of these images."""
 
     def aimed(self, diagnosis: Diagnosis) -> Diagnosis: ...
 
     def from_shell(self, address: str, port: int, protocol: str) -> tuple[str, int] | None:
-        """Return where this process reaches a port of a Service, or None from another machine."""
+        """Return the address and port at which this machine reaches a Service's port, or None if it
+        cannot.
+        """
 
     def site(self, site: LocalSite) -> str:
-        """Say how the user of this machine reaches a service at its name below `localhost`."""
+        """Return the URL of a service with a `*.localhost` name, and any command needed to reach
+        it.
+        """
 
     @property
     def where(self) -> str:
-        """What to add to an address at localhost, if that is not this machine's."""
+        """The words to print after a `localhost` URL to say which machine is meant, or "" for this
+        one.
+        """

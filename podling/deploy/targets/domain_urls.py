@@ -1,4 +1,4 @@
-"""Says at which URLs a project's domains answer, and what keeps them from doing so."""
+"""Lists the URLs of a project's domains, and warns about anything that keeps them from working."""
 
 import asyncio
 import contextlib
@@ -19,7 +19,10 @@ POLL_SECONDS: Final = 0.3
 
 
 class DomainUrls:
-    """Methods raise ApiError and TransportError."""
+    """Waits for the certificates of a deployed project's domains, and returns their URLs.
+
+    Methods raise ApiError and TransportError.
+    """
 
     def __init__(self, client: Client, entrance: Entrance, say: Callable[[str], None]) -> None:
         self._client = client
@@ -32,17 +35,19 @@ class DomainUrls:
             self._say(f"warning: {problem}")
         for note in self._notes(project.domains):
             self._say(f"note: {note}")
-        return [
-            f"{each.service}: {self._url(each)}"
-            + " (once it has its certificate)" * (each.name in lacking)
-            for each in project.domains
-        ]
+        lines = []
+        for domain in project.domains:
+            remark = " (once it has its certificate)" if domain.name in lacking else ""
+            lines.append(f"{domain.service}: {self._url(domain)}{remark}")
+        return lines
 
     def _url(self, domain: Domain) -> str:
         entrance = self._entrance
         if not domain.tls:
             return f"https://{domain.name}, if your proxy leads it to port {entrance.http or 80}"
-        return f"https://{domain.name}" + f":{entrance.https}" * (entrance.https not in (0, 443))
+        if entrance.https in (0, 443):
+            return f"https://{domain.name}"
+        return f"https://{domain.name}:{entrance.https}"
 
     def _notes(self, served: Sequence[Domain]) -> list[str]:
         entrance = self._entrance
@@ -61,7 +66,9 @@ class DomainUrls:
         ]
 
     async def _without_certificates(self, project: Project) -> dict[str, str]:
-        """Wait until each name has its certificate or a problem, and return the problems."""
+        """Wait until each domain has its certificate or an error, and return the
+        errors by domain.
+        """
         ordered = {it.name: it.tls.secret for it in project.domains if it.tls and it.tls.is_acme}
         waiting, problems, is_said = set(ordered), {}, False
         with contextlib.suppress(TimeoutError):

@@ -1,4 +1,4 @@
-"""The `WayIn` for the cluster in a directory of this machine."""
+"""The `Connection` to the cluster whose directory is on this machine."""
 
 import contextlib
 from collections.abc import Iterator, Sequence
@@ -47,7 +47,9 @@ class LocalConnection:
             raise LauncherError(f"{error}, or name another with --kubeconfig") from None
 
     async def check(self, client: Client) -> None:
-        """The cluster's own certificate authority vouches for it."""
+        """Do nothing: TLS with the cluster's own certificate authority proves that the server is
+        Podling.
+        """
 
     def explain(self, error: ApiError | TransportError, project: str) -> str:
         if isinstance(error, ApiError):
@@ -57,13 +59,13 @@ class LocalConnection:
 
     @contextlib.contextmanager
     def destination(self, project: str, platform: Platform) -> Iterator[Destination]:
-        """This is the cluster's own store, so the upload finds no blob missing."""
+        """Yield the cluster's own image store, so that packing into it leaves nothing to upload."""
         image_loading.prepare_store(self._layout)
         with ImageStore(self._layout.image_store).importing():
             yield Destination(self._layout.image_store, platform, self._layout)
 
     def uploaded(self, to: Destination, images: Sequence[str]) -> None:
-        """The cluster collects its own store."""
+        """Do nothing, because the cluster removes unused blobs from its own store."""
 
     def aimed(self, diagnosis: Diagnosis) -> Diagnosis:
         return applications.aimed_at(self._layout, diagnosis)

@@ -1,4 +1,4 @@
-"""The `WayIn` for the cluster that `--kubeconfig` or `--context` names."""
+"""The `Connection` to a cluster that is chosen with `--kubeconfig` or `--context`."""
 
 import contextlib
 import fcntl
@@ -32,15 +32,20 @@ class RemoteConnection:
     where = " on the cluster's machines"
 
     def __init__(self, file: Path | None, context: str, environment: Mapping[str, str]) -> None:
-        """Without a `file`, the context is looked for where kubectl would. Raises LauncherError."""
+        """Load the kubeconfig `file`, or else look for `context` where kubectl would. Raises
+        LauncherError.
+        """
         listed = [Path(it) for it in environment.get("KUBECONFIG", "").split(os.pathsep) if it]
-        paths = [file] if file else listed or [Path("~/.kube/config").expanduser()]
+        defaults = listed or [Path("~/.kube/config").expanduser()]
+        paths = [file] if file else defaults
         path, self.config = _first(paths, context)
         self.credential_files = [os.path.abspath(path)]
         self.description = f"the cluster at {self.config.server}, from {path}"
         self._kubectl = ["kubectl"]
-        self._kubectl += ["--kubeconfig", str(path)] if path.is_file() else []  # It may be a pipe.
-        self._kubectl += ["--context", context] if context else []
+        if path.is_file():  # It may be a pipe, which kubectl could not read again.
+            self._kubectl += ["--kubeconfig", str(path)]
+        if context:
+            self._kubectl += ["--context", context]
         self._is_checked = False
 
     async def check(self, client: Client) -> None:
@@ -71,7 +76,11 @@ class RemoteConnection:
 
     @contextlib.contextmanager
     def destination(self, project: str, platform: Platform) -> Iterator[Destination]:
-        """The cache has the blobs of the project's last deploy. One deploy at a time uses it."""
+        """Yield the project's upload cache in the user's cache directory, locked against other
+        deploys.
+
+        It still has the blobs of the last deploy, so unchanged files need not be packed again.
+        """
         folder = user_home.cache() / "uploads" / project
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         with (folder / ".deploying").open("w") as lock:
@@ -95,10 +104,16 @@ class RemoteConnection:
         return diagnosis._replace(findings=tuple(findings))
 
     def from_shell(self, address: str, port: int, protocol: str) -> None:
-        """Only the cluster's machines reach the address of a Service."""
+        """Return None, because a Service's cluster IP cannot be reached from
+        outside the cluster.
+        """
 
     def site(self, site: LocalSite) -> str:
-        """The Ingress serves such a name only within the cluster, so the way is through the API."""
+        """Return a service's `*.localhost` URL, with the `kubectl port-forward` command that makes
+        it work.
+
+        The Ingress serves such a name only on the cluster's own machines.
+        """
         own = site.port if site.port >= 1024 else site.port + 10000
         forward = "-n", site.project, "port-forward", f"service/{site.service}"
         command = shlex.join([*self._kubectl, *forward, f"{own}:{site.port}"])

@@ -1,4 +1,4 @@
-"""Says where a deployed project is reached."""
+"""Lists the URLs of a deployed project's services that have no domain."""
 
 from collections.abc import Callable
 from typing import Final
@@ -18,7 +18,11 @@ HOST_PORT_SECONDS: Final = 3.0
 
 
 class ServiceUrls:
-    """Methods raise ApiError and TransportError."""
+    """Finds the cluster IPs, host ports and `*.localhost` names at which a project's services
+    answer.
+
+    Methods raise ApiError and TransportError.
+    """
 
     def __init__(self, client: Client, connection: Connection, say: Callable[[str], None]) -> None:
         self._client = client
@@ -44,7 +48,11 @@ class ServiceUrls:
         return lines
 
     async def _on_host(self, service: Service, stored: Object) -> list[str]:
-        """Only the nodes know whether they serve a port, and a project's user may not ask them."""
+        """Return the URLs of a service's host ports, and print a warning for each that is not
+        served.
+
+        A project user may not ask the nodes about that, and so gets only the warnings.
+        """
         if not service.host_ports:
             return []
         try:
@@ -62,7 +70,8 @@ class ServiceUrls:
             scheme = "http" if http and http[:2] == (port, protocol) else protocol.lower()
             host = "localhost" if address in ("127.0.0.1", "0.0.0.0") else address
             line = f"{service.name}: {scheme}://{host}:{number}{self._connection.where}"
-            lines += [line] * (number not in problems)
+            if number not in problems:
+                lines.append(line)
         return lines
 
     def _warn(self, service: Service, number: int, problem: str) -> None:
@@ -71,7 +80,7 @@ class ServiceUrls:
     async def _named(self, project: Project) -> list[str]:
         try:
             ingresses = (await self._client.list(kinds.INGRESS)).items
-        except Forbidden:  # Admission refuses such a user the hosts of others.
+        except Forbidden:  # Admission has already checked a project user's hosts.
             ingresses = (await self._client.list(kinds.INGRESS, project.name)).items
         taken = {
             rule.get("host")

@@ -13,7 +13,9 @@ from podling.operate.uploads.upload_service import UploadService
 
 
 class StoppedTarget(ApiTarget):
-    """It calls the code that the API server would."""
+    """A target for a stopped local cluster, which calls the upload service directly instead of
+    through the API server.
+    """
 
     def __init__(self, layout: Layout, project: str, say: Callable[[str], None]) -> None:
         super().__init__(LocalConnection(layout), project, say)
@@ -29,6 +31,7 @@ class StoppedTarget(ApiTarget):
         warnings = []
         for receipt in map(self._service.offer, offers):
             if receipt.problem or receipt.missing:
-                raise ProjectError(receipt.problem or f"{store.folder} has lost some of the code")
+                lost = f"some packed code was removed from {store.folder}; run the command again"
+                raise ProjectError(receipt.problem or lost)
             warnings += receipt.warnings
         return warnings

@@ -1,4 +1,6 @@
-"""Sends the blobs of an image that a cluster lacks, until it has named the image."""
+"""Uploads an image to a cluster: offers its manifest, and sends the blobs that the
+cluster lacks.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterator, Sequence
@@ -15,18 +17,21 @@ from podling.kube.objects.errors import ApiError
 from podling.node.images.image_store import ImageStore
 
 PART_MAX, PART_MIN = 1 << 20, 32 << 10
-"""A part is halved after each failure, until it crosses a slow link within PART_SECONDS."""
+"""The largest and smallest size of one upload request.
+
+The size is halved after each failure, so that a request over a slow link ends within PART_SECONDS.
+"""
 PART_SECONDS: Final = 20.0
 AT_ONCE: Final = 4
 RETRY_SECONDS: Final = 60.0
-"""How long failures may follow each other without any progress."""
+"""How long failed requests are retried while the upload makes no progress."""
 PAUSE_SECONDS: Final = 0.5
 REPORT_SECONDS: Final = 5.0
 _TRANSIENT: Final = frozenset({408, 409, 429, 500, 502, 503, 504})
 
 
 class Upload:
-    """The upload of one image."""
+    """Uploads one image to a cluster in parts, and resumes after network errors."""
 
     def __init__(
         self,
@@ -47,7 +52,10 @@ class Upload:
         self._left = 0
 
     async def run(self) -> Sequence[str]:
-        """Return the cluster's warnings. Raises ProjectError, ApiError and TransportError."""
+        """Upload the image, and return the cluster's warnings about it.
+
+        Raises ProjectError, ApiError and TransportError.
+        """
         sent: list[Wanted] = []
         repeats = 0
         while True:
@@ -57,7 +65,8 @@ class Upload:
                     raise ProjectError(f"the cluster does not take the code: {receipt.problem}")
                 if not receipt.missing:
                     return receipt.warnings
-                # Another machine lacks the same blobs, so only many repeats mean a wrong digest.
+                # After a failover, the next server asks for the same blobs. So only several repeats
+                # mean that a blob does not match its digest.
                 repeats = repeats + 1 if receipt.missing == sent else 0
                 if repeats > 2:
                     raise self._damaged(sent)

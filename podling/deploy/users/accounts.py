@@ -17,9 +17,10 @@ from podling.kube.objects.project_users import NAMESPACE
 async def grant(
     client: Client, user: ProjectUser, seconds: int, *, needs_isolation: bool = True
 ) -> tuple[str, str]:
-    """Return a new token and its expiry. The user's earlier tokens stay valid.
+    """Create a project user if it does not exist, and return a new token for it with the token's
+    expiry.
 
-    Raises LauncherError, ApiError and TransportError.
+    The user's earlier tokens stay valid. Raises LauncherError, ApiError and TransportError.
     """
     user.check()
     if needs_isolation:
@@ -54,7 +55,10 @@ async def expiries(client: Client) -> dict[ProjectUser, str]:
 
 
 async def revoke(client: Client, user: ProjectUser) -> None:
-    """End all tokens of a user. They name the account's UID, so none works for a later user."""
+    """Delete a project user, which invalidates all of their tokens.
+
+    A token names the ServiceAccount's UID, so it does not work for a later user of the same name.
+    """
     if user not in await expiries(client):
         raise LauncherError(
             f"{user.project} has no user {user.name}; see: podling kubeconfig --list"

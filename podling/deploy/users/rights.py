@@ -13,7 +13,7 @@ from podling.kube.objects.project_labels import MANAGED_BY, MANAGER
 from podling.node.isolation_levels import PROCESS
 
 EXPIRES: Final = "podling.io/expires"
-"""The annotation of a user's ServiceAccount with the end of its last token."""
+"""The annotation of a project user's ServiceAccount that says when their last token expires."""
 ISOLATION: Final = "podling.io/isolation"
 _NAME: Final = re.compile(r"[a-z]([-a-z0-9]{0,48}[a-z0-9])?")
 _READ: Final = "get", "list", "watch"
@@ -34,7 +34,10 @@ _RULES: Final = (
     ("policy", "poddisruptionbudgets", _WRITE),
     (project_code.GROUP, project_code.RESOURCE, project_code.VERBS),
 )
-"""Admission must judge each kind that is written here and could reach beyond the namespace."""
+"""The RBAC rules of a project user, as API group, resources and verbs.
+
+If a writable kind could affect anything outside the namespace, `project_limits` must check it.
+"""
 
 
 class ProjectUser(NamedTuple):
@@ -48,16 +51,16 @@ class ProjectUser(NamedTuple):
 
     @property
     def account(self) -> str:
-        """The name of its ServiceAccount."""
+        """The name of the user's ServiceAccount."""
         return f"{self.project}.{self.name}"
 
     @property
     def role(self) -> str:
-        """The name of its Role, and of its RoleBinding."""
+        """The name of the user's Role, and of their RoleBinding."""
         return f"podling-user-{self.name}"
 
     def check(self) -> None:
-        """Raise LauncherError unless a project and a user can have these names."""
+        """Raise LauncherError if the project's or the user's name is invalid or reserved."""
         for option, name in (("--project", self.project), ("--user", self.name)):
             if not _NAME.fullmatch(name):
                 raise LauncherError(
@@ -71,7 +74,7 @@ class ProjectUser(NamedTuple):
 
 
 def check_namespace(stored: Object) -> None:
-    """Raise LauncherError unless a Namespace is a project's."""
+    """Raise LauncherError if a Namespace was not made by `podling deploy`, or is being deleted."""
     name = meta.name(stored)
     if meta.is_deleting(stored):
         raise LauncherError(f"the namespace {name} is being deleted; try again when it is gone")
@@ -84,7 +87,7 @@ def check_namespace(stored: Object) -> None:
 
 
 def check_isolation(nodes: Iterable[Object]) -> None:
-    """Raise LauncherError if the pods of a node get no namespaces."""
+    """Raise LauncherError if any node runs its pods without Linux namespaces."""
     if bare := [meta.name(each) for each in nodes if meta.labels(each).get(ISOLATION) == PROCESS]:
         raise LauncherError(
             f"pods on {', '.join(bare)} have no namespaces of their own, so whoever deploys there "
@@ -94,7 +97,10 @@ def check_isolation(nodes: Iterable[Object]) -> None:
 
 
 def account(user: ProjectUser, project: Object, *, needs_isolation: bool) -> Object:
-    """The project's Namespace owns it, so that no user outlives their project."""
+    """Return a project user's ServiceAccount.
+
+    The project's Namespace is its owner, so that the user is deleted with the project.
+    """
     owner = {"apiVersion": "v1", "kind": "Namespace", "name": user.project}
     mark = project_users.ALWAYS if needs_isolation else project_users.WHERE_POSSIBLE
     return _object(

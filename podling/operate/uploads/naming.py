@@ -1,6 +1,6 @@
-"""Checks the uploaded blobs of an image, unpacks it, and names it in this machine's store.
+"""Verifies the uploaded blobs of an image, unpacks it, and names it in this machine's store.
 
-That takes a process of its own, since it would keep an API server from answering for seconds.
+This runs in a subprocess, because it would block an API server for seconds.
 """
 
 import shutil
@@ -29,17 +29,21 @@ class Task:
     name: str
     manifest: Descriptor
     uploaded: list[Descriptor]
-    """These count only as the project has sent them, even if the store has them for another."""
+    """The blobs that the project has sent. Each is verified, even if the store already has that
+    digest.
+    """
 
 
 class Outcome(msgspec.Struct):
     is_named: bool = False
-    """If it is not, and there is no problem, some blobs must be sent again."""
+    """Whether the image is now in the store. If not, and `problem` is empty, blobs must be sent
+    again.
+    """
     problem: str = ""
 
 
 def run(task: Task) -> Outcome:
-    """This blocks."""
+    """Verify, unpack and name an uploaded image in a subprocess, and wait for the result."""
     done = subprocess.run(
         [sys.executable, "-P", "-m", __name__],
         input=msgspec.json.encode(task),
@@ -48,7 +52,7 @@ def run(task: Task) -> Outcome:
     )
     if done.returncode:
         said = done.stderr.decode(errors="replace").strip().rpartition("\n")[2]
-        return Outcome(problem=f"unpacking it ended with status {done.returncode}: {said}")
+        return Outcome(problem=f"unpacking the image ended with status {done.returncode}: {said}")
     return msgspec.json.decode(done.stdout, type=Outcome)
 
 
@@ -71,7 +75,10 @@ def _name(task: Task) -> Outcome:
 
 
 def _take(store: ImageStore, path: Path, blob: Descriptor) -> bool:
-    """Copy a blob into the store, since its sender could still write to the file itself."""
+    """Copy an uploaded blob into the store, and return whether it matched its digest.
+
+    It is copied instead of moved, because the client could still write to the uploaded file.
+    """
     layers.check_room(store.folder, blob.size)
     is_in_use = store.has_blob(blob.digest)  # A power cut must not damage another image.
     try:

@@ -1,7 +1,7 @@
-"""Limits the room that one project's code takes in a machine's image store. All of it blocks.
+"""Limits the disk space that one project's code takes in a machine's image store. All calls block.
 
-Every machine gets a copy of all code, so the machine that takes an upload can decide for all. An
-upload counts by its compressed size until it is unpacked, so one upload can overshoot the quota.
+Every machine gets a copy of all code, so the machine that receives an upload can decide for all. An
+upload counts by its compressed size until it is unpacked, so one upload can exceed the quota.
 """
 
 import contextlib
@@ -21,7 +21,7 @@ ANNOTATION: Final = "podling.io/upload-quota"
 """The annotation of a project's namespace with its quota, as a quantity of bytes."""
 DEFAULT: Final = "50Gi"
 IMAGES_MAX: Final = 500
-"""One project must not fill the cluster's catalogue, which holds three times as many."""
+"""The most images that one project may have: a third of what the cluster's catalogue can list."""
 
 
 def of(namespace: Object) -> str:
@@ -37,15 +37,17 @@ class Quota:
     def stored_blobs(self) -> dict[str, int]:
         """Return the sizes of the blobs of the project's images, by digest."""
         found: dict[str, int] = {}
-        for name, held in self._store.held().items():
+        for name, image in self._store.held().items():
             if packed_names.belongs_to(name, self._project):
                 with contextlib.suppress(OSError, InvalidImage):  # What is damaged is sent again.
-                    blobs = (held.manifest, *self._store.blobs_of(held.manifest))
+                    blobs = (image.manifest, *self._store.blobs_of(image.manifest))
                     found |= {each.digest: each.size for each in blobs}
         return found
 
     def check(self, stored: dict[str, int], added: Sequence[Descriptor]) -> None:
-        """Raise InvalidImage unless the project has room for these blobs beside its stored ones."""
+        """Raise InvalidImage if the `added` blobs, together with the project's `stored` ones,
+        exceed its quota.
+        """
         images = [
             image
             for image in self._store.images()
@@ -58,7 +60,8 @@ class Quota:
             )
         room = self._bytes() - sum((stored | {it.digest: it.size for it in added}).values())
         layers = {folder for image in images for folder in image.layers}
-        # Layers share most files, so the quick sum is too high, and decides only if it fits.
+        # Layers share files by hard links, so the cached sum is too high. If it fits, the slow
+        # exact count is skipped.
         if sum(map(_size_alone, layers)) > room and _size_together(layers) > room:
             raise InvalidImage(
                 f"it would exceed the {self._limit} that the code of {self._project} may take. "
@@ -79,7 +82,9 @@ class Quota:
 
 @functools.lru_cache(maxsize=4096)
 def _size_alone(layer: Path) -> int:
-    """A layer is named by its content, so its size never changes."""
+    """Return the disk usage of an unpacked layer. It can be cached, because a layer
+    never changes.
+    """
     return disk_usage.walk(layer).size
 
 

@@ -26,21 +26,26 @@ CLAIM, VOLUME = kinds.PERSISTENT_VOLUME_CLAIM, kinds.PERSISTENT_VOLUME
 
 @dataclass(frozen=True, slots=True)
 class RetainedVolume:
-    """A volume that outlasts its claim for a week."""
+    """A project's volume that is kept for a week after its claim is deleted."""
 
     name: str
     claim: str
     is_deleted: bool
     """Whether its claim is gone, or is being deleted."""
     until: float | None
-    """When it is erased, in Unix time, if its claim is gone."""
+    """The Unix time at which the volume will be erased, or None while its claim exists."""
 
 
 class RetainedVolumes:
-    """Methods raise ApiError and TransportError."""
+    """The server side of `podling volume undelete` and `discard` for one project.
+
+    Methods raise ApiError and TransportError.
+    """
 
     def __init__(self, client: Client, project: str, *, sees_all: bool) -> None:
-        """With `sees_all`, the volumes of earlier namespaces of this name count too."""
+        """`sees_all` is for administrators, who also get the volumes of deleted namespaces of this
+        name.
+        """
         self._client = client
         self._project = project
         self._sees_all = sees_all
@@ -58,7 +63,10 @@ class RetainedVolumes:
         return found
 
     async def undelete(self, name: str) -> None:
-        """If this is interrupted, the claim waits for its volume until it is repeated."""
+        """Bind a retained volume to a claim of its former name, which is created if needed.
+
+        If this is interrupted, the claim stays pending until the call is repeated.
+        """
 
         async def bound(volume: Object, retention: Retention) -> Object:
             claim = await self._claim_for(volume, retention)
@@ -110,7 +118,10 @@ class RetainedVolumes:
         spec, name = volume["spec"], volume["spec"]["claimRef"]["name"]
         if claim := await self._find(CLAIM, name, self._project):
             if claim["spec"].get("volumeName") != meta.name(volume) or meta.is_deleting(claim):
-                raise BadRequest(f"another claim has the name {meta.key(claim)}; try again")
+                raise BadRequest(
+                    f"another claim has the name {meta.key(claim)}, so the volume cannot be "
+                    "restored under it yet; try again"
+                )
             return claim
         with contextlib.suppress(AlreadyExists):
             await self._client.create(kinds.NAMESPACE, project_labels.namespace(self._project))

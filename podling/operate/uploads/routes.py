@@ -35,7 +35,7 @@ from podling.operate.uploads.upload_service import UploadService
 
 OFFERS_AT_ONCE: Final = 4
 _USER: Final = User("system:podling:projects", (MASTERS, AUTHENTICATED))
-"""The user as whom this server does what a project's user may ask for, but not do."""
+"""The privileged user as whom the API server acts for a project user who lacks the rights."""
 _NAMESPACE: Final = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
@@ -88,11 +88,8 @@ class ProjectRoutes:
             return quota.DEFAULT
 
     async def _remove_unused(self, project: str) -> None:
-        store, client, clock = (
-            SharedStore(self._layout.image_store),
-            self._client,
-            system_wall_clock,
-        )
+        store = SharedStore(self._layout.image_store)
+        client, clock = self._client, system_wall_clock
         # On several machines, each agent keeps its store in step with the catalogue.
         is_alone = not self._layout.roster.exists()
         try:
@@ -105,10 +102,14 @@ class ProjectRoutes:
             raise errors.InternalError(os_errors.describe(error)) from None
 
     async def _receive(self, work: Callable[[], object], sink: Sink) -> None:
-        """Unpacking may outlast any timeout. While a response streams, clients probe the server."""
+        """Process an offer in a thread, and stream the result as the response's body.
+
+        Unpacking can take longer than a request's timeout. Once a response has begun, the client
+        only checks that the server is alive.
+        """
         sink.write(b" ")
         await self._offers.acquire()
-        running = _in_thread(work)  # It goes on if the client leaves, and keeps its place.
+        running = _in_thread(work)  # It keeps running, and its slot, if the client disconnects.
         running.add_done_callback(lambda _: self._offers.release())
         sink.write(msgspec.json.encode(await asyncio.shield(running)))
 
@@ -141,7 +142,10 @@ async def _answer(work: Callable[[], object]) -> ApiResponse:
 
 
 def _in_thread[T](work: Callable[[], T]) -> asyncio.Future[T]:
-    """No thread stays idle, since a fork of an in-memory cluster would wait for it in vain."""
+    """Run `work` in a new thread that ends with it.
+
+    No idle thread is kept, because a fork of an in-memory cluster would wait for it forever.
+    """
     pool = ThreadPoolExecutor(1)
     running = asyncio.get_running_loop().run_in_executor(pool, work)
     pool.shutdown(wait=False)

@@ -20,11 +20,16 @@ from podling.node.images.image_store import INGEST, ImageStore
 
 
 class NotWanted(Exception):
-    """No offer has asked for these bytes, or what came before them is gone."""
+    """A client has sent a part of a blob that no offer asked for, or whose earlier
+    parts are gone.
+    """
 
 
 class Staging:
-    """Methods raise OSError, and InvalidImage for a malformed digest."""
+    """The files of one project's partly uploaded blobs.
+
+    Methods raise OSError, and InvalidImage for a malformed digest.
+    """
 
     def __init__(self, store: ImageStore, project: str) -> None:
         self._store = store
@@ -35,7 +40,7 @@ class Staging:
         return self._folder / f"{self._prefix}{self._store.blob(blob.digest).name}_{blob.size}"
 
     def expect(self, manifest: Descriptor, blobs: Sequence[Descriptor]) -> list[Wanted]:
-        """Admit parts of these blobs from now on, and return those that are incomplete."""
+        """Accept uploads of these blobs from now on, and return those that are still incomplete."""
         self._folder.mkdir(mode=0o700, exist_ok=True)
         note, files = self._note(manifest), [*map(self.file, blobs)]
         self._evict_other_uploads({note, *files})
@@ -49,7 +54,7 @@ class Staging:
         return wanted
 
     def write(self, blob: Descriptor, offset: int, part: bytes) -> None:
-        """A part may come twice, as after a lost answer. Raises NotWanted."""
+        """Write a part of a blob at `offset`. The same part may be sent twice. Raises NotWanted."""
         try:
             with self.file(blob).open("r+b") as file:
                 if not 0 <= offset <= min(os.fstat(file.fileno()).st_size, blob.size - len(part)):
@@ -65,7 +70,9 @@ class Staging:
             path.unlink(missing_ok=True)
 
     def clear(self) -> None:
-        """Give up all of the project's uploads. A client that is still sending begins again."""
+        """Delete all of the project's partial uploads. A client that is still sending must start
+        again.
+        """
         for path in self._folder.glob(f"{self._prefix}*"):
             path.unlink(missing_ok=True)
 
@@ -73,9 +80,13 @@ class Staging:
         return self.file(Descriptor("", manifest.digest, 0)).with_suffix(".blobs")
 
     def _evict_other_uploads(self, needed: set[Path]) -> None:
-        """Give up the project's other uploads, if all together would exceed its limits."""
+        """Delete the project's partial uploads other than `needed`, if together they exceed its
+        limits.
+        """
         others = set(self._folder.glob(f"{self._prefix}*")) - needed
         sizes = [int(each.stem.rpartition("_")[2]) for each in others | needed]
-        for path in others if sum(sizes) > BYTES_MAX or len(sizes) > BLOBS_MAX else ():
+        if sum(sizes) <= BYTES_MAX and len(sizes) <= BLOBS_MAX:
+            return
+        for path in others:
             with contextlib.suppress(FileNotFoundError):
                 path.unlink()

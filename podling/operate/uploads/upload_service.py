@@ -1,4 +1,4 @@
-"""Answers a deploy's questions about the cluster, and takes in its images. All methods block."""
+"""The server side of a deploy: describes the cluster, and receives images. All methods block."""
 
 import contextlib
 import hmac
@@ -43,10 +43,19 @@ _DIGEST: Final = re.compile(r"sha256:[0-9a-f]{64}")
 
 
 class UploadService:
-    """One project's view of this machine, whose cluster need not run, or even exist yet."""
+    """Receives one project's images into this machine's store, and describes the cluster to a
+    deploy.
+
+    It uses only the cluster's directory, so the cluster need not be running, or even exist yet.
+    """
 
     def __init__(self, layout: Layout, project: str, clock: WallClock, *, sees_all: bool) -> None:
-        """Without `sees_all`, a digest alone does not lead to the content of other projects."""
+        """`sees_all` is for administrators, whose images may use any blob that the store already
+        has.
+
+        Other users must upload each blob that their project lacks, so that knowing a digest does
+        not give them another project's code.
+        """
         self._layout = layout
         self._project = project
         self._clock = clock
@@ -55,7 +64,9 @@ class UploadService:
         self._staging = Staging(self._store, project)
 
     def about(self) -> About:
-        """Return what this machine's files tell. Raises LauncherError."""
+        """Return the cluster's platform, time and Ingress ports, for a deploy. Raises
+        LauncherError.
+        """
         cluster = self._cluster()
         machines = applications.machines(self._layout, cluster) if cluster else {}
         entrance = _entrance(cluster) if cluster else Entrance()
@@ -63,11 +74,16 @@ class UploadService:
         return About(platforms.own(), self._clock(), self._salt(), machines, entrance, is_simulated)
 
     def image(self, name: str) -> KnownImage:
-        """Raises LauncherError."""
+        """Return what this machine knows about an image, such as its volumes.
+        Raises LauncherError.
+        """
         return image_volumes.known(self._layout, name)
 
     def write(self, blob: Descriptor, offset: int, part: bytes) -> None:
-        """Raises NotWanted, InvalidImage and OSError."""
+        """Store a part of a blob that an earlier offer has asked for.
+
+        Raises NotWanted, InvalidImage and OSError.
+        """
         try:
             self._staging.write(blob, offset, part)
         except OSError:
@@ -75,13 +91,17 @@ class UploadService:
             raise
 
     def drop_unfinished(self) -> None:
-        """Free the room of the project's uploads that have not become an image."""
+        """Delete the project's unfinished uploads, to free their disk space."""
         with contextlib.suppress(OSError):
             self._staging.clear()
             self._store.sweep(system_wall_clock())
 
     def offer(self, offer: Offer, limit: str = quota.DEFAULT) -> Receipt:
-        """`limit` is the project's quota."""
+        """Answer the offer of an image with the blobs that are still missing, or store it if none
+        is.
+
+        `limit` is the project's upload quota, such as `50Gi`.
+        """
         try:
             with self._store.fetching():
                 missing = self._complete(offer, Quota(self._store, self._project, limit))
@@ -91,10 +111,12 @@ class UploadService:
             return Receipt(problem=os_errors.describe(error))
 
     def _complete(self, offer: Offer, room: Quota) -> list[Wanted]:
-        """Name the image, or return what it lacks."""
+        """Return the blobs of an offered image that are still missing. If there are none, store the
+        image.
+        """
         manifest = self._manifest(offer)
         own = room.stored_blobs()
-        while True:  # A second round finds the blobs missing whose digests were wrong.
+        while True:  # Blobs with wrong digests are dropped, and the next round asks again.
             lacking = [] if self._has(manifest, own) else [manifest]
             if lacking and not self._has_arrived(manifest):
                 return self._staging.expect(manifest, lacking)
@@ -117,7 +139,10 @@ class UploadService:
     def _manifest(self, offer: Offer) -> Descriptor:
         digest = offer.name.partition("@")[2]
         if not (packed_names.belongs_to(offer.name, self._project) and _DIGEST.fullmatch(digest)):
-            raise InvalidImage(f"that is no name for code of the project {self._project}")
+            raise InvalidImage(
+                "the offered image's name is not a valid name for code of the project "
+                f"{self._project}"
+            )
         if not 0 < offer.size <= MANIFEST_MAX:
             raise InvalidImage(f"its manifest must have at most {MANIFEST_MAX >> 20} MiB")
         return Descriptor(descriptors.MANIFEST, digest, offer.size)
@@ -176,7 +201,9 @@ def _entrance(cluster: Cluster) -> Entrance:
 
 
 def _blobs(manifest: Descriptor, content: bytes) -> Sequence[Descriptor]:
-    """Return what a manifest lists. Raises InvalidImage beyond the limits."""
+    """Return the blobs that a manifest lists. Raises InvalidImage if they are too many or too
+    large.
+    """
     parsed = descriptors.manifest(content)
     blobs = [*{each.digest: each for each in (parsed.config, *parsed.layers)}.values()]
     if not all(_DIGEST.fullmatch(each.digest) and each.size > 0 for each in blobs):

@@ -111,7 +111,7 @@ def test_only_start_first_lets_replicas_share_a_volume_and_never_a_database_s(tm
     spec = read(tmp_path, f"volumes: [/uploads], {shared}").objects["Deployment/web"]["spec"]
     assert (spec["replicas"], spec["strategy"]["type"]) == (2, "RollingUpdate")
     assert "affinity" not in spec["template"]["spec"]
-    with pytest.raises(ProjectError, match="is a database's"):
+    with pytest.raises(ProjectError, match="holds a database"):
         read(tmp_path, shared, volumes_of=lambda _: ["/var/lib/postgresql/data"])
 
 

@@ -56,9 +56,9 @@ def test_project_env_beats_the_shell_which_beats_the_file(read):
 @pytest.mark.parametrize(
     ("files", "values", "unset", "problem"),
     [
-        ({"Procfile": "web: run"}, {"PORT": "1"}, [], "decides more than variables"),
-        ({"compose.yaml": COMPOSE}, {"TAG": "16"}, [], "decides more than variables"),
-        ({"compose.yaml": COMPOSE, ".env": "A=1\nB=$A"}, {}, ["A"], "decides more than variables"),
+        ({"Procfile": "web: run"}, {"PORT": "1"}, [], "outside its services"),
+        ({"compose.yaml": COMPOSE}, {"TAG": "16"}, [], "outside its services"),
+        ({"compose.yaml": COMPOSE, ".env": "A=1\nB=$A"}, {}, ["A"], "outside its services"),
         ({"compose.yaml": "services: {a: {image: a}}"}, {"A": "1"}, [], "no service would get A"),
         ({"Procfile": "web: run"}, {}, ["A"], "A is set neither"),
     ],

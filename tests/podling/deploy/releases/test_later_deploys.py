@@ -145,9 +145,9 @@ async def test_a_variable_does_not_empty_an_adopted_database_without_a_volume(us
         await shop.env(V="2")
 
 
-@pytest.mark.parametrize("way_out", ["volume", "deletion", "--volumes"])
+@pytest.mark.parametrize("remedy", ["volume", "deletion", "--volumes"])
 @simulated()
-async def test_an_adopted_database_without_a_volume_is_not_taken_down_unasked(user, way_out):
+async def test_an_adopted_database_without_a_volume_is_not_taken_down_unasked(user, remedy):
     shop = Shop(user)
     await shop.deploy(service("db", image="postgres"), service("web"))
     await user.client.delete(kinds.CONFIG_MAP, "podling-release-1", "shop")
@@ -156,9 +156,9 @@ async def test_an_adopted_database_without_a_volume_is_not_taken_down_unasked(us
         await shop.down()
     assert shop.pods() == pods
 
-    if way_out == "volume":
+    if remedy == "volume":
         await shop.deploy(service("db", image="postgres", claims=DATA))
-    elif way_out == "deletion":
+    elif remedy == "deletion":
         await user.client.delete(kinds.DEPLOYMENT, "db", "shop")
-    assert await shop.down(with_volumes=way_out == "--volumes")
+    assert await shop.down(with_volumes=remedy == "--volumes")
     assert not await shop.listed(kinds.DEPLOYMENT)

@@ -24,7 +24,7 @@ class Deploy:
         self.lock = DeployLock(self.client, project, system_wall_clock)
         self.objects = ProjectObjects(self.client, project, self.lock, str)
 
-    def taken(self, seconds=60):
+    def acquired(self, seconds=60):
         return self.lock.acquired(seconds, self.said.append)
 
 
@@ -57,8 +57,8 @@ async def test_deploys_that_begin_together_run_one_after_another_and_leave_no_le
 
 @in_virtual_time
 async def test_a_deploy_gives_up_waiting_and_another_project_does_not_wait():
-    async with server() as api, (first := Deploy(api)).taken():
-        async with (blog := Deploy(api, "blog")).taken():
+    async with server() as api, (first := Deploy(api)).acquired():
+        async with (blog := Deploy(api, "blog")).acquired():
             assert not blog.said
         with pytest.raises(LockNotHeld, match=r"of shop \(process \d+ on .*\) is still running"):
             async with (second := Deploy(api)).acquired(1):
@@ -70,7 +70,7 @@ async def test_a_deploy_gives_up_waiting_and_another_project_does_not_wait():
 
 @in_virtual_time
 async def test_a_deploy_outlasts_a_long_outage_if_no_other_one_comes():
-    async with server() as api, (deploy := Deploy(api)).taken():
+    async with server() as api, (deploy := Deploy(api)).acquired():
         deploy.link.down = True
         await asyncio.sleep(4 * LEASE_SECONDS)
         deploy.link.down = False
@@ -88,7 +88,7 @@ async def test_a_silent_deploy_is_outwaited_and_changes_nothing_when_it_returns(
     now = asyncio.get_running_loop().time
     async with server() as api, contextlib.AsyncExitStack() as held:
         silent, second = Deploy(api), Deploy(api)
-        await held.enter_async_context(silent.taken())
+        await held.enter_async_context(silent.acquired())
         silent.link.down, began = True, now()
         async with second.acquired(1):
             assert LEASE_SECONDS <= now() - began <= LEASE_SECONDS + 1

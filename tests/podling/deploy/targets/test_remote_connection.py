@@ -166,7 +166,7 @@ def test_an_upload_needs_a_right_in_its_namespace(run, cluster, admin, tmp_path)
 async def cutting_link(config, after):
     """Yield a transport whose connections are all cut once, and a list of what it has carried."""
     host, port = config.server.removeprefix("https://").split(":")
-    carried, unready = [], []
+    carried, connections = [], []
 
     async def pipe(reader, writer, counted):
         with contextlib.suppress(OSError), contextlib.closing(writer):
@@ -174,14 +174,14 @@ async def cutting_link(config, after):
                 before = sum(counted)
                 counted.append(len(piece))
                 if before < after <= before + len(piece):
-                    for each in unready:
+                    for each in connections:
                         each.transport.abort()
                 writer.write(piece)
                 await writer.drain()
 
     async def relay(reader, writer):
         back, onward = await asyncio.open_connection(host, int(port))
-        unready.extend((writer, onward))
+        connections.extend((writer, onward))
         await asyncio.gather(pipe(reader, onward, carried), pipe(back, writer, []))
 
     async with await asyncio.start_server(relay, "127.0.0.1", 0) as server:

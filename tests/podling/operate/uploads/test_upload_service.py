@@ -127,9 +127,9 @@ def test_no_part_is_taken_for_another_project_or_size(layout, laptop):
 @pytest.mark.parametrize(
     ("name", "size", "problem"),
     [
-        (packed_names.name("blog", f"sha256:{0:064}"), 1, "no name for code of the project shop"),
-        (f"nginx@sha256:{0:064}", 1, "no name for code of the project shop"),
-        (packed_names.name("shop", "sha256:../a"), 1, "no name for code of the project shop"),
+        (packed_names.name("blog", f"sha256:{0:064}"), 1, "name for code of the project shop"),
+        (f"nginx@sha256:{0:064}", 1, "name for code of the project shop"),
+        (packed_names.name("shop", "sha256:../a"), 1, "name for code of the project shop"),
         (packed_names.name("shop", f"sha256:{0:064}"), MANIFEST_MAX + 1, "at most 4 MiB"),
         (packed_names.name("shop", f"sha256:{0:064}"), 0, "at most 4 MiB"),
     ],

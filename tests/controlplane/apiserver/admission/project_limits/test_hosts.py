@@ -11,7 +11,7 @@ TAKEN = {"blog.example.org", "*.apps.example.org", "*.localhost", "old.shop.loca
     "host", ["shop.localhost", "api.shop.localhost", "shop.example.org", "a.b.apps.example.org"]
 )
 def test_its_own_names_and_free_ones_are_allowed(host):
-    assert hosts.objection(host, "shop", TAKEN) == ""
+    assert hosts.why_forbidden(host, "shop", TAKEN) == ""
 
 
 @pytest.mark.parametrize(
@@ -29,4 +29,4 @@ def test_its_own_names_and_free_ones_are_allowed(host):
     ],
 )
 def test_a_name_that_is_or_could_be_another_s_is_refused(host, why):
-    assert why in hosts.objection(host, "shop", TAKEN)
+    assert why in hosts.why_forbidden(host, "shop", TAKEN)

@@ -5,7 +5,7 @@ import base64
 import orjson
 import pytest
 
-from podling.controlplane.apiserver.admission.project_limits.reach import TRIAL_REVISION
+from podling.controlplane.apiserver.admission.project_limits.reach import PENDING_REVISION
 from podling.kube import kinds
 from podling.kube.deployments.release_labels import PendingRelease
 from podling.kube.objects import meta
@@ -43,7 +43,7 @@ def is_limited(workload):
 
 def pending(workload):
     workload["metadata"]["labels"] |= PendingRelease(2, "1").labels()
-    assert meta.labels(workload)[TRIAL_REVISION] == "1"
+    assert meta.labels(workload)[PENDING_REVISION] == "1"
     return workload
 
 
