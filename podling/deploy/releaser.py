@@ -116,7 +116,7 @@ class Releaser:
         if added := [each for each in wanted if each not in had]:
             with contextlib.suppress(Forbidden):  # Then admission checks the hosts instead.
                 ingresses = (await self._client.list(kinds.INGRESS)).items
-                if problems := [*domains.acquired(self._name, added, ingresses)]:
+                if problems := [*domains.taken(self._name, added, ingresses)]:
                     raise ProjectError(*problems)
         if removed := [each for each in had if each not in wanted]:
             self._say(f"domains removed: {', '.join(removed)}")
