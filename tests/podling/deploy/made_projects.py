@@ -1,4 +1,4 @@
-"""Projects that no folder describes."""
+"""Builds `Project`s and their objects directly from services, without reading a folder."""
 
 from podling.deploy import manifests, own_objects
 from podling.deploy.model import Project

@@ -1,4 +1,4 @@
-"""Deploys on a simulated cluster, where an image's name says how its pods fare."""
+"""Helpers that deploy on a simulated cluster, where an image's name decides how its pods behave."""
 
 from podling.deploy import own_objects
 from podling.deploy.model import Claim, Port, Service
@@ -31,7 +31,7 @@ def job(version="1", **settings):
 
 
 class Shop:
-    """The project `shop`, and the `Target` that it is on."""
+    """Deploys and inspects the project `shop`. It also acts as the `Target` of its own deploys."""
 
     def __init__(self, user, client=None, name="admin"):
         self.user, self.client, self.said = user, client or user.client, []
@@ -87,7 +87,7 @@ class Shop:
         return {meta.name(each): each for each in (await self.user.client.list(kind, "shop")).items}
 
     async def running(self):
-        """Return what must be the same after going back."""
+        """Return the specs and labels of the objects that undoing a failed release must restore."""
         kept = kinds.DEPLOYMENT, kinds.SERVICE, kinds.POD_DISRUPTION_BUDGET, kinds.REPLICA_SET
         found = [await self.listed(kind) for kind in kept]
         return [

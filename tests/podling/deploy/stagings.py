@@ -1,4 +1,4 @@
-"""Stages a folder for a made-up cluster, and reads what its images have."""
+"""Packs a folder for an imaginary cluster, and gives access to the files of its images."""
 
 import dataclasses
 from pathlib import Path
@@ -13,7 +13,7 @@ from podling.node.images.image_store import ImageStore
 
 
 class Staged:
-    """`cluster` has the fields in which the cluster's platform differs from this machine's."""
+    """The images of a packed folder. `cluster` overrides fields of this machine's `Platform`."""
 
     def __init__(self, root: Path, cluster=None, said=None, **choices):
         self.said = [] if said is None else said

@@ -1,4 +1,4 @@
-"""A project's objects without a cluster."""
+"""An in-memory namespace with a project's objects, for testing plans without a cluster."""
 
 import copy
 import dataclasses

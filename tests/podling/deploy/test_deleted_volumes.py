@@ -71,7 +71,9 @@ class Site(Shop):
 
 @pytest.mark.ci
 @with_disks
-async def test_no_release_stops_the_last_user_of_a_deleted_claim(user, tmp_path):
+async def test_a_release_that_would_stop_the_pods_of_a_claim_being_deleted_is_refused(
+    user, tmp_path
+):
     site = await Site.deployed(user, tmp_path)
     volume, database = await site.volume(), site.pods("db")
     annotations = {"podling.io/copy-interval": "5m"}
@@ -103,7 +105,7 @@ async def test_no_release_stops_the_last_user_of_a_deleted_claim(user, tmp_path)
 
 @pytest.mark.ci
 @with_disks
-async def test_a_deploy_says_that_it_starts_empty_and_undeleting_swaps_the_volumes(user, tmp_path):
+async def test_undelete_swaps_a_claim_s_new_empty_volume_for_its_deleted_one(user, tmp_path):
     site = await Site.deployed(user, tmp_path)
     first = await site.lose_the_claim()
     await site.deploy(service("db", "2", claims=DATA))
@@ -126,7 +128,7 @@ async def test_a_deploy_says_that_it_starts_empty_and_undeleting_swaps_the_volum
 
 
 @with_disks
-async def test_a_volume_is_erased_after_a_week(user, tmp_path):
+async def test_the_volume_of_a_deleted_claim_is_erased_after_a_week(user, tmp_path):
     site = await Site.deployed(user, tmp_path)
     volume = await site.lose_the_claim()
     await site.down()
@@ -144,7 +146,7 @@ async def test_a_volume_is_erased_after_a_week(user, tmp_path):
 
 @pytest.mark.ci
 @with_disks
-async def test_only_an_administrator_brings_back_the_volume_of_a_deleted_namespace(user, tmp_path):
+async def test_only_an_administrator_can_undelete_a_volume_of_a_deleted_namespace(user, tmp_path):
     site = await Site.deployed(user, tmp_path)
     volume = await site.volume()
     await user.client.delete(VOLUME, volume)
@@ -166,7 +168,9 @@ async def test_only_an_administrator_brings_back_the_volume_of_a_deleted_namespa
 
 
 @with_disks
-async def test_taking_down_with_volumes_erases_only_the_present_ones(user, tmp_path):
+async def test_down_with_volumes_erases_current_volumes_but_keeps_those_deleted_earlier(
+    user, tmp_path
+):
     site = await Site.deployed(user, tmp_path)
     first = await site.lose_the_claim()
     await site.deploy(service("db", "2", claims=DATA))
@@ -181,7 +185,7 @@ async def test_taking_down_with_volumes_erases_only_the_present_ones(user, tmp_p
 
 
 @with_disks
-async def test_the_volume_of_another_claim_is_erased_at_once(user):
+async def test_the_volume_of_a_deleted_claim_outside_any_project_is_erased_at_once(user):
     await user.create(CLAIM, "data", specs.claim())
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
     await user.create(kinds.POD, "db", specs.template("db", volumes=volumes)["spec"])

@@ -47,7 +47,7 @@ def test_a_domain_gets_an_ingress_with_tls_in_place_of_the_one_at_localhost(tmp_
     assert FirstRequest.of(read.template()).host == name
 
 
-def test_the_options_replace_the_files_domains_until_they_are_changed(tmp_path):
+def test_the_option_domain_overrides_the_compose_file_s_domains_in_later_deploys_too(tmp_path):
     read = partial(Read, tmp_path, {"compose.yaml": COMPOSE})
     of_file = {"shop.example.com": "web", "api.example.com": "my-api"}
     assert names(read()) == of_file
@@ -81,7 +81,7 @@ def test_a_bad_domain_is_refused(tmp_path, given, problem):
         Read(tmp_path, {"compose.yaml": COMPOSE}, domains=given)
 
 
-def test_without_a_certificate_only_a_site_behind_a_proxy_is_deployed(tmp_path):
+def test_a_domain_without_a_certificate_is_refused_unless_it_is_behind_a_proxy(tmp_path):
     def read(settings=None, **choices):
         return Read(tmp_path, PROCFILE, Past(settings, certificates=lambda _: None), **choices)
 
@@ -104,7 +104,7 @@ def secret(name, host, **times):
     return {"metadata": {"name": name}, "type": "kubernetes.io/tls", "data": encoded}
 
 
-def test_a_valid_certificate_of_the_user_goes_before_an_order():
+def test_a_valid_certificate_that_the_user_has_stored_is_preferred_to_acme():
     def chosen(*secrets, has_acme=True):
         return stored_certificates.choose(secrets, NOW, "a.example", has_acme=has_acme)
 
@@ -124,7 +124,9 @@ def public(name):
 @pytest.mark.ci
 @pytest.mark.parametrize("is_limited", [False, True])
 @simulated()
-async def test_domains_follow_the_deploys_and_are_never_taken_from_others(user, is_limited):
+async def test_a_deploy_can_change_its_domain_but_not_to_one_that_another_namespace_has(
+    user, is_limited
+):
     async def hosts():
         return [
             it["spec"]["rules"][0]["host"] for it in (await shop.listed(kinds.INGRESS)).values()
@@ -151,16 +153,16 @@ async def test_domains_follow_the_deploys_and_are_never_taken_from_others(user, 
 
 
 @pytest.mark.parametrize(("servers", "expected"), [(["api"], "api"), (["api", "web"], "web")])
-def test_a_bare_domain_leads_to_web_or_to_the_only_server(servers, expected):
+def test_a_domain_without_a_service_name_goes_to_web_or_to_the_only_http_service(servers, expected):
     assert domains.parsed(["a.example"], servers) == {"a.example": expected}
 
 
-def test_a_bare_domain_never_leads_to_a_server_that_is_guessed():
+def test_a_domain_without_a_service_name_is_refused_if_several_services_could_serve_it():
     with pytest.raises(ValueError, match="write SERVICE="):
         domains.parsed(["a.example"], ["admin", "api"])
 
 
-def test_only_a_rule_of_another_namespace_makes_a_domain_taken():
+def test_a_domain_counts_as_taken_only_if_an_ingress_rule_of_another_namespace_has_it():
     ingresses = [
         {"metadata": {"namespace": "shop"}, "spec": {"rules": [{"host": "a.example"}]}},
         {"metadata": {"namespace": "blog"}, "spec": {"rules": [{"host": "b.example"}]}},
@@ -179,11 +181,11 @@ def test_only_a_rule_of_another_namespace_makes_a_domain_taken():
         ("r3--cache.xn--p1ai", "r3--cache.xn--p1ai"),
     ],
 )
-def test_a_name_is_encoded_as_browsers_do(given, expected):
+def test_an_international_domain_is_encoded_to_punycode_as_browsers_do(given, expected):
     assert domains.parsed([given], ["web"]) == {expected: "web"}
 
 
-def test_behind_proxy_needs_a_trusted_proxy_unless_the_project_has_it_already(tmp_path):
+def test_turning_on_behind_proxy_is_refused_if_the_cluster_trusts_no_proxy(tmp_path):
     choices = {"domains": ["a.example"], "behind_proxy": True}
     with pytest.raises(ProjectError, match="podling up --trusted-proxy"):
         Read(tmp_path, PROCFILE, Past(trusts_proxies=lambda: False), **choices)

@@ -1,4 +1,4 @@
-"""What a take-down removes, and what it leaves."""
+"""What `podling deploy --down` removes, and what it keeps."""
 
 import pytest
 
@@ -16,7 +16,7 @@ from tests.virtual_time import in_virtual_time
 
 
 @in_virtual_time
-async def test_a_take_down_that_its_check_refuses_removes_nothing():
+async def test_down_removes_nothing_if_the_project_was_deployed_from_another_folder():
     def refuse(history):
         raise ProjectError(f"{history.project} is another folder's")
 
@@ -31,7 +31,7 @@ async def test_a_take_down_that_its_check_refuses_removes_nothing():
 
 @pytest.mark.release
 @simulated()
-async def test_what_a_failed_first_deploy_has_left_goes_but_its_volume_only_on_request(user):
+async def test_down_after_a_failed_first_deploy_keeps_the_volume_unless_volumes_is_given(user):
     shop = Shop(user)
     with pytest.raises(DeployFailed):
         await shop.deploy(broken("db", claims=DATA))

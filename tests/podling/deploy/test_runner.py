@@ -1,4 +1,4 @@
-"""What a deploy packs."""
+"""Which files and environments a deploy packs."""
 
 import sys
 import venv
@@ -26,7 +26,7 @@ def render(layout, folder, said):
     return Runner(target, 60, said.append).render(Request(folder), Live("shop", {}))
 
 
-def test_the_files_of_secrets_are_not_packed(tmp_path, monkeypatch):
+def test_env_files_and_compose_secret_files_are_not_packed(tmp_path, monkeypatch):
     monkeypatch.delenv("VIRTUAL_ENV", raising=False)
     files = {"compose.yaml": COMPOSE, "app.py": "", "prod.env": "A=1", "keys/key.txt": "k"}
     files["staging.env"] = "B=2"
@@ -48,7 +48,9 @@ def test_the_files_of_secrets_are_not_packed(tmp_path, monkeypatch):
         ({"Procfile": "web: cd site && gunicorn installed.wsgi"}, True),
     ],
 )
-def test_only_a_python_project_gets_the_active_environment(tmp_path, monkeypatch, files, is_packed):
+def test_the_active_venv_is_packed_only_for_a_project_that_uses_python(
+    tmp_path, monkeypatch, files, is_packed
+):
     venv.create(tmp_path / "active", symlinks=True)
     write(tmp_path / "active", {"bin/gunicorn": ""})
     monkeypatch.setenv("VIRTUAL_ENV", str(tmp_path / "active"))

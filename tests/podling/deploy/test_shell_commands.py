@@ -1,4 +1,4 @@
-"""Which scripts get an `exec`."""
+"""Which `sh -c` scripts get an `exec` before their last program."""
 
 import pytest
 
@@ -17,7 +17,7 @@ from podling.deploy.shell_commands import with_exec
         "until ready; do sleep 1; done\n# Then; go.\n@run \\\n  --fast # now; really\n",
     ],
 )
-def test_the_last_program_replaces_the_shell(script):
+def test_exec_is_inserted_before_the_last_program_of_a_shell_script(script):
     given = ["/bin/bash", "-ec", script.replace("@", ""), "name"]
 
     assert with_exec(given) == ["/bin/bash", "-ec", script.replace("@", "exec "), "name"]
@@ -49,10 +49,10 @@ def test_the_last_program_replaces_the_shell(script):
         "[[ a && b ]]",
     ],
 )
-def test_a_script_that_may_need_its_shell_stays_as_it_is(script):
+def test_no_exec_is_inserted_into_a_script_that_may_still_need_its_shell(script):
     assert with_exec(["sh", "-c", script]) == ["sh", "-c", script]
 
 
 @pytest.mark.parametrize("command", [["python", "-c", "run"], ["sh", "file", "run"], ["sh", "-c"]])
-def test_another_command_stays_as_it_is(command):
+def test_a_command_that_is_not_an_inline_shell_script_is_left_unchanged(command):
     assert with_exec(command) == command

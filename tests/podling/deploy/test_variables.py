@@ -1,4 +1,4 @@
-"""Files of variables, and variables in a compose file's values."""
+"""Parsing `.env` files, and interpolating variables in the values of a compose file."""
 
 import pytest
 
@@ -17,23 +17,23 @@ KNOWN = {"A": "1", "EMPTY": ""}
         ("$B", "<B>"),
     ],
 )
-def test_variables_are_replaced(text, value):
+def test_variables_are_interpolated_with_compose_s_default_and_alternative_forms(text, value):
     assert variables.interpolate(text, KNOWN, lambda name, _: f"<{name}>") == value
 
 
 @pytest.mark.parametrize("text", ["${A", "${}", "${A/b}", "${B?why}", "${B:-" * 999 + "}" * 999])
-def test_a_bad_or_required_variable_is_refused(text):
+def test_a_malformed_or_unset_required_variable_is_refused(text):
     with pytest.raises(ValueError, match=r"variable|closed"):
         variables.interpolate(text, KNOWN, lambda *_: "")
 
 
-def test_a_procfile_s_values_arrive_as_typed():
+def test_the_env_file_of_a_procfile_is_read_without_interpolation():
     text = '# no\nexport A=a$b$$(c)#d # no\n\nB=\'x\n\\n\'\nC="\\"\\n\\d" # no\nD=\nE'
 
     assert variables.read_env(text) == {"A": "a$b$$(c)#d", "B": "x\n\\n", "C": '"\n\\d', "D": ""}
 
 
-def test_compose_replaces_variables_outside_single_quotes_and_keeps_unknown_ones():
+def test_a_compose_env_file_interpolates_known_variables_outside_single_quotes():
     notes: list[str] = []
 
     found = variables.read_env("B=$A\nC=\"${B}\\$A\"\nD='$A'\nE=pa$word\nA", KNOWN, notes.append)
@@ -43,13 +43,13 @@ def test_compose_replaces_variables_outside_single_quotes_and_keeps_unknown_ones
 
 
 @pytest.mark.parametrize("line", ["B='hush", "hush hush", 'B="a"hush', "=hush"])
-def test_a_bad_line_is_named_but_not_quoted(line):
+def test_the_error_for_a_bad_env_file_line_has_its_number_but_not_its_content(line):
     with pytest.raises(ValueError, match="line 2 ") as error:
         variables.read_env(f"A=1\n{line}\n")
 
     assert "hush" not in str(error.value)
 
 
-def test_variables_cannot_multiply_without_limit():
+def test_an_env_file_that_expands_beyond_16_mib_is_refused():
     with pytest.raises(ValueError, match="16 MiB"):
         variables.read_env("B=x$A\n" * 100, {"A": "a" * 1_000_000})

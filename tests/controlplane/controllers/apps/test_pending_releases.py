@@ -1,4 +1,4 @@
-"""What a Deployment goes back to if the release that it tries fails."""
+"""What a Deployment is restored to if its pending release fails."""
 
 import pytest
 
@@ -27,7 +27,7 @@ def undone(pending, image="new"):
 
 
 @pytest.mark.parametrize("strategy", [release_labels.RECREATE, release_labels.ROLLING])
-def test_going_back_restores_the_revision_and_marks_the_failed_one(strategy):
+def test_undoing_a_release_restores_the_old_revision_and_labels_the_failed_one(strategy):
     assert undone(PendingRelease(2, "hash-old", 3, strategy["type"])) == {
         "/metadata/labels": {"app": "web", release_labels.FAILED: "hash-new"},
         "/spec/replicas": 3,
@@ -36,16 +36,16 @@ def test_going_back_restores_the_revision_and_marks_the_failed_one(strategy):
     }
 
 
-def test_a_revision_that_was_only_scaled_is_not_marked_for_deletion():
+def test_undoing_a_release_that_only_scaled_a_deployment_marks_no_revision_as_failed():
     assert undone(PendingRelease(2, "hash-old", 3), "old")["/metadata/labels"] == {"app": "web"}
 
 
-def test_a_new_deployment_is_scaled_to_zero_and_keeps_its_revision():
+def test_undoing_a_release_scales_a_deployment_that_it_created_to_zero():
     assert undone(PendingRelease(2)) == {"/metadata/labels": {"app": "web"}, "/spec/replicas": 0}
 
 
 @pytest.mark.parametrize("field", ["release", "replicas"])
-def test_damaged_labels_are_no_trial(field):
+def test_malformed_labels_are_not_read_as_a_pending_release(field):
     assert (
         release_labels.of(
             {"metadata": {"labels": PendingRelease(2)._replace(**{field: "x"}).labels()}}
@@ -57,7 +57,9 @@ def test_damaged_labels_are_no_trial(field):
 @pytest.mark.parametrize(
     "lacking", ["", "observedGeneration", "replicas", "updatedReplicas", "availableReplicas"]
 )
-def test_a_deployment_is_complete_only_if_all_counts_are_current_and_as_wanted(lacking):
+def test_a_deployment_is_complete_only_if_its_status_is_current_with_all_replicas_available(
+    lacking,
+):
     fields = "observedGeneration", "replicas", "updatedReplicas", "availableReplicas"
     status = {each: 1 for each in fields if each != lacking}
     deployment = {"metadata": {"generation": 1}, "spec": {"replicas": 1}, "status": status}
@@ -65,7 +67,7 @@ def test_a_deployment_is_complete_only_if_all_counts_are_current_and_as_wanted(l
     assert not release_labels.is_complete(deployment | {"status": status | {"replicas": 2}})
 
 
-def test_the_labels_of_format_1_are_read():
+def test_the_pending_release_labels_of_format_1_are_still_read():
     fields = {"release": "2", "revision": "hash", "replicas": "3", "strategy": "Recreate"}
     labels = {f"trial.podling.io/{name}": value for name, value in fields.items()}
     assert release_labels.of({"metadata": {"labels": labels}}) == PendingRelease(

@@ -1,4 +1,4 @@
-"""What `podling deploy` makes of its arguments before it needs a cluster."""
+"""How `podling deploy` handles its arguments, in the cases that need no running cluster."""
 
 import shutil
 
@@ -34,7 +34,7 @@ def test_options_that_contradict_each_other_are_refused(run, options, problem):
     assert (result.exit_code, problem in result.output) == (2, True), result.output
 
 
-def test_a_project_whose_folder_is_gone_is_taken_down_by_its_name(run, tmp_path):
+def test_down_for_a_missing_folder_suggests_the_option_name(run, tmp_path):
     shutil.rmtree(tmp_path / "shop")
     result = run("--down")
     assert (result.exit_code, "--down --name NAME" in result.output) == (2, True), result.output
@@ -42,7 +42,7 @@ def test_a_project_whose_folder_is_gone_is_taken_down_by_its_name(run, tmp_path)
 
 @pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")
 @pytest.mark.parametrize("options", ["", "--include dist"])
-def test_what_git_ignores_is_included_by_its_path_in_the_project(run, tmp_path, options):
+def test_the_option_include_packs_a_path_that_git_ignores(run, tmp_path, options):
     result = run(f"--dry-run {options}")
     assert result.exit_code == 0, result.output
     (image,) = ImageStore(Layout.at(tmp_path / "c").image_store).images()

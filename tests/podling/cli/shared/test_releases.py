@@ -7,7 +7,7 @@ from podling.cli.shared import releases
 from podling.deploy.rollouts.watch import DeployFailed
 
 
-def test_the_log_of_a_failed_pod_stands_above_the_notes(capsys):
+def test_the_log_of_a_failed_pod_is_printed_before_the_notes(capsys):
     failure = DeployFailed("migrate has failed")
     failure.log, failure.notes = ["no such table"], ["it runs on a stand-in"]
     with pytest.raises(click.ClickException), releases.reported():

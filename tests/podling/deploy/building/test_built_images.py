@@ -1,4 +1,4 @@
-"""How a deploy calls each builder, for which a script stands in, and what it stores."""
+"""How a deploy calls Docker, Podman and buildah, which a script fakes here, and what it stores."""
 
 import gzip
 import hashlib
@@ -55,7 +55,7 @@ def saved(compress=bytes, **settings):
 
 @pytest.fixture
 def programs(tmp_path, monkeypatch):
-    """The only folder on the PATH, so that no real builder is asked."""
+    """A folder with fake builders, which is the only one on PATH, so that no real builder runs."""
     folder = tmp_path / "programs"
     folder.mkdir()
     for name in ("docker", "podman", "buildah"):
@@ -82,7 +82,9 @@ def shop(tmp_path):
         ({"PODLING_BUILDER": "buildah"}, "buildah build --layers --format=docker"),
     ],
 )
-def test_the_first_builder_that_works_builds_once(programs, shop, monkeypatch, variables, start):
+def test_the_first_working_builder_builds_a_shared_image_only_once(
+    programs, shop, monkeypatch, variables, start
+):
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
     staged = Staged(shop, build=True)
@@ -94,13 +96,17 @@ def test_the_first_builder_that_works_builds_once(programs, shop, monkeypatch, v
     assert staged.files("server")[0].read_text() == "compiled"
 
 
-def test_the_name_does_not_depend_on_how_the_builder_compresses(programs, shop):
+def test_a_built_image_has_the_same_name_whether_or_not_the_builder_compresses_layers(
+    programs, shop
+):
     first = Staged(shop, build=True).name
     (programs / "image.tar").write_bytes(saved(gzip.compress))
     assert Staged(shop, build=True).name == first
 
 
-def test_an_image_for_another_cpu_or_with_an_unknown_volume_is_refused(programs, shop):
+def test_a_built_image_is_refused_if_it_has_the_wrong_platform_or_a_volume_without_a_claim(
+    programs, shop
+):
     with pytest.raises(ProjectError, match=r"its image is for linux/\w+, not for linux/s390x"):
         Staged(shop, {"name": "linux/s390x"}, build=True)
     (programs / "image.tar").write_bytes(saved(Volumes={"/data/": {}}))
@@ -108,7 +114,7 @@ def test_an_image_for_another_cpu_or_with_an_unknown_volume_is_refused(programs,
         Staged(shop, build=True)
 
 
-def test_failures_have_the_builders_words(programs, shop, monkeypatch):
+def test_a_failed_build_shows_the_output_of_the_builder(programs, shop, monkeypatch):
     said = []
     monkeypatch.setenv("FAILING", "docker build")
     with pytest.raises(ProjectError, match="web, worker: `docker build` has failed"):

@@ -3,7 +3,9 @@ import pytest
 
 @pytest.fixture(autouse=True)
 def cache(tmp_path, monkeypatch):
-    """The cache of environments. The installers have caches of their own, and no registry."""
+    """Return a temporary cache of environments, and keep uv and npm offline with caches of their
+    own.
+    """
     for name in ("VIRTUAL_ENV", "CONDA_PREFIX"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))

@@ -13,7 +13,7 @@ def elf(machine=62, text=b""):
 
 
 def wheel(folder, name, tag="py3-none-any", files=None, version="1.0"):
-    """Write a wheel with the program `name`. The build backend below has a copy of this."""
+    """Write a wheel that installs the program `name`. `package` embeds this function's source."""
     import pathlib
     import zipfile
 

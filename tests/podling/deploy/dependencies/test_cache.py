@@ -16,7 +16,7 @@ def names(folder):
     return {each.name for each in folder.glob("[!.]*")}
 
 
-def test_an_interrupted_install_leaves_nothing(cache):
+def test_an_interrupted_install_leaves_no_entry_in_the_cache(cache):
     def interrupted(entry, scratch):
         writing("half")(entry, scratch)
         raise KeyboardInterrupt
@@ -26,7 +26,7 @@ def test_an_interrupted_install_leaves_nothing(cache):
     assert not names(cache)
 
 
-def test_of_two_deploys_at_once_both_use_the_first_to_finish(cache):
+def test_two_concurrent_installs_of_one_environment_both_use_the_one_that_finishes_first(cache):
     def overtaken(entry, scratch):
         with closing(Cache()) as other:
             other.entry("a", writing("first"))
@@ -37,7 +37,7 @@ def test_of_two_deploys_at_once_both_use_the_first_to_finish(cache):
     assert names(cache) == {"a"}
 
 
-def test_the_least_recently_used_go_once_no_deploy_may_need_them(cache):
+def test_the_least_recently_used_environment_is_evicted_once_no_deploy_uses_the_cache(cache):
     keys = [f"a{number}" for number in range(KEPT + 1)]
     with closing(Cache()) as packing:
         packing.entry(keys[0], writing(""))

@@ -1,4 +1,4 @@
-"""When a deploy installs nothing, and what it refuses before it would."""
+"""When a deploy installs a project's dependencies, and which existing environments it refuses."""
 
 import json
 import socket
@@ -51,7 +51,7 @@ def venv(python=OWN, home="/usr/bin"):
         NEEDS | LOCK | {"compose.yaml": "services: {web: {image: nginx, volumes: ['.:/srv:ro']}}"},
     ],
 )
-def test_a_project_that_lacks_nothing_installs_nothing(tmp_path, cache, files):
+def test_nothing_is_installed_if_no_command_needs_a_missing_dependency(tmp_path, cache, files):
     assert not Staged(write(tmp_path / "shop", files)).has_installed
     assert not cache.exists()
 
@@ -67,13 +67,13 @@ def test_a_project_that_lacks_nothing_installs_nothing(tmp_path, cache, files):
         NODE | OF_A_MAC,
     ],
 )
-def test_a_command_that_may_run_node_needs_its_packages(tmp_path, files):
+def test_npm_packages_are_installed_if_a_command_may_run_node(tmp_path, files):
     root = write(tmp_path / "shop", LOCK | files)
     with pytest.raises(ProjectError, match=r"the cluster has no Node\.js"):
         Staged(root, NO_NODE)
 
 
-def test_the_options_overrule_the_guess(tmp_path):
+def test_the_options_install_and_no_install_override_the_guess_from_the_commands(tmp_path):
     root = write(tmp_path / "shop", PYTHON | LOCK)
     assert any("--install would do it" in each for each in Staged(root).said)
     with pytest.raises(ProjectError, match=r"the cluster has no Node\.js"):
@@ -81,7 +81,7 @@ def test_the_options_overrule_the_guess(tmp_path):
     assert not Staged(write(root, NODE | NEEDS), install=False).has_installed
 
 
-def test_a_script_of_npm_may_run_python(tmp_path):
+def test_python_requirements_are_installed_if_an_npm_script_runs_python(tmp_path):
     scripts = {"package.json": '{"scripts": {"prestart": "npm run a", "a": "python a"}}'}
     files = NEEDS | scripts | {"Procfile": "web: npm start", ".python-version": "2.7"}
     with pytest.raises(ProjectError, match=r"python2\.7 in \.python-version"):
@@ -96,17 +96,19 @@ def test_a_script_of_npm_may_run_python(tmp_path):
         (NODE | LOCK | OF_A_MAC, "its package events is for darwin"),
     ],
 )
-def test_an_environment_that_does_not_fit_is_refused_if_none_is_installed(tmp_path, files, why):
+def test_an_environment_for_another_platform_is_refused_with_the_option_no_install(
+    tmp_path, files, why
+):
     with pytest.raises(ProjectError, match=f"does not fit the cluster: {why}"):
         Staged(write(tmp_path / "shop", files), install=False)
 
 
-def test_a_python_outside_the_path_serves_on_the_clusters_own_machine(tmp_path):
+def test_a_venv_whose_python_is_not_on_the_path_is_packed_for_a_cluster_on_this_machine(tmp_path):
     root = write(tmp_path / "shop", PYTHON | NEEDS | venv("python3.2"))
     assert Staged(root, {"host": socket.gethostname()}).files(".venv/lib/*/*/own.py")
 
 
-def test_an_environment_that_does_not_fit_is_left_out_if_nothing_needs_it(tmp_path):
+def test_an_environment_for_another_platform_is_left_out_if_no_command_needs_it(tmp_path):
     staged = Staged(write(tmp_path / "a", PYTHON | OF_A_MAC))
     assert not staged.files("node_modules")
     assert any("installed for another system" in each for each in staged.said)
@@ -130,7 +132,9 @@ CLUSTER = Platform(
         ("3.11", ">=3.11.3", "", None),
     ],
 )
-def test_the_project_chooses_among_the_clusters_pythons(tmp_path, pinned, wanted, base, chosen):
+def test_the_python_version_is_the_one_on_the_cluster_that_the_project_s_files_ask_for(
+    tmp_path, pinned, wanted, base, chosen
+):
     settings = f"[project]\nrequires-python = '{wanted}'"
     project = PythonProject(
         write(tmp_path, {".python-version": pinned, "pyproject.toml": settings})
@@ -155,7 +159,9 @@ def test_the_project_chooses_among_the_clusters_pythons(tmp_path, pinned, wanted
         ("-e .", "src/new/__init__.py"),
     ],
 )
-def test_the_key_covers_what_a_requirement_names(tmp_path, line, edited):
+def test_the_cache_key_changes_when_a_file_that_the_requirements_refer_to_changes(
+    tmp_path, line, edited
+):
     write(tmp_path, {"requirements.txt": line, "more/a.txt": "-r b.txt\n-r a.txt", "lib/a": ""})
     first = PythonProject(tmp_path).inputs.key()
     assert PythonProject(write(tmp_path, {"app.py": ""})).inputs.key() == first
@@ -163,7 +169,9 @@ def test_the_key_covers_what_a_requirement_names(tmp_path, line, edited):
 
 
 @pytest.mark.parametrize(("text", "has"), [("Click>=8", True), ("click<8", False), ("-e .", False)])
-def test_podlings_own_environment_serves_if_it_has_the_requirements(tmp_path, text, has):
+def test_a_venv_satisfies_a_project_only_if_it_has_the_required_package_versions(
+    tmp_path, text, has
+):
     project = PythonProject(write(tmp_path, {"requirements.txt": text}))
     assert project.is_satisfied_by(Path(sys.prefix)) == has
 

@@ -26,7 +26,7 @@ def locked(root, files=None, **manifest):
     return root
 
 
-def test_packages_are_for_the_cluster_and_scripts_run_only_on_a_machine_like_it(tmp_path):
+def test_npm_installs_for_the_cluster_s_platform_with_install_scripts_only_if_it_matches(tmp_path):
     root = tmp_path / "shop"
     tarball(root / "made.tgz", name="made", scripts={"install": "echo >ran"})
     tarball(root / "power.tgz", name="power", cpu=["ppc64"])

@@ -46,7 +46,7 @@ def test_wheels_are_chosen_for_the_clusters_cpu_c_library_and_python(shop):
     assert not any("note" in each and "environments" in each for each in staged.said)
 
 
-def test_it_installs_again_only_when_an_input_changes(shop, cache):
+def test_python_packages_are_installed_again_only_when_a_requirements_file_changes(shop, cache):
     write(shop, {"requirements.txt": f"{LOCAL}-r more/base.txt", "more/base.txt": "serve"})
     first = Staged(shop)
     assert first.has_installed
@@ -60,7 +60,7 @@ def test_it_installs_again_only_when_an_input_changes(shop, cache):
     assert Staged(shop, ARM).has_installed
 
 
-def test_a_lock_file_decides_the_versions_and_leaves_out_tools(shop):
+def test_uv_lock_is_installed_with_its_pinned_versions_and_without_dev_dependencies(shop):
     wheel(shop / "wheels", "linter")
     more = """dependencies = ["serve"]
 requires-python = ">=3.9"
@@ -86,7 +86,7 @@ find-links = ["wheels"]"""
 
 
 @pytest.mark.parametrize("files", [{}, {"requirements.txt": "-e ."}])
-def test_a_project_that_is_a_package_runs_its_packed_sources(shop, files):
+def test_a_project_that_is_a_package_is_installed_as_editable_from_its_packed_sources(shop, files):
     write(shop, package("shop") | files | {"src/shop/__init__.py": ""})
     staged = Staged(shop)
     assert staged.files(".venv/bin/shop")
@@ -96,7 +96,7 @@ def test_a_project_that_is_a_package_runs_its_packed_sources(shop, files):
     assert not Staged(shop).has_installed
 
 
-def test_a_package_beside_the_project_is_copied_and_its_edits_count(shop):
+def test_a_local_package_outside_the_project_is_reinstalled_after_an_edit(shop):
     write(shop.parent / "lib", package("lib", files={"lib.py": "one"}))
     write(shop, {"requirements.txt": "-e ../lib"})
     assert Staged(shop).files(f"{SITE}/lib.py")[0].read_text() == "one"
@@ -104,14 +104,14 @@ def test_a_package_beside_the_project_is_copied_and_its_edits_count(shop):
     assert Staged(shop).files(f"{SITE}/lib.py")[0].read_text() == "two"
 
 
-def test_what_its_installation_would_add_to_the_folder_is_not_lost_silently(shop):
+def test_a_project_is_refused_if_installing_it_generates_a_file_that_would_not_be_packed(shop):
     write(shop, package("shop", writes="src/fast.so") | {"src/shop.py": ""})
     with pytest.raises(ProjectError, match=r"writes src/fast\.so, which the folder lacks"):
         Staged(shop)
 
 
 @pytest.mark.parametrize("tag", ["py3-none-macosx_11_0_arm64", "py3-none-linux_aarch64"])
-def test_what_is_compiled_for_this_machine_is_refused(shop, cache, tag):
+def test_a_package_compiled_for_another_platform_than_the_cluster_s_is_refused(shop, cache, tag):
     write(shop / "fast", package("fast", tag, {"fast.so": MACH_O}))
     write(shop, {"requirements.txt": "./fast"})
     with pytest.raises(ProjectError, match="--build"):
@@ -119,7 +119,7 @@ def test_what_is_compiled_for_this_machine_is_refused(shop, cache, tag):
     assert not [*cache.glob("[!.]*")]
 
 
-def test_a_failure_shows_the_installers_words_and_leaves_nothing(shop, cache):
+def test_a_failed_install_shows_the_output_of_uv_without_caching_anything(shop, cache):
     write(shop, {"requirements.txt": f"{LOCAL}absent"})
     said = []
     with pytest.raises(ProjectError, match=r"uv cannot install.*output above"):
@@ -128,7 +128,7 @@ def test_a_failure_shows_the_installers_words_and_leaves_nothing(shop, cache):
     assert not [*cache.glob("[!.]*")]
 
 
-def test_a_macs_environment_is_replaced(shop):
+def test_a_venv_made_on_macos_is_replaced_by_a_newly_installed_one(shop):
     old = {".venv/pyvenv.cfg": "home = /opt/homebrew/bin", ".venv/bin/of_the_mac": ""}
     write(shop, old | {"requirements.txt": f"{LOCAL}serve"})
     staged = Staged(shop)
@@ -142,7 +142,9 @@ def test_podlings_own_active_environment_is_replaced_if_it_lacks_a_package(shop,
     assert Staged(write(shop, {"requirements.txt": f"{LOCAL}serve"})).files(".venv/bin/serve")
 
 
-def test_a_cache_in_the_folder_is_not_packed(shop, monkeypatch):
+def test_the_cache_of_environments_is_not_packed_if_it_lies_in_the_project_folder(
+    shop, monkeypatch
+):
     monkeypatch.setenv("XDG_CACHE_HOME", str(shop / "caches"))
     write(shop, {"requirements.txt": f"{LOCAL}serve"})
     Staged(shop, ARM)

@@ -1,4 +1,4 @@
-"""The Job of a one-off command, and what is made of its pod's state."""
+"""The Job that `podling project run` creates, and how the state of its pod is reported."""
 
 import copy
 
@@ -32,13 +32,15 @@ def template(source, *command):
         ({"build": "/shop", "entrypoint": ["enter"], "is_job": True}, ["a", "$$(X)"], None),
     ],
 )
-def test_the_command_is_literal_and_keeps_only_an_images_entrypoint(fields, command, args):
+def test_a_one_off_command_keeps_the_entrypoint_of_an_image_but_not_that_of_packed_code(
+    fields, command, args
+):
     [container] = template(workload(**fields), "a", "$(X)")["spec"]["containers"]
     assert (container.get("command"), container.get("args")) == (command, args)
 
 
 @pytest.mark.parametrize("claims", [[], [Claim("data", "/data", is_written=True)]])
-def test_the_pod_has_what_the_service_has_but_is_no_replica_of_it(claims):
+def test_a_one_off_pod_has_the_service_s_settings_but_not_its_labels_ports_or_probes(claims):
     source = workload(
         image="postgres",
         ports=[Port(80, is_published=True)],
@@ -63,7 +65,7 @@ def test_the_pod_has_what_the_service_has_but_is_no_replica_of_it(claims):
     assert not container.keys() & {"ports", "lifecycle", "readinessProbe", "startupProbe"}
 
 
-def test_the_job_runs_once_and_goes_away_without_its_client():
+def test_a_one_off_job_is_never_retried_and_expires_if_its_client_disappears():
     spec = job.manifest(workload(image="a"), ["b"], 9.5, is_terminal=True)["spec"]
     pod = spec.pop("template")["spec"]
     assert spec == {"backoffLimit": 0, "activeDeadlineSeconds": 40, "ttlSecondsAfterFinished": 60}
@@ -96,7 +98,9 @@ UNPLACED = {"type": "PodScheduled", "status": "False", "message": "no room"}
         ({"status": {"conditions": [UNPLACED]}}, [], "no room"),
     ],
 )
-def test_an_obstacle_is_what_holds_the_pod_up_now(pod, events, why):
+def test_the_start_error_of_a_one_off_pod_comes_from_its_status_or_its_latest_event(
+    pod, events, why
+):
     assert job.start_error(pod, events) == why
 
 
@@ -110,7 +114,9 @@ def test_an_obstacle_is_what_holds_the_pod_up_now(pod, events, why):
         (128, "StartError", "permission denied", 126, "permission denied"),
     ],
 )
-def test_the_exit_status_is_that_of_a_shell(code, reason, message, status, remark):
+def test_a_one_off_command_that_cannot_start_exits_with_126_or_127_as_in_a_shell(
+    code, reason, message, status, remark
+):
     found = job.outcome(
         in_state(terminated={"exitCode": code, "reason": reason, "message": message})
     )

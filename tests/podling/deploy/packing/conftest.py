@@ -1,4 +1,4 @@
-"""Stalls of the machine do not count here."""
+"""The fixtures for tests of packing, with an event loop whose timeouts ignore a stalled machine."""
 
 from tests.podling.cluster.fixtures import home, served
 from tests.steady_loop import pytest_asyncio_loop_factories

@@ -37,7 +37,10 @@ def write(folder: Path, files: dict[str, str]) -> Path:
 
 
 def shop(project: Path, environment: Path | None = None) -> MappedImage:
-    """Its scripts `show` and `long` and its module `shown` print "old found"."""
+    """Write a project with a virtual environment and `node_modules`, and return its mapping.
+
+    Its scripts `show` and `long` and its module `shown` print "old found".
+    """
     environment = environment or project / ".venv"
     venv.create(environment, symlinks=True)
     python = environment / "bin/python"
@@ -82,7 +85,9 @@ def files(cluster, packed):
 
 
 def pack_whole(layout, name, directory):
-    """Stage a folder of data, and name it as a cluster would after an upload."""
+    """Pack a data folder as an image, and name it in the store as a cluster would
+    after an upload.
+    """
     store = ImageStore(layout.image_store)
     with store.fetching():
         to = packing.Destination(layout.image_store, platforms.own(), layout)

@@ -50,7 +50,7 @@ def wheel(*tags, compiled=b""):
         ({"pyvenv.cfg": "home = /usr/local/Cellar/python/bin"}, "macOS"),
     ],
 )
-def test_virtual_environments(tmp_path, files, other):
+def test_a_venv_built_for_another_platform_is_detected(tmp_path, files, other):
     why = foreign_environments.of_venv(made(tmp_path, files), DEBIAN)
     assert why.partition(" is for ")[2] == other
 
@@ -77,7 +77,7 @@ def package(place, **fields):
         ),
     ],
 )
-def test_node_modules(tmp_path, files, other):
+def test_node_modules_built_for_another_platform_are_detected(tmp_path, files, other):
     why = foreign_environments.of_modules(made(tmp_path, files), DEBIAN)
     assert why.partition(" is for ")[2] == other
 
@@ -86,7 +86,7 @@ def test_node_modules(tmp_path, files, other):
     "files",
     [{".venv/pyvenv.cfg": "home = /opt/homebrew/bin"}, package("node_modules/a", os=["darwin"])],
 )
-def test_image_pack_refuses_them(tmp_path, files):
+def test_image_pack_refuses_an_environment_built_for_another_platform(tmp_path, files):
     project = write(tmp_path / "shop", {".venv/bin/pip": ""} | files)
     image = MappedImage(project=str(project), venv=f"{project}/.venv")
     with pytest.raises(ValueError, match="cannot run in this machine's pods"):

@@ -1,4 +1,4 @@
-"""Which changed files count as edits."""
+"""Which files of a project count as ignored by git."""
 
 import shutil
 import subprocess
@@ -19,7 +19,9 @@ def kept(project, script, names):
 @pytest.mark.parametrize(
     "repository", ["true", "git init", "git init ..", "git init ..; echo '*' >../.gitignore"]
 )
-def test_gitignore_applies_wherever_the_repository_is(tmp_path, repository):
+def test_gitignore_applies_with_or_without_a_repository_in_or_above_the_project(
+    tmp_path, repository
+):
     (tmp_path / "shop").mkdir()
     script = rf"{repository}; printf '*.log\n!keep.log\nbuild/\n' >.gitignore"
     assert kept(tmp_path / "shop", script, "app.py a.log keep.log build/x") == "app.py keep.log"
@@ -30,6 +32,6 @@ def test_a_tracked_file_is_not_ignored(tmp_path):
     assert kept(tmp_path, script, "a.log b.log") == "a.log"
 
 
-def test_an_inner_repository_has_its_own_rules_unless_it_is_ignored(tmp_path):
+def test_a_nested_repository_uses_its_own_gitignore_unless_the_outer_one_ignores_it(tmp_path):
     script = "git init; git init lib; git init old; echo old >.gitignore; echo a >lib/.gitignore"
     assert kept(tmp_path, script, "a lib/a lib/b old/b") == "a lib/b"

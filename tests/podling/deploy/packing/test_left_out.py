@@ -1,4 +1,4 @@
-"""What ignore files and the list of credentials keep out, and what a data folder keeps."""
+"""Which files packing leaves out because of ignore files or credentials, and how data is packed."""
 
 import os
 import shutil
@@ -47,12 +47,14 @@ def git(folder, script):
         ("[a-c]x\n[^a-c]y\n\\*+", "bx dy *+", "dx by a+"),
     ],
 )
-def test_dockers_rules(text, excluded, kept):
+def test_dockerignore_patterns_exclude_the_same_paths_as_in_docker(text, excluded, kept):
     rules, paths = ignore_patterns.of_docker(text), f"{excluded} {kept}".split()
     assert [p for p in paths if ignore_patterns.docker_excludes(rules, p)] == excluded.split()
 
 
-def test_dockerignore_spares_environments_exceptions_and_what_is_included(layout, tmp_path):
+def test_dockerignore_does_not_exclude_environments_negated_patterns_or_included_paths(
+    layout, tmp_path
+):
     image = shop(project := tmp_path / "shop")
     write(project, {".dockerignore": "*\n!src/*.py", "src/key": "", "dist/a": "", "dist/b": ""})
     include = [Path("dist/a")]
@@ -102,7 +104,7 @@ def test_gitignore_applies_where_git_cannot_be_asked(tmp_path, monkeypatch, trou
     "text",
     ["*\n!*/\n!*.py", "a/\n!a/b.py", "/a/*\n!/a/c", "**/c/**", "a**y\nc \n\\#x", "[!a]*", "a/**/d"],
 )
-def test_the_own_reading_of_gitignore_agrees_with_git(tmp_path, text):
+def test_the_fallback_parser_for_gitignore_agrees_with_git(tmp_path, text):
     names = ["a/b.py", "a/c/d", "a/c/e.py", "b/a", "b/c/d", "c", "any", "#x"]
     write(tmp_path, {".gitignore": text, "b/.gitignore": "!d", **dict.fromkeys(names, "")})
     paths = [tmp_path / name for name in names]
@@ -112,7 +114,9 @@ def test_the_own_reading_of_gitignore_agrees_with_git(tmp_path, text):
 
 
 @needs_git
-def test_credentials_need_to_be_named_but_tracked_settings_do_not(layout, tmp_path):
+def test_credential_files_are_packed_only_if_included_by_name_or_tracked_without_a_login(
+    layout, tmp_path
+):
     own = {".npmrc": "//r/:_authToken=${TOKEN}", ".docker/start.sh": ""}
     tracked = {"a/.npmrc": "//r/:_authToken=abc", ".ssh/key": "", **own}
     project = write(tmp_path / "shop", tracked)
@@ -129,7 +133,9 @@ def test_a_pointer_of_git_lfs_gets_a_note(layout, tmp_path):
     assert note == "packed Git LFS pointers, not their files (run: git lfs pull): model"
 
 
-def test_a_sole_inactive_environment_is_the_default(tmp_path, monkeypatch):
+def test_the_only_venv_in_a_project_is_used_by_default_even_if_it_is_not_active(
+    tmp_path, monkeypatch
+):
     monkeypatch.delenv("VIRTUAL_ENV", raising=False)
     venv.create(tmp_path / "venv", symlinks=True)
     assert mapping_checks.default_venv(tmp_path) == tmp_path / "venv"
@@ -144,7 +150,7 @@ def test_a_sole_inactive_environment_is_the_default(tmp_path, monkeypatch):
     assert mapping_checks.default_venv(tmp_path) == tmp_path / "env"
 
 
-def test_a_data_file_that_cannot_be_read_is_named(layout, tmp_path):
+def test_packing_a_data_folder_names_the_file_that_it_cannot_read(layout, tmp_path):
     (write(tmp_path / "data", {"closed": "x"}) / "closed").chmod(0)
     if os.access(tmp_path / "data/closed", os.R_OK):
         return  # Root reads everything.
@@ -152,7 +158,7 @@ def test_a_data_file_that_cannot_be_read_is_named(layout, tmp_path):
         pack_whole(layout, "data", str(tmp_path / "data"))
 
 
-def test_a_data_folder_is_packed_as_it_is(layout, tmp_path):
+def test_a_data_folder_is_packed_with_all_its_files_modes_and_times(layout, tmp_path):
     names = (".env", ".git/a", "node_modules/a", "__pycache__/a", "v/pyvenv.cfg")
     data = write(tmp_path / "data", {".gitignore": "*", **dict.fromkeys(names, "x")})
     (data / "empty").mkdir(0o700)

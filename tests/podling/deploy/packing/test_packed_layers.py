@@ -1,4 +1,4 @@
-"""A pack reads and stores only what has changed, and never misses a change."""
+"""Packing reads and stores only the files that have changed, and never misses a change."""
 
 import os
 import random
@@ -44,7 +44,7 @@ def remembered(store, entries):
     return layer(store, entries)
 
 
-def test_unchanged_files_are_not_read_again_while_their_pieces_exist(store, file):
+def test_unchanged_files_are_not_read_again_while_their_blobs_are_in_the_store(store, file):
     entries = listed(file.parent)
     first = remembered(store, lambda: entries)
     file.write_text("new")
@@ -53,14 +53,14 @@ def test_unchanged_files_are_not_read_again_while_their_pieces_exist(store, file
     assert layer(store, lambda: entries) != first
 
 
-def test_an_edit_that_keeps_the_size_and_the_date_is_found(store, file):
+def test_an_edit_that_keeps_a_file_s_size_and_mtime_is_still_packed(store, file):
     first, before = remembered(store, lambda: listed(file.parent)), file.stat()
     file.write_text("new")
     os.utime(file, ns=(before.st_atime_ns, before.st_mtime_ns))
     assert layer(store, lambda: listed(file.parent)) != first
 
 
-def test_a_file_is_not_remembered_if_another_write_could_leave_the_same_times(store, file):
+def test_a_file_written_within_the_last_clock_tick_is_read_again_by_the_next_pack(store, file):
     future = os.stat_result(file.stat(), {"st_ctime_ns": 1 << 62, "st_mtime_ns": 0})
     entries = [Entry("/app/a", str(file), future)]
     first = layer(store, lambda: entries)
@@ -69,7 +69,7 @@ def test_a_file_is_not_remembered_if_another_write_could_leave_the_same_times(st
 
 
 @pytest.mark.parametrize("text", ["", "[]", '{"a": 1}', '{"a": [[1]]}'])
-def test_a_damaged_memo_is_ignored(store, file, text):
+def test_a_damaged_packing_cache_is_ignored(store, file, text):
     first = remembered(store, lambda: listed(file.parent))
     next(store.folder.glob("packing/*")).write_text(text)
     assert layer(store, lambda: listed(file.parent)) == first
@@ -84,7 +84,7 @@ def test_a_damaged_memo_is_ignored(store, file, text):
         lambda file: file.with_name("b").write_text("added"),
     ],
 )
-def test_a_folder_that_changes_meanwhile_is_read_again(store, file, tmp_path, change):
+def test_a_folder_that_changes_during_packing_is_read_again(store, file, tmp_path, change):
     changes = [change]
 
     def entries():
@@ -96,7 +96,7 @@ def test_a_folder_that_changes_meanwhile_is_read_again(store, file, tmp_path, ch
     assert layer(store, entries) == layer(ImageStore(tmp_path / "other"), entries)
 
 
-def test_a_file_that_never_rests_is_named(store, file):
+def test_packing_fails_with_the_name_of_a_file_that_keeps_changing(store, file):
     def entries():
         found = listed(file.parent)
         file.write_text(f"{file.read_text()}.")
@@ -106,7 +106,7 @@ def test_a_file_that_never_rests_is_named(store, file):
         layer(store, entries)
 
 
-def test_an_edit_adds_one_piece_and_shares_all_other_files(tmp_path):
+def test_editing_one_file_adds_only_one_layer_blob_to_the_store(tmp_path):
     names = [f"{number % 3}/{number}" for number in range(150)]
     project = write(tmp_path / "shop", {name: name * 3000 for name in names})
     cluster, store = tmp_path / "cluster", SharedStore(Layout(tmp_path / "cluster").image_store)
@@ -123,7 +123,7 @@ def test_an_edit_adds_one_piece_and_shares_all_other_files(tmp_path):
     assert store.damaged() == []
 
 
-def test_an_edit_in_a_large_file_adds_one_piece_and_is_unpacked(tmp_path, file):
+def test_editing_the_end_of_a_large_file_adds_only_one_layer_blob(tmp_path, file):
     cluster, store = tmp_path / "cluster", SharedStore(Layout(tmp_path / "cluster").image_store)
     content = random.Random(0).randbytes(1000) * (PIECE_BYTES // 400)
     file.write_bytes(content)
@@ -134,7 +134,7 @@ def test_an_edit_in_a_large_file_adds_one_piece_and_is_unpacked(tmp_path, file):
     assert [(it.layers[0] / "app/a").read_bytes() for it in (old, new)] == [content, edited]
 
 
-def test_a_fresh_clone_with_an_empty_cache_gives_the_same_name(tmp_path, file):
+def test_a_copy_of_a_project_packed_with_an_empty_cache_gets_the_same_image_name(tmp_path, file):
     write(file.parent, {"main.py": "", os.fsdecode(b"\xff"): ""})
     pack(tmp_path / "cluster", plain(file.parent))
     file.write_text("new")
@@ -145,6 +145,8 @@ def test_a_fresh_clone_with_an_empty_cache_gives_the_same_name(tmp_path, file):
     assert {each.name for each in cache.store.iterdir()} == {"blobs", "packing"}
 
 
-def test_a_pack_waits_for_its_first_use(tmp_path, file):
+def test_a_newly_packed_image_is_protected_from_garbage_collection_until_its_first_use(
+    tmp_path, file
+):
     name = pack(tmp_path / "cluster", plain(file.parent)).name
     assert SharedStore(Layout(tmp_path / "cluster").image_store).held()[name].awaited

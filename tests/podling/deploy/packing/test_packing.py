@@ -36,7 +36,9 @@ def cluster(tmp_path):
     return tmp_path / "cluster"
 
 
-def test_the_name_depends_on_the_content_but_not_on_times_or_the_place(cluster, tmp_path):
+def test_a_packed_image_s_name_depends_on_the_content_but_not_on_mtimes_or_the_directory(
+    cluster, tmp_path
+):
     first, second = shop(tmp_path / "a"), shop(tmp_path / "else where/b")
     os.utime(tmp_path / "a/src/shop.py", (5, 5))
     write(tmp_path / "a", {"src/__pycache__/a.pyc": "", f".venv/{SITE}/__pycache__/a.pyc": ""})
@@ -46,7 +48,7 @@ def test_the_name_depends_on_the_content_but_not_on_times_or_the_place(cluster, 
     assert stored(cluster, packed).pinned
 
 
-def test_an_edit_changes_only_its_own_layer(cluster, project):
+def test_editing_code_or_dependencies_changes_only_the_layer_that_has_them(cluster, project):
     image = shop(project)
     before = stored(cluster, pack(cluster, image)).config.diff_ids
     write(project, {"src/shop.py": "WORD = 'new'\n"})
@@ -57,7 +59,7 @@ def test_an_edit_changes_only_its_own_layer(cluster, project):
     assert (edited[0] == installed[0], edited[1] == installed[1]) == (False, True)
 
 
-def test_the_memo_of_a_pack_goes_with_its_image_and_an_unfinished_one_at_once(cluster, project):
+def test_the_packing_cache_of_an_image_is_deleted_with_that_image(cluster, project):
     image, store = plain(project), ImageStore(Layout(cluster).image_store)
     notes = store.folder / "packing"
     eventually(
@@ -91,7 +93,7 @@ def test_what_git_ignores_is_packed_only_on_request(cluster, project, is_reposit
     assert "left out what git ignores (add it with --include): bin/other, src/a.log" in packed.notes
 
 
-def test_secrets_special_files_and_what_is_outside_are_never_packed(project, tmp_path):
+def test_secrets_special_files_and_links_out_of_the_project_are_never_packed(project, tmp_path):
     secrets = (".env", "a/.env.local", ".git/config", "a/.ssh/key")
     write(project, dict.fromkeys((*secrets, ".env.example", ".wh.a", "old/pyvenv.cfg"), ""))
     write(tmp_path, {"outside/file": ""})
@@ -116,7 +118,9 @@ def test_secrets_special_files_and_what_is_outside_are_never_packed(project, tmp
     }
 
 
-def test_paths_into_the_project_and_its_environment_are_translated(cluster, project, tmp_path):
+def test_local_paths_in_the_command_and_variables_become_paths_in_the_image(
+    cluster, project, tmp_path
+):
     venv = shop(project, tmp_path / "env").venv
     write(tmp_path, {f"env/{SITE}/library.pth": str(tmp_path)})
     words = f"{venv}/bin/show", f"--file={project}/main.py", f"{project}ping"
@@ -127,7 +131,7 @@ def test_paths_into_the_project_and_its_environment_are_translated(cluster, proj
     assert f"the virtual environment refers to {tmp_path}, which is not packed" in packed.notes
 
 
-def test_bad_input_is_refused_and_stores_nothing(cluster, project):
+def test_image_pack_stores_nothing_for_a_bad_name_path_or_environment(cluster, project):
     for name in ("Shop", "shop:1", "", "a" * 201):
         with pytest.raises(ValueError, match="cannot name a packed project"):
             packing.pack(Layout(cluster), name, plain(project))
@@ -146,7 +150,9 @@ def test_bad_input_is_refused_and_stores_nothing(cluster, project):
 
 
 @pytest.mark.parametrize("relocate", [shutil.move, partial(shutil.copytree, symlinks=True)])
-def test_the_scripts_of_a_moved_or_copied_environment_use_it(cluster, tmp_path, relocate):
+def test_the_scripts_of_a_moved_or_copied_venv_are_rewritten_to_use_the_packed_python(
+    cluster, tmp_path, relocate
+):
     shop(tmp_path / "former")
     project = relocate(tmp_path / "former", tmp_path / "shop")
     system = "#!/usr/bin/python3\n"

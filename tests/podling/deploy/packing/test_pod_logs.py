@@ -1,4 +1,4 @@
-"""`image watch` prints each run of a container once, and each reason why it does not run."""
+"""`podling image watch` prints the log of each container start once, and each failure once."""
 
 import pytest
 
@@ -29,7 +29,7 @@ def waiting(reason):
         ({"state": {"running": {}}, "lastState": FAILED}, None),
     ],
 )
-def test_a_problem_is_printed_once_unless_the_pod_is_going(status, problem):
+def test_a_container_s_failure_is_printed_once_unless_its_pod_is_being_deleted(status, problem):
     said = []
     logs = PodLogs(None, None, said.append)
     going = manifests.pod("old", uid="2", deleting=True)
@@ -38,7 +38,9 @@ def test_a_problem_is_printed_once_unless_the_pod_is_going(status, problem):
     assert said == ([f"[web/main] {problem}"] if problem else [])
 
 
-async def test_each_run_is_printed_once_with_its_unfinished_last_line(served):
+async def test_the_log_of_each_container_start_is_printed_once_including_a_partial_last_line(
+    served,
+):
     server = served.servers["replica-1"]
     server.answers["GET /api/v1/namespaces/shop/pods/web/log"] = 200, b"one\n\xff\ntwo"
     transport = tls.replicas_transport(served.layout, served.cluster, "admin")

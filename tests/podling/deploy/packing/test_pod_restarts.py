@@ -1,4 +1,4 @@
-"""Replacing a pod after an edit never loses it, and never hits another one."""
+"""Restarting a pod after an edit never loses the pod, and never deletes a different one."""
 
 import pytest
 
@@ -38,7 +38,7 @@ async def pods(client):
     return (await client.list(kinds.POD, "default")).items
 
 
-async def test_a_bare_pod_comes_back_as_a_new_one_with_the_same_manifest(client, restarts):
+async def test_a_pod_without_a_controller_is_recreated_from_the_same_manifest(client, restarts):
     old = await create(client)
     await restarts.restart(old, [])
     (new,) = await pods(client)
@@ -48,12 +48,14 @@ async def test_a_bare_pod_comes_back_as_a_new_one_with_the_same_manifest(client,
     assert meta.annotations(new) == meta.annotations(old)
 
 
-async def test_a_controller_is_left_to_replace_its_pod(client, restarts):
+async def test_a_pod_with_a_controller_is_only_deleted_so_that_the_controller_replaces_it(
+    client, restarts
+):
     await restarts.restart(await create(client, "ReplicaSet"), [])
     assert await pods(client) == []
 
 
-async def test_a_later_pod_of_the_same_name_is_spared(client, restarts):
+async def test_a_restart_does_not_delete_a_newer_pod_of_the_same_name(client, restarts):
     old = await create(client)
     await client.delete(kinds.POD, "web", "default")
     later = await create(client)
@@ -61,7 +63,7 @@ async def test_a_later_pod_of_the_same_name_is_spared(client, restarts):
     assert list(map(meta.uid, await pods(client))) == [meta.uid(later)]
 
 
-async def test_a_pod_that_could_not_be_created_again_stays(client, restarts):
+async def test_a_pod_is_not_deleted_if_admission_would_refuse_to_create_it_again(client, restarts):
     old = await create(client)
     stricter = {"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}
     await client.patch(kinds.NAMESPACE, "default", stricter)
@@ -72,7 +74,7 @@ async def test_a_pod_that_could_not_be_created_again_stays(client, restarts):
 
 
 @pytest.mark.parametrize("owner", [None, "StatefulSet", "Job", "Node"])
-async def test_pods_of_jobs_and_nodes_and_finished_ones_are_not_restarted(client, owner):
+async def test_job_pods_static_pods_and_finished_pods_are_not_restartable(client, owner):
     pod = await create(client, owner)
     assert is_restartable(pod) == (owner in (None, "StatefulSet"))
     assert not is_restartable(pod | {"status": {"phase": "Succeeded"}})

@@ -1,4 +1,4 @@
-"""`image watch` notices each edit, and nothing that editors, pods or it itself write."""
+"""`podling image watch` notices edits, but not the files that editors, pods or the watch write."""
 
 import asyncio
 import contextlib
@@ -78,13 +78,15 @@ async def watching(*writable):
         ("git init -q; mkdir out; touch out/a; git add out; echo out/ >.gitignore", "out/a"),
     ],
 )
-async def test_an_edit_is_noticed(setup, file):
+async def test_an_edit_is_noticed_in_linked_folders_and_in_ignored_files_that_are_used_or_tracked(
+    setup, file
+):
     sh(setup)
     async with watching() as watch:
         assert await watch.after(f"echo new >>{file}") == file
 
 
-async def test_an_ignored_directory_is_named_and_is_watched_once_git_no_longer_ignores_it():
+async def test_an_ignored_directory_is_watched_once_git_no_longer_ignores_it():
     sh("mkdir out; touch out/a; echo out >.gitignore")
     async with watching() as watch:
         assert "shop: not watching out, which git ignores" in watch.said
@@ -92,14 +94,14 @@ async def test_an_ignored_directory_is_named_and_is_watched_once_git_no_longer_i
         assert await watch.after("echo >>out/a") == "out/a"
 
 
-async def test_the_files_of_editors_and_tools_are_no_edits():
+async def test_temporary_files_of_editors_and_tools_cause_no_restart():
     others = ".a.kate-swp .a.swp '#a#' a~ 4913 .goutputstream-X a___jb_tmp___ cluster/a"
     async with watching() as watch:
         assert await watch.after(f"touch {others}; mkfifo pipe; echo >z") == "z"
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems refuse such names")
-async def test_a_name_need_not_be_utf_8():
+async def test_a_changed_file_whose_name_is_not_utf_8_is_reported():
     async with watching() as watch:
         assert (
             await watch.after("mkdir node_modules; touch node_modules/\udce4 b\udce4r")
@@ -107,7 +109,7 @@ async def test_a_name_need_not_be_utf_8():
         )
 
 
-async def test_a_log_of_its_output_is_no_edit():
+async def test_a_log_file_with_the_watch_s_own_output_causes_no_restart():
     async with watching() as watch:
         sh("echo '12:00 shop: a changed; restarting web' >../log; mv ../log .")
         await watch.hear("not watching log, which gets this output")
@@ -116,7 +118,7 @@ async def test_a_log_of_its_output_is_no_edit():
 
 @pytest.mark.ci_root
 @pytest.mark.skipif(sys.platform != "linux", reason="it needs /proc")
-def test_a_pipeline_is_followed_to_its_files():
+def test_the_files_that_later_commands_of_a_shell_pipeline_write_are_found():
     program = """
 from podling.deploy.packing.own_output import *
 while not {Path.cwd() / "first", Path.cwd() / "last"} <= piped_files(): pass

@@ -18,13 +18,13 @@ def restarts(*changes):
     return found
 
 
-def test_the_last_of_many_quick_edits_restarts_later():
+def test_many_quick_edits_of_a_file_cause_one_more_restart_after_they_stop():
     assert restarts(0, 2, 4, 6, 8, 50) == [0, 2, 4, 19, 50]
 
 
-def test_a_file_that_follows_even_that_restart_is_a_pods():
+def test_a_file_that_changes_after_every_restart_stops_causing_restarts():
     assert restarts(0, 1, 2, 3, 15) == [0, 1, 2, 14]
 
 
-def test_a_file_that_never_rests_stays_held():
+def test_a_file_that_changes_every_second_causes_only_three_restarts():
     assert restarts(*range(100)) == [0, 1, 2]

@@ -32,14 +32,16 @@ def pod(name, owner="ReplicaSet", **fields):
     return manifests.pod(name, owner=manifests.an_owner(owner), **defaults | fields)
 
 
-async def test_only_a_project_can_be_watched(served):
+async def test_watching_is_refused_for_an_image_that_is_not_mapped_to_a_project(served):
     ImageTable(served.layout).add("tool", MappedImage(["sh"]))
     for names, reason in ([], "no image is mapped"), (["tool"], "'tool' is not mapped"):
         with pytest.raises(LauncherError, match=f"{reason} with --project"):
             await watching.run(served.layout, names, 1, print)
 
 
-async def test_an_edit_restarts_its_pods_but_what_they_write_does_not(served, project):
+async def test_a_source_edit_restarts_the_project_s_pods_but_a_write_to_their_volume_does_not(
+    served, project
+):
     def mounting(name, path, **mount):
         volume = {"name": name, "hostPath": {"path": str(path)}}
         return {"volumes": [volume], "volumeMounts": [{"name": name, "mountPath": "/a", **mount}]}

@@ -1,1 +1,1 @@
-"""Tests of `podling.deploy` that need no cluster. The others are in tests/e2e."""
+"""Tests of `podling.deploy.reading` that need no real cluster. The others are in tests/e2e."""

@@ -1,4 +1,4 @@
-"""What a Dockerfile says about running its code."""
+"""How a service's Dockerfile determines the command, paths and user of its packed code."""
 
 import pytest
 
@@ -36,7 +36,7 @@ def built(tmp_path, dockerfile, keys="", build=""):
     return Read(tmp_path, {"src/main.py": "", "requirements.txt": ""})
 
 
-def test_the_last_stage_gives_the_command_the_variables_the_user_and_the_place(tmp_path):
+def test_the_last_dockerfile_stage_sets_the_command_variables_user_and_code_path(tmp_path):
     read = built(tmp_path, DOCKERFILE, build="args: [MODE=fast]")
     script = "gunicorn -b :$PORT app:app"
     assert read.container()["command"] == ["/bin/bash", "-e", "/start.sh", "sh", "-c", script]
@@ -58,7 +58,9 @@ def test_the_last_stage_gives_the_command_the_variables_the_user_and_the_place(t
         ("entrypoint: /opt/venv/bin/celery", "", ["celery"]),
     ],
 )
-def test_the_compose_file_beats_the_dockerfile(tmp_path, keys, build, command):
+def test_the_compose_file_overrides_the_dockerfile_s_command_and_entrypoint(
+    tmp_path, keys, build, command
+):
     assert built(tmp_path, DOCKERFILE, keys, build).container()["command"] == command
 
 
@@ -72,24 +74,24 @@ def test_the_compose_file_beats_the_dockerfile(tmp_path, keys, build, command):
         ("COPY . .", "/app", []),
     ],
 )
-def test_the_code_lies_where_it_is_copied_to(tmp_path, lines, code_at, mounts):
+def test_packed_code_is_mounted_where_the_dockerfile_copies_it(tmp_path, lines, code_at, mounts):
     web = built(tmp_path, f"FROM node\n{lines}\nCMD run").web
     assert (web.code_at, [each.target for each in web.packed_mounts]) == (code_at, mounts)
 
 
-def test_a_script_on_the_path_runs_although_only_the_build_makes_it_executable(tmp_path):
+def test_a_copied_script_without_the_executable_bit_is_run_through_its_interpreter(tmp_path):
     read = built(tmp_path, 'FROM node\nCOPY start.sh /usr/local/bin/\nENTRYPOINT ["start.sh"]')
     assert read.container()["command"] == ["/bin/bash", "-e", "/usr/local/bin/start.sh"]
 
 
-def test_a_mounted_project_is_read_only_and_has_its_volumes_in_it(tmp_path):
+def test_a_bind_mount_of_the_project_folder_makes_the_packed_code_read_only_at_that_path(tmp_path):
     web = built(
         tmp_path, "FROM node\nWORKDIR /code\nCMD run", "volumes: [.:/code, v:/code/data]"
     ).web
     assert (web.code_at, web.is_code_read_only, web.targets) == ("/code", True, ["/code/data"])
 
 
-def test_an_image_with_only_files_added_runs_as_that_image(tmp_path):
+def test_a_dockerfile_that_only_copies_files_runs_its_base_image_with_those_mounted(tmp_path):
     read = built(tmp_path, "FROM nginx:1\nCOPY src /usr/share/nginx/html")
     assert read.container()["image"] == "nginx:1" and "command" not in read.container()
     assert read.web.targets == ["/usr/share/nginx/html/main.py"]
@@ -110,19 +112,21 @@ def test_an_image_with_only_files_added_runs_as_that_image(tmp_path):
         ("CMD a", "has no FROM"),
     ],
 )
-def test_what_only_a_build_would_make_is_refused(tmp_path, dockerfile, problem):
+def test_a_dockerfile_that_needs_a_run_step_to_work_is_refused_without_the_option_build(
+    tmp_path, dockerfile, problem
+):
     with pytest.raises(ProjectError, match=problem):
         built(tmp_path, dockerfile)
 
 
-def test_a_service_shares_the_build_that_makes_its_image(tmp_path):
+def test_a_service_that_uses_another_service_s_image_gets_the_same_build(tmp_path):
     text = "services: {web: {build: ., image: s, command: a}, w: {image: 's:latest', command: b}}"
     read = Read(tmp_path, {"compose.yaml": text})
     assert read.services["w"].build == read.web.build == str(read.root)
 
 
 @pytest.mark.parametrize("dockerfile", [SITE, 'FROM node\nCOPY . .\nCMD ["node", "dist/a.js"]'])
-def test_what_was_built_in_the_folder_is_used_once_it_is_packed(tmp_path, dockerfile):
+def test_an_ignored_build_output_that_the_dockerfile_needs_must_be_included(tmp_path, dockerfile):
     files = {"compose.yaml": "services: {web: {build: .}}", "Dockerfile": dockerfile}
     files |= {"dist/a.js": "", ".gitignore": "dist"}
     with pytest.raises(ProjectError, match="add --include dist"):
@@ -133,6 +137,6 @@ def test_what_was_built_in_the_folder_is_used_once_it_is_packed(tmp_path, docker
     )
 
 
-def test_code_that_is_copied_to_a_directory_of_the_system_runs_at_app(tmp_path):
+def test_code_that_a_dockerfile_copies_to_a_system_directory_is_mounted_at_app_instead(tmp_path):
     web = built(tmp_path, "FROM node\nADD . /tmp\nWORKDIR /tmp\nCMD node src/main.py").web
     assert (web.code_at, web.working_dir) == ("/app", "")

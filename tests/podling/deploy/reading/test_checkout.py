@@ -1,4 +1,4 @@
-"""Which folders are the same origin, according to real git."""
+"""When two folders count as the same origin of a project, tested with real git repositories."""
 
 import subprocess
 
@@ -29,7 +29,7 @@ def is_same(old, new):
     return origins.is_same_place(*pair, has_old_commit=new.has(old.commit))
 
 
-def test_clones_are_one_origin_and_other_repositories_and_subfolders_are_not(tmp_path):
+def test_only_the_same_subfolder_in_clones_of_one_repository_counts_as_the_same_origin(tmp_path):
     blog, wiki = commit(tmp_path / "blog", "a"), commit(tmp_path / "wiki", "b")
     git(tmp_path, "clone", blog, "stale")
     git(tmp_path, "clone", "stale", "staler")
@@ -42,7 +42,7 @@ def test_clones_are_one_origin_and_other_repositories_and_subfolders_are_not(tmp
     assert not is_same(blog / "docker", blog / "other")
 
 
-def test_two_projects_from_one_template_are_two_origins(tmp_path):
+def test_two_repositories_cloned_from_one_template_with_different_remotes_are_two_origins(tmp_path):
     template = commit(tmp_path / "template", "a")
     for name in ("blog", "wiki"):
         git(tmp_path, "clone", template, name)
@@ -52,9 +52,12 @@ def test_two_projects_from_one_template_are_two_origins(tmp_path):
     assert is_same(tmp_path / "blog", tmp_path / "wiki")
 
 
-def test_without_git_only_the_path_counts_and_changes_are_noticed_with_it(tmp_path):
+def test_folders_outside_git_are_the_same_origin_only_if_their_paths_are_equal(tmp_path):
     (tmp_path / "a").mkdir()
     assert is_same(tmp_path, tmp_path) and not is_same(tmp_path, tmp_path / "a")
+
+
+def test_a_folder_is_modified_only_if_it_has_uncommitted_changes_itself(tmp_path):
     assert not Checkout(commit(tmp_path / "a", "a")).is_modified()
     (tmp_path / "a/docker/new").touch()
     assert [Checkout(tmp_path / "a" / it).is_modified() for it in ("docker", "other")] == [
@@ -73,5 +76,5 @@ def test_without_git_only_the_path_counts_and_changes_are_noticed_with_it(tmp_pa
         "ssh://git@example.com:22/ann/shop",
     ],
 )
-def test_a_remote_has_one_name_without_credentials(url):
+def test_all_urls_of_a_git_remote_give_the_same_name_without_credentials(url):
     assert origins.remote_name(url) == "example.com/ann/shop"

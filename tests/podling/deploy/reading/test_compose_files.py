@@ -1,4 +1,4 @@
-"""Several compose files become one, as `docker compose config` shows it."""
+"""Several compose files are merged into one, as `docker compose config` would merge them."""
 
 import pytest
 
@@ -38,7 +38,7 @@ services:
         ({"prod.yaml": OVER, ".env": "COMPOSE_FILE=compose.yaml:prod.yaml"}, {}),
     ],
 )
-def test_a_later_file_is_laid_over_an_earlier_one(tmp_path, files, choices):
+def test_a_later_compose_file_is_merged_into_an_earlier_one(tmp_path, files, choices):
     read = Read(tmp_path, {"compose.yaml": BASE} | files, **choices)
     assert list(read.services) == ["web"]
     assert (read.web.command, read.values()) == (["serve"], {"A": "1", "B": "2", "C": "2"})
@@ -47,12 +47,12 @@ def test_a_later_file_is_laid_over_an_earlier_one(tmp_path, files, choices):
     assert read.web.security == {"capabilities": {"add": ["KILL"]}}
 
 
-def test_a_chosen_file_has_no_override(tmp_path):
+def test_the_override_file_is_not_read_if_a_compose_file_is_named_explicitly(tmp_path):
     files = {"compose.yaml": BASE, "compose.override.yaml": OVER}
     assert "db" in Read(tmp_path, files, files=["compose.yaml"]).services
 
 
-def test_paths_of_included_and_extended_files_start_beside_them(tmp_path):
+def test_paths_in_included_and_extended_files_are_relative_to_those_files(tmp_path):
     files = {
         "compose.yaml": "include: [db/compose.yaml]\n"
         "services: {web: {extends: {file: lib/base.yaml, service: b}, environment: {A: own}}}",
@@ -68,17 +68,17 @@ def test_paths_of_included_and_extended_files_start_beside_them(tmp_path):
 
 
 @pytest.mark.parametrize("text", ["include: [compose.yaml]", "services: {a: {extends: a}}"])
-def test_a_file_that_reads_itself_is_refused(tmp_path, text):
+def test_a_cycle_of_include_or_extends_is_refused(tmp_path, text):
     with pytest.raises(ProjectError, match="reads itself"):
         Read(tmp_path, {"compose.yaml": text})
 
 
-def test_an_own_key_beats_a_merge_wherever_it_stands(tmp_path):
+def test_an_explicit_key_overrides_a_yaml_merge_key_that_follows_it(tmp_path):
     text = "x-a: &a {image: i, command: serve}\nservices: {web: {command: work, <<: *a}}"
     assert Read(tmp_path, {"compose.yaml": text}).web.command == ["work"]
 
 
-def test_layered_files_of_variables_see_the_newest_value(tmp_path):
+def test_a_later_env_file_can_refer_to_variables_of_earlier_ones(tmp_path):
     files = {
         "compose.yaml": "services: {web: {image: i, env_file: [a, b], "
         "environment: {DB: $COMPOSE_PROJECT_NAME}}}",
@@ -96,12 +96,12 @@ def test_layered_files_of_variables_see_the_newest_value(tmp_path):
         ({"shell": {"COMPOSE_PROFILES": "x,a"}}, ["web", "tool"]),
     ],
 )
-def test_a_service_with_profiles_runs_only_in_one_of_them(tmp_path, how, names):
+def test_a_service_with_profiles_is_deployed_only_if_one_of_them_is_chosen(tmp_path, how, names):
     text = "services: {web: {image: i}, tool: {image: i, profiles: [a, b]}}"
     assert list(Read(tmp_path, {"compose.yaml": text}, **how).services) == names
 
 
-def test_a_deployed_server_stays_until_other_profiles_are_chosen(tmp_path):
+def test_a_deployed_service_with_ports_stays_when_the_next_deploy_names_no_profile(tmp_path):
     text = "services: {web: {image: i}, admin: {image: i, profiles: [a], ports: [80]}, "
     files = {"compose.yaml": text + "seed: {image: i, profiles: [a]}}"}
     past = Past(Read(tmp_path, files, profiles=["a"]).project.settings)
@@ -118,7 +118,7 @@ def test_a_deployed_server_stays_until_other_profiles_are_chosen(tmp_path):
         ("services:\n  web:\n    image:\N{NO-BREAK SPACE}a\n    init: true", "no-break space"),
     ],
 )
-def test_the_refusal_of_a_file_names_its_cause(tmp_path, text, cause):
+def test_an_unusable_compose_file_gets_one_error_that_names_the_cause(tmp_path, text, cause):
     with pytest.raises(ProjectError, match=cause) as refusal:
         Read(tmp_path, {"compose.yaml": text})
     assert len(refusal.value.args) == 1

@@ -1,4 +1,6 @@
-"""What the other keys of a service become."""
+"""How the keys of a Compose service, other than `build` and `volumes`, become
+Kubernetes objects.
+"""
 
 import pytest
 
@@ -11,7 +13,7 @@ def read(tmp_path, web, rest=""):
     return Read(tmp_path, {"compose.yaml": f"services:\n  web: {{image: i, {web}}}\n{rest}"})
 
 
-def test_a_service_has_every_name_that_compose_gives_it_and_all_its_ports(tmp_path):
+def test_a_service_is_annotated_with_all_its_compose_aliases_and_host_ports(tmp_path):
     db = "  my_db: {image: i, container_name: DB1, networks: {default: {aliases: [a.b]}}, "
     db += "ports: ['81:80', '0.0.0.0:53:53/udp']}"
     found = read(tmp_path, "links: ['my_db:database']", db)
@@ -24,7 +26,7 @@ def test_a_service_has_every_name_that_compose_gives_it_and_all_its_ports(tmp_pa
     assert meta.annotations(found.template("my-db"))["podling.io/own-names"].startswith("my-db,")
 
 
-def test_only_published_ports_are_open_beyond_a_service_s_networks(tmp_path):
+def test_only_published_ports_are_open_to_pods_outside_a_service_s_compose_networks(tmp_path):
     rest = "  db: {image: i, networks: [back]}\nnetworks: {back: {internal: true}}"
     found = read(tmp_path, "ports: [80], expose: [81]", rest).objects
     web, db = (found[f"NetworkPolicy/{each}-default"]["spec"] for each in ("web", "db"))
@@ -58,12 +60,14 @@ def test_a_port_that_is_published_only_at_localhost_is_closed_to_other_projects(
     ("keys", "may_complete"),
     [("", True), ("restart: on-failure", True), ("restart: always", False), ("expose: [1]", False)],
 )
-def test_a_service_without_ports_may_complete_unless_it_must_restart(tmp_path, keys, may_complete):
+def test_a_service_without_ports_may_exit_for_good_unless_its_restart_policy_is_always(
+    tmp_path, keys, may_complete
+):
     notes = meta.annotations(read(tmp_path, keys).template())
     assert ("podling.io/may-complete" in notes) == may_complete
 
 
-def test_a_limit_is_no_reservation(tmp_path):
+def test_a_cpu_or_memory_limit_does_not_raise_the_request(tmp_path):
     assert read(tmp_path, "cpus: 1.5, mem_limit: 1k, mem_reservation: 512").container()[
         "resources"
     ] == {
@@ -72,7 +76,7 @@ def test_a_limit_is_no_reservation(tmp_path):
     }
 
 
-def test_a_container_s_own_settings_are_passed_on(tmp_path):
+def test_compose_security_tmpfs_user_and_ulimit_settings_reach_the_container(tmp_path):
     keys = (
         "read_only: true, tmpfs: ['/run:size=1k'], shm_size: 2k, cap_drop: [CAP_ALL],"
         " user: postgres,"
@@ -93,13 +97,13 @@ def test_a_container_s_own_settings_are_passed_on(tmp_path):
     )
 
 
-def test_a_schedule_makes_a_cron_job_and_no_address(tmp_path):
+def test_a_scheduled_service_becomes_a_cron_job_without_a_service_object(tmp_path):
     found = read(tmp_path, "x-podling: {schedule: 0 3 * * *}").objects
     assert sorted(found) == ["CronJob/web", "NetworkPolicy/web-default"]
     assert found["CronJob/web"]["spec"]["schedule"] == "0 3 * * *"
 
 
-def test_a_procfile_s_migrate_runs_once_after_its_release(tmp_path):
+def test_a_procfile_s_release_and_migrate_lines_run_as_jobs_in_order_before_web(tmp_path):
     found = Read(tmp_path, {"Procfile": "web: a\nmigrate: b\nrelease: c"})
     assert [each.needs for each in found.services.values()] == [
         ["release", "migrate"],
@@ -109,12 +113,12 @@ def test_a_procfile_s_migrate_runs_once_after_its_release(tmp_path):
     assert {"Job/migrate", "Job/release"} < found.objects.keys()
 
 
-def test_a_procfile_s_line_may_use_source(tmp_path):
+def test_a_procfile_command_that_uses_source_is_run_with_bash(tmp_path):
     found = Read(tmp_path, {"Procfile": "web: source a && b\nw: run --source a"})
     assert [each.command[0] for each in found.services.values()] == ["bash", "sh"]
 
 
-def test_a_secret_variable_may_have_a_name_that_no_secret_s_key_can_have(tmp_path):
+def test_a_secret_variable_may_have_a_name_that_is_not_a_valid_key_of_a_secret(tmp_path):
     text = "services: {web: {image: i, environment: ['Db:Pin=$A', 'Log:Level=1']}}"
     found = Read(tmp_path, {"compose.yaml": text}, shell={"A": "hush"}).container()
     plain, secret = found["env"]
@@ -140,12 +144,12 @@ def test_a_secret_variable_may_have_a_name_that_no_secret_s_key_can_have(tmp_pat
         ("image: prometheuscommunity/postgres-exporter", 0),
     ],
 )
-def test_postgres_needs_no_ports_to_be_probed_unless_it_may_listen_elsewhere(tmp_path, keys, port):
+def test_postgres_is_probed_at_5432_unless_its_settings_may_change_the_port(tmp_path, keys, port):
     found = read(tmp_path, "", f"  db: {{{keys}}}").objects
     assert checks.probed_port(found["Deployment/db"]) == port
 
 
-def test_a_service_without_ports_keeps_an_address_unless_it_is_a_database(tmp_path):
+def test_a_service_without_ports_gets_a_cluster_ip_unless_it_is_a_database(tmp_path):
     found = read(tmp_path, "", "  db: {image: postgres}").objects
     assert meta.annotations(found["Service/web"]) == {"podling.io/all-ports": "true"}
     assert [found[f"Service/{it}"]["spec"].get("clusterIP") for it in ("web", "db")] == [
@@ -165,6 +169,8 @@ def test_a_service_without_ports_keeps_an_address_unless_it_is_a_database(tmp_pa
         ("ports: [80]", False),
     ],
 )
-def test_a_note_says_when_a_volume_makes_each_deploy_an_outage(tmp_path, keys, is_noted):
+def test_a_note_warns_that_a_web_service_with_a_volume_is_down_during_each_deploy(
+    tmp_path, keys, is_noted
+):
     notes = read(tmp_path, keys).project.notes
     assert any("order: start-first" in each for each in notes) == is_noted

@@ -1,4 +1,4 @@
-"""Which volumes a compose file's services get, and which claims those are."""
+"""Which of a Compose service's volumes become claims, and how those claims are named."""
 
 import subprocess
 
@@ -25,12 +25,14 @@ def read(tmp_path, web, rest="", files=None, **past):
         ("{db: {name: orders}}", {"db": "customers"}, "db-1c168adb"),
     ],
 )
-def test_a_volume_s_name_is_its_identity(tmp_path, declared, claims, name):
+def test_a_named_volume_keeps_its_existing_claim_when_its_key_in_the_file_is_renamed(
+    tmp_path, declared, claims, name
+):
     found = read(tmp_path, "volumes: [db:/a]", f"volumes: {declared}", claims=claims)
     assert [each.name for each in found.web.claims] == [name]
 
 
-def test_a_folder_never_takes_the_claim_of_a_named_volume(tmp_path):
+def test_a_bind_mounted_folder_never_reuses_the_claim_of_a_named_volume(tmp_path):
     found = read(
         tmp_path, "volumes: [./data:/a, data:/b]", "volumes: {data: }", claims={"data": ""}
     )
@@ -54,7 +56,9 @@ def test_a_folder_never_takes_the_claim_of_a_named_volume(tmp_path):
         ("", [], {"web-data": "web:/data"}, []),
     ],
 )
-def test_the_volumes_of_an_image_are_kept(tmp_path, keys, declared, claims, targets):
+def test_a_volume_that_the_image_declares_gets_a_claim_unless_another_mount_covers_it(
+    tmp_path, keys, declared, claims, targets
+):
     found = read(tmp_path, keys, claims=claims, volumes_of=lambda _: declared)
     assert [each.target for each in found.web.claims] == targets
 
@@ -80,7 +84,7 @@ def test_a_writable_folder_of_data_becomes_a_volume(tmp_path, source, files, is_
     assert any("lives in the volume" in each for each in found.project.notes) == is_volume
 
 
-def test_what_git_tracks_travels_with_each_release_unless_it_is_a_volume_already(tmp_path):
+def test_a_folder_tracked_by_git_is_mounted_read_only_unless_it_already_has_a_claim(tmp_path):
     root = write(tmp_path / "shop", {"data/a.json": "", "backups/old.sql": ""})
     for words in ("init",), ("add", "."):
         subprocess.run(["git", "-C", root, *words], check=True, capture_output=True)
@@ -89,12 +93,12 @@ def test_what_git_tracks_travels_with_each_release_unless_it_is_a_volume_already
     assert read(tmp_path, "volumes: [./data:/a]", claims={"data": "./data"}).web.claims
 
 
-def test_an_image_gets_the_whole_project_packed_and_read_only(tmp_path):
+def test_a_bind_mount_of_the_project_into_an_image_becomes_read_only_packed_code(tmp_path):
     [mount] = read(tmp_path, "volumes: [.:/srv, /srv/node_modules]").container()["volumeMounts"]
     assert mount == {"name": "code-0", "mountPath": "/srv", "readOnly": True, "subPath": "app"}
 
 
-def test_services_that_share_volumes_run_on_one_node_and_each_stops_before_its_successor(tmp_path):
+def test_services_that_share_volumes_get_affinity_rules_for_one_node_and_one_writer_each(tmp_path):
     rest = "  w: {image: i, volumes: [a:/a]}\n  x: {image: i, volumes: [c:/c]}\n"
     rest += "volumes: {a: , b: , c: }"
     found = read(tmp_path, "volumes: [a:/a, b:/b]", rest)
@@ -106,7 +110,7 @@ def test_services_that_share_volumes_run_on_one_node_and_each_stops_before_its_s
     assert term["labelSelector"]["matchLabels"]["app.kubernetes.io/name"] == "w"
 
 
-def test_only_start_first_lets_replicas_share_a_volume_and_never_a_database_s(tmp_path):
+def test_start_first_lets_replicas_share_a_volume_unless_it_holds_a_database(tmp_path):
     shared = "deploy: {replicas: 2, update_config: {order: start-first}}"
     spec = read(tmp_path, f"volumes: [/uploads], {shared}").objects["Deployment/web"]["spec"]
     assert (spec["replicas"], spec["strategy"]["type"]) == (2, "RollingUpdate")
@@ -115,13 +119,13 @@ def test_only_start_first_lets_replicas_share_a_volume_and_never_a_database_s(tm
         read(tmp_path, shared, volumes_of=lambda _: ["/var/lib/postgresql/data"])
 
 
-def test_an_absent_file_is_refused_and_an_absent_folder_that_is_only_read_is_empty(tmp_path):
+def test_a_missing_bind_source_is_an_error_for_a_file_but_empty_for_a_read_only_folder(tmp_path):
     with pytest.raises(ProjectError, match=r"a\.conf does not exist"):
         read(tmp_path, "volumes: [./a.conf:/etc/a.conf]")
     web = read(tmp_path, "volumes: ['./conf.d:/etc/conf.d:ro']").web
     assert (web.claims, web.mounts) == ([], [("/etc/conf.d", {})])
 
 
-def test_a_well_known_database_gets_its_volume_although_its_registry_is_silent(tmp_path):
+def test_a_well_known_database_image_gets_its_volume_even_if_its_registry_does_not_answer(tmp_path):
     found = read(tmp_path, "", "  db: {image: 'library/mongo:8'}")
     assert [each.targets for each in found.services.values()] == [[], ["/data/db"]]

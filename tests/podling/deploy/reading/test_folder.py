@@ -1,4 +1,4 @@
-"""What a folder's compose file, Procfile or command becomes."""
+"""The Kubernetes objects that are made from a folder's compose file, Procfile or command."""
 
 import base64
 
@@ -42,7 +42,7 @@ def values(found):
     return {key: base64.b64decode(value).decode() for key, value in data}
 
 
-def test_a_procfile_s_release_comes_first_and_web_gets_a_port(shop):
+def test_a_procfile_becomes_a_release_job_followed_by_a_web_deployment_with_an_ingress(shop):
     (shop / "Procfile").write_text("web: A='b c' run $PORT 2>&1\n# no\nrelease: a && b\nw: work")
 
     found = objects(shop, web=2)
@@ -67,7 +67,9 @@ def test_a_procfile_s_release_comes_first_and_web_gets_a_port(shop):
         ("image: a, init: true", True, "run"),
     ],
 )
-def test_sigterm_reaches_packed_code_and_an_image_stays_as_it_is(shop, keys, has_init, script):
+def test_only_packed_code_gets_an_init_process_and_exec_so_that_sigterm_reaches_it(
+    shop, keys, has_init, script
+):
     spec = pod(compose(shop, f"{keys}, command: sh -c run"))
 
     assert spec.get("shareProcessNamespace", False) == has_init
@@ -75,13 +77,13 @@ def test_sigterm_reaches_packed_code_and_an_image_stays_as_it_is(shop, keys, has
     assert web.get("command", web.get("args")) == ["sh", "-c", script]
 
 
-def test_a_command_is_kept_from_the_expansion_of_kubernetes(shop):
+def test_dollar_signs_in_a_command_are_escaped_so_that_kubernetes_does_not_expand_them(shop):
     found = objects(shop, command=["echo", "$(PORT)", "$$"])
 
     assert pod(found)["containers"][0]["command"] == ["echo", "$$(PORT)", "$$$$"]
 
 
-def test_a_secret_s_name_depends_on_content_and_salt_unless_it_is_stored(shop):
+def test_a_secret_is_named_by_its_content_and_salt_unless_an_equal_one_is_stored(shop):
     (shop / "Procfile").write_text("web: run")
     (shop / ".env").write_text("PIN=1")
     first = objects(shop)
@@ -92,7 +94,7 @@ def test_a_secret_s_name_depends_on_content_and_salt_unless_it_is_stored(shop):
     assert objects(shop, secrets=secrets(first)).keys() != first.keys()
 
 
-def test_scalars_arrive_as_typed_and_values_of_variables_are_secret(shop):
+def test_literal_environment_values_stay_plain_text_while_interpolated_ones_become_secrets(shop):
     (shop / ".env").write_text("PIN=hush\nUNUSED=1")
     (shop / "web.env").write_text("A=lost\nF=file")
     given = "{<<: &x {A: no}, B: 010, C: 22:22, D: 'x${PIN}', PIN: null}"
@@ -104,7 +106,7 @@ def test_scalars_arrive_as_typed_and_values_of_variables_are_secret(shop):
     assert values(found) == {"D": "xhush", "PIN": "hush", "F": "file"}
 
 
-def test_a_writer_of_a_volume_never_runs_beside_another(shop):
+def test_a_service_that_writes_to_a_volume_never_runs_two_pods_at_once(shop):
     found = compose(shop, "image: i, volumes: ['db_data:/data']", "volumes: {db_data: }")
 
     assert "PersistentVolumeClaim/db-data" in found
@@ -117,11 +119,11 @@ def test_a_writer_of_a_volume_never_runs_beside_another(shop):
         objects(shop, web=2)
 
 
-def test_a_service_can_be_scaled_to_nothing(shop):
+def test_a_service_can_be_scaled_to_zero_replicas(shop):
     assert compose(shop, "image: i, scale: 0")["Deployment/web"]["spec"]["replicas"] == 0
 
 
-def test_zero_replicas_or_an_empty_value_are_not_taken_for_the_default(shop):
+def test_zero_or_empty_replicas_are_not_replaced_by_the_default(shop):
     found = compose(shop, "image: i, deploy: {replicas: 0}")
 
     assert found["Deployment/web"]["spec"]["replicas"] == 0
@@ -129,13 +131,13 @@ def test_zero_replicas_or_an_empty_value_are_not_taken_for_the_default(shop):
         compose(shop, "image: i, deploy: {replicas: ''}")
 
 
-def test_replicas_spread_only_over_the_nodes_that_can_take_them(shop):
+def test_spreading_replicas_ignores_nodes_with_taints_that_they_do_not_tolerate(shop):
     [spread] = pod(compose(shop, "image: i, scale: 2"))["topologySpreadConstraints"]
 
     assert spread["nodeTaintsPolicy"] == "Honor"
 
 
-def test_a_file_is_mounted_by_itself(shop):
+def test_a_bind_mounted_file_is_mounted_from_a_secret_with_a_sub_path(shop):
     (shop / "a.conf").write_text("a")
 
     spec = pod(compose(shop, "image: i, volumes: ['./a.conf:/etc/a.conf:ro']"))
@@ -145,7 +147,7 @@ def test_a_file_is_mounted_by_itself(shop):
     assert (mount["name"], mount["subPath"], item["mode"]) == (volume["name"], item["path"], 0o644)
 
 
-def test_a_read_only_directory_travels_without_its_secrets(shop):
+def test_a_read_only_bind_mounted_directory_is_uploaded_without_its_env_file(shop):
     (shop / "conf/sub").mkdir(parents=True)
     (shop / "conf/sub/a").write_text("a")
     (shop / "conf/.env").write_text("hush")
@@ -157,7 +159,7 @@ def test_a_read_only_directory_travels_without_its_secrets(shop):
 
 
 @pytest.mark.parametrize("port", ["127.0.0.1:8080:80", "5432:5432", "80/udp"])
-def test_a_local_port_or_another_protocol_gets_no_ingress(shop, port):
+def test_a_localhost_database_or_udp_port_gets_no_ingress(shop, port):
     assert "Ingress/web" not in compose(shop, f"image: i, ports: ['{port}']")
 
 
@@ -180,13 +182,13 @@ def test_a_local_port_or_another_protocol_gets_no_ingress(shop, port):
         ("image: j", "", "already set"),
     ],
 )
-def test_what_cannot_be_deployed_is_refused_by_name(shop, web, rest, problem):
+def test_an_unsupported_compose_setting_gets_an_error_that_names_it(shop, web, rest, problem):
     with pytest.raises(ProjectError, match=problem):
         compose(shop, f"image: i, {web}", rest)
 
 
 @pytest.mark.parametrize("value", ["x", "''", "[x]", "[[x]]", "[{a: []}]", "{a: [x]}", "!!int 1"])
-def test_a_value_of_any_shape_is_read_or_refused(shop, value):
+def test_a_compose_value_of_the_wrong_type_gives_an_error_instead_of_a_crash(shop, value):
     keys = """image entrypoint command build env_file environment ports expose volumes secrets
         depends_on healthcheck restart user working_dir stop_signal stop_grace_period scale cpus
         mem_limit deploy networks extends links profiles configs tmpfs ulimits sysctls extra_hosts
@@ -197,7 +199,7 @@ def test_a_value_of_any_shape_is_read_or_refused(shop, value):
         compose(shop, web, f"volumes: {value}\nsecrets: {value}\nnetworks: {value}\nname: {value}")
 
 
-def test_a_link_out_of_the_project_is_not_mounted(shop):
+def test_a_mounted_folder_with_a_symlink_out_of_the_project_is_refused(shop):
     (shop / "conf").mkdir()
     (shop.parent / "key").write_text("hush")
     (shop / "conf/key").symlink_to(shop.parent / "key")
@@ -206,7 +208,7 @@ def test_a_link_out_of_the_project_is_not_mounted(shop):
         compose(shop, "image: i, volumes: ['./conf:/conf:ro']")
 
 
-def test_the_option_names_a_project_or_else_the_variable_or_else_the_compose_file(shop):
+def test_the_project_name_comes_from_the_option_then_the_variable_then_the_compose_file(shop):
     (shop / "compose.yaml").write_text("name: My_Store\nservices: {web: {image: i}}")
     variables = {"COMPOSE_PROJECT_NAME": "staging"}
 
@@ -236,7 +238,7 @@ def test_files_may_have_a_byte_order_mark_and_any_line_ends(shop, end):
         ("compose.yaml", "cp1252"),
     ],
 )
-def test_a_file_in_another_encoding_is_named_once_with_that_cause(shop, name, encoding):
+def test_a_file_that_is_not_utf_8_gets_an_error_with_its_name_and_line(shop, name, encoding):
     (shop / "Procfile").write_text("web: run")
     (shop / name).write_bytes("web: é".encode(encoding))
 
@@ -244,6 +246,6 @@ def test_a_file_in_another_encoding_is_named_once_with_that_cause(shop, name, en
         objects(shop)
 
 
-def test_a_mistyped_key_gets_the_nearest_one(shop):
+def test_a_mistyped_compose_key_gets_a_suggestion_of_the_nearest_valid_key(shop):
     with pytest.raises(ProjectError, match="did you mean `environment`"):
         compose(shop, "image: redis, enviroment: {A: b}")

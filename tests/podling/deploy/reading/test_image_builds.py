@@ -27,13 +27,15 @@ def read(tmp_path, service="build: .", dockerfile=GO, **options):
 @pytest.mark.parametrize(
     "dockerfile", [GO, "FROM nginx\nRUN a", "FROM a\nRUN b", "FROM a AS b\n" * 300]
 )
-def test_each_refusal_to_pack_names_the_option_that_builds(tmp_path, dockerfile):
+def test_each_error_about_a_dockerfile_that_cannot_be_packed_suggests_the_option_build(
+    tmp_path, dockerfile
+):
     with pytest.raises(ProjectError, match="With --build, Docker, Podman or buildah builds it"):
         read(tmp_path, dockerfile=dockerfile)
     assert read(tmp_path, dockerfile=dockerfile, build=True).web.built
 
 
-def test_the_image_decides_how_it_runs_and_gets_the_projects_variables(tmp_path):
+def test_a_built_image_keeps_its_own_entrypoint_while_receiving_the_project_s_variables(tmp_path):
     found = read(tmp_path, "build: ., command: [-v]", build=True)
     container = found.container()
     assert container["args"] == ["-v"]
@@ -41,7 +43,7 @@ def test_the_image_decides_how_it_runs_and_gets_the_projects_variables(tmp_path)
     assert found.project.settings.changed({"B": "c"}, ()).values("web") == {"B": "c"}
 
 
-def test_it_is_remembered_until_it_is_turned_off(tmp_path):
+def test_the_option_build_applies_to_later_deploys_until_no_build_is_given(tmp_path):
     python = "FROM python\nCMD python"
     past = Past(read(tmp_path, dockerfile=python, build=True).project.settings)
     assert read(tmp_path, dockerfile=python, past=past).web.built
@@ -49,20 +51,20 @@ def test_it_is_remembered_until_it_is_turned_off(tmp_path):
     assert read(tmp_path, dockerfile=python, past=past).web.build
 
 
-def test_the_volumes_of_the_dockerfile_and_of_its_base_are_kept(tmp_path):
+def test_the_volumes_of_the_dockerfile_and_of_its_base_image_get_claims(tmp_path):
     past = Past(volumes_of={"base": ["/data"]}.get)
     claims = read(tmp_path, past=past, build=True).web.claims
     assert [each.target for each in claims] == ["/data", "/uploads"]
     assert [each.target for each in read(tmp_path, build=True).web.claims] == ["/uploads"]
 
 
-def test_the_sources_do_not_hide_what_was_built_from_them(tmp_path):
+def test_a_bind_mount_of_the_sources_is_dropped_if_the_built_image_has_them_at_that_path(tmp_path):
     web = read(tmp_path, "build: ., volumes: ['.:/srv', /srv/node_modules]", build=True).web
     assert web.targets == ["/uploads"]
     assert read(tmp_path, "build: ., volumes: ['.:/other']", build=True).web.packed_mounts
 
 
-def test_what_cannot_be_passed_to_a_builder_is_refused(tmp_path):
+def test_the_option_build_is_refused_for_a_procfile_or_with_unsupported_build_keys(tmp_path):
     with pytest.raises(ProjectError, match="ssh"):
         read(tmp_path, "build: {ssh: [default]}", build=True)
     with pytest.raises(ProjectError, match="--build needs a compose file"):

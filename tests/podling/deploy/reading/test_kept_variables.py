@@ -1,4 +1,4 @@
-"""Where a release's variables come from."""
+"""How `.env`, the shell and `podling project env` combine into a release's variables."""
 
 import pytest
 
@@ -24,7 +24,9 @@ def read(tmp_path):
 
 
 @pytest.mark.parametrize("files", [{"Procfile": "web: run"}, {"compose.yaml": COMPOSE}])
-def test_a_file_replaces_the_last_one_and_an_absent_one_keeps_it(read, files, tmp_path):
+def test_stored_variables_are_replaced_by_a_new_env_file_but_kept_if_the_file_is_missing(
+    read, files, tmp_path
+):
     first = read(files | {".env": "A=1\nB=2"})
     second = read({".env": "B=3\nC=4"}, first)
     assert settings.differences(first, second) == [
@@ -37,12 +39,12 @@ def test_a_file_replaces_the_last_one_and_an_absent_one_keeps_it(read, files, tm
     assert "B" not in read({".env": ""}, second).values("web")
 
 
-def test_a_first_deploy_needs_the_file_that_it_names(read):
+def test_a_first_deploy_fails_if_an_env_file_that_the_compose_file_names_is_missing(read):
     with pytest.raises(ProjectError, match=r"\.env does not exist"):
         read({"compose.yaml": COMPOSE})
 
 
-def test_project_env_beats_the_shell_which_beats_the_file(read):
+def test_project_env_overrides_the_shell_which_overrides_the_env_file(read):
     first = read({"compose.yaml": COMPOSE, ".env": "PIN=file"}, shell={"PIN": "shell", "HOME": "/"})
     assert (first.values("db"), first.shell) == ({"PASSWORD": "shell"}, {"PIN": "shell"})
     changed = first.changed({"PIN": "set", "MODE": "b", "TZ": "UTC"}, [])
@@ -63,12 +65,14 @@ def test_project_env_beats_the_shell_which_beats_the_file(read):
         ({"Procfile": "web: run"}, {}, ["A"], "A is set neither"),
     ],
 )
-def test_a_change_that_would_not_have_its_effect_is_refused(read, files, values, unset, problem):
+def test_project_env_refuses_a_change_that_could_not_take_effect(
+    read, files, values, unset, problem
+):
     with pytest.raises(ValueError, match=problem):
         read({".env": ""} | files).changed(values, unset)
 
 
-def test_staging_never_gets_production_s_file(read, tmp_path):
+def test_a_project_deployed_with_another_env_file_never_falls_back_to_dot_env(read, tmp_path):
     files = {
         "compose.yaml": COMPOSE,
         ".env": "PIN=production\nONLY=1",

@@ -1,4 +1,4 @@
-"""Going back to a project that ran without a record restores it as it was."""
+"""A release is reconstructed correctly from the running objects of a project without records."""
 
 from podling.deploy.live import key
 from podling.deploy.model import Port, Service
@@ -18,7 +18,7 @@ def own(name, **fields):
 
 
 def adopted():
-    """Return a release, and what its objects make of it without its record."""
+    """Return a release, and the one that is reconstructed from its objects without its record."""
     shop = Stored()
     draft = shop.draft(
         Service("db", "postgres", recipe=Recipe(files=[{"COMMON": "a"}]), claims=DATA),
@@ -29,14 +29,14 @@ def adopted():
     return draft.release, adoption.adopted(shop.live, 1)
 
 
-def test_the_manifests_are_those_that_were_deployed():
+def test_a_reconstructed_release_has_the_specs_that_were_deployed():
     deployed, found = ({key(it): it for it in each.objects} for each in adopted())
     for kind, name in deployed:
         if kind != kinds.NETWORK_POLICY:
             assert found[kind, name]["spec"] == deployed[kind, name]["spec"]
 
 
-def test_each_service_keeps_its_variables_and_only_own_code_gets_new_ones():
+def test_a_reconstructed_release_keeps_the_variables_of_each_service():
     deployed, found = (each.settings for each in adopted())
     assert [*map(found.of, deployed.recipes)] == [*map(deployed.of, deployed.recipes)]
     assert (found.file, found.is_inferred) == ({"COMMON": "a"}, True)
@@ -45,5 +45,5 @@ def test_each_service_keeps_its_variables_and_only_own_code_gets_new_ones():
     assert changed.values("web") == {"NEW": "b", "OWN": "web", "PRICE": "$(1)"}
 
 
-def test_migrations_follow_the_images_and_precede_the_code():
+def test_a_reconstructed_release_runs_jobs_after_databases_and_before_the_project_s_code():
     assert adopted()[1].summary.needs == {"db": [], "migrate": ["db"], "web": ["migrate"]}

@@ -1,4 +1,4 @@
-"""What a release takes over from earlier ones."""
+"""What a drafted release inherits from earlier releases."""
 
 from collections import Counter
 
@@ -16,7 +16,9 @@ from tests.podling.deploy.stored_projects import Stored
 
 
 def deploy(shop, version, writer=""):
-    """Each kind of variable has the version, and so has the database's image."""
+    """Record a release with `version` as the value of every variable and as the database's image
+    tag.
+    """
     recipe = Recipe({"DEFAULT": version}, [None], {"LITERAL": version}, {"PASSWORD": "${PIN}"})
     db = Service("db", f"postgres:{version}", recipe=recipe, claims=DATA)
     app = service("app", version)
@@ -28,7 +30,7 @@ def deploy(shop, version, writer=""):
     return release
 
 
-def test_a_kept_database_has_its_variables_although_the_project_s_go_back():
+def test_a_database_that_a_rollback_leaves_unchanged_keeps_its_current_variables():
     shop = Stored()
     first, _ = deploy(shop, "15"), deploy(shop, "16")
     current = shop.record(shop.drafts.env({"LITERAL": "overridden"}, ()))
@@ -40,7 +42,7 @@ def test_a_kept_database_has_its_variables_although_the_project_s_go_back():
     assert shop.drafts.env({}, ()).release.workloads["db"] == current.workloads["db"]
 
 
-def test_a_variable_that_a_rollback_brings_back_reaches_a_kept_database_only_if_it_is_set_again():
+def test_a_variable_restored_by_a_rollback_reaches_an_unchanged_database_only_if_set_again():
     shop = Stored()
     deploy(shop, "15")
     goal = shop.record(shop.drafts.env({"PASSWORD": "old"}, ()))
@@ -54,7 +56,7 @@ def test_a_variable_that_a_rollback_brings_back_reaches_a_kept_database_only_if_
     assert again.settings.values("db")["PASSWORD"] == "old"
 
 
-def test_a_release_that_is_made_from_a_user_s_stays_within_that_user_s_limits():
+def test_project_env_and_down_keep_the_limits_of_the_user_who_wrote_the_current_release():
     shop = Stored()
     deploy(shop, "15", writer="ann")
     drafts = shop.drafts.env({"PIN": "0"}, ()), shop.drafts.down(), shop.draft(service("web"))
@@ -65,7 +67,7 @@ def test_a_release_that_is_made_from_a_user_s_stays_within_that_user_s_limits():
     ("goal", "current", "downgraded", "expected"),
     [("ann", "", [], "ann"), ("", "ben", [], "ben"), ("", "ben", ["db"], "")],
 )
-def test_a_rollback_has_the_limits_of_a_user_who_has_chosen_any_of_it(
+def test_a_rollback_gets_the_limits_of_a_project_user_who_wrote_any_part_of_it(
     goal, current, downgraded, expected
 ):
     shop = Stored()

@@ -1,4 +1,4 @@
-"""A rollback keeps today's domains."""
+"""A rollback keeps the project's current domains."""
 
 import msgspec
 import pytest
@@ -16,7 +16,7 @@ from tests.podling.deploy.stored_projects import Stored
 
 
 def draft(shop, services, served):
-    """`served` has the service of each domain."""
+    """Draft a release of these services. `served` maps each domain to its service."""
     public = [Domain(name, each, domains.by_acme(name)) for name, each in served.items()]
     project = made_projects.project(*services)
     settings = msgspec.structs.replace(
@@ -38,7 +38,7 @@ def by_key(release):
         ({"a.example": "mail"}, {"a.example": "web"}),
     ],
 )
-def test_the_old_release_runs_as_if_it_had_been_deployed_with_today_s_domains(before, today):
+def test_a_rollback_gives_the_old_release_the_current_domains(before, today):
     shop, old = Stored(), [service("web", port=8000), service("mail", port=8025)]
     shop.record(draft(shop, old, before))
     shop.record(draft(shop, [service("web", "2", port=3000), service("mail", "2")], today))
@@ -50,7 +50,7 @@ def test_the_old_release_runs_as_if_it_had_been_deployed_with_today_s_domains(be
 
 
 @pytest.mark.parametrize("before", [{}, {"a.example": "app"}])
-def test_a_domain_leads_to_the_service_that_had_another_name(before):
+def test_a_rollback_routes_a_domain_to_its_service_under_that_service_s_former_name(before):
     shop = Stored()
     shop.record(draft(shop, [service("app")], before))
     shop.record(draft(shop, [service("site", "2")], {"a.example": "site"}))
@@ -60,7 +60,7 @@ def test_a_domain_leads_to_the_service_that_had_another_name(before):
     assert back.settings.domains == {"a.example": "site"}, "the next deploy has today's services"
 
 
-def test_the_domain_of_a_service_that_goes_away_leads_to_no_other_service():
+def test_a_rollback_drops_the_domain_of_a_service_that_the_old_release_lacks():
     shop = Stored()
     shop.record(draft(shop, [service("web")], {"a.example": "web"}))
     served = {"a.example": "web", "admin.example": "admin"}
@@ -68,14 +68,14 @@ def test_the_domain_of_a_service_that_goes_away_leads_to_no_other_service():
     assert [*domains.among(shop.drafts.rollback(1, ()).release.objects)] == ["a.example"]
 
 
-def test_no_service_becomes_public_that_was_not():
+def test_a_rollback_gives_no_domain_to_an_unrelated_service_that_had_none():
     shop = Stored()
     shop.record(draft(shop, [service("mail")], {}))
     shop.record(draft(shop, [service("mail"), service("site")], {"a.example": "site"}))
     assert not domains.among(shop.drafts.rollback(1, ()).release.objects)
 
 
-def test_the_domains_outlast_a_project_that_was_taken_down():
+def test_a_rollback_after_a_take_down_restores_the_last_domains():
     shop = Stored()
     shop.record(draft(shop, [service("web")], {}))
     shop.record(draft(shop, [service("web", "2")], {"a.example": "web"}))
@@ -84,7 +84,7 @@ def test_the_domains_outlast_a_project_that_was_taken_down():
 
 
 @pytest.mark.parametrize(("today", "writer"), [({}, ""), ({"a.example": "web"}, "ann")])
-def test_a_domain_that_a_project_s_user_has_chosen_keeps_that_user_s_limits(today, writer):
+def test_a_rollback_that_keeps_a_project_user_s_domain_gets_that_user_s_limits(today, writer):
     shop = Stored()
     shop.record(draft(shop, [service("web")], {}))
     shop.record(draft(shop, [service("web", "2")], today))
@@ -93,7 +93,7 @@ def test_a_domain_that_a_project_s_user_has_chosen_keeps_that_user_s_limits(toda
     assert shop.drafts.rollback(1, ()).release.writer == writer
 
 
-def test_a_domain_goes_back_to_its_former_service_if_today_s_is_new():
+def test_a_rollback_routes_a_domain_to_its_former_service_if_the_current_one_did_not_exist():
     shop, old = Stored(), [service("app"), service("mail")]
     first = shop.record(draft(shop, old, {"a.example": "app"}))
     shop.record(draft(shop, [*old, service("site")], {"a.example": "site"}))

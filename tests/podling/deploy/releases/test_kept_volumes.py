@@ -1,4 +1,6 @@
-"""A rollback keeps the data volumes that were added since, and takes back everything else."""
+"""A rollback keeps the data volumes that were added after the old release, and
+restores the rest.
+"""
 
 import pytest
 
@@ -32,7 +34,7 @@ def by_key(objects):
         ({"schedule": "@daily"}, {"claims": [UPLOADS], "schedule": "@daily"}),
     ],
 )
-def test_the_old_code_runs_as_if_it_had_been_deployed_with_the_new_volume(old, new):
+def test_a_rollback_mounts_a_newly_added_volume_into_the_old_code(old, new):
     shop = Stored()
     shop.deploy(code("web", "1", **old))
     shop.deploy(code("web", "2", **new))
@@ -48,21 +50,21 @@ def test_the_old_code_runs_as_if_it_had_been_deployed_with_the_new_volume(old, n
 @pytest.mark.parametrize(
     "claim", [DATA[0]._replace(target="/moved"), DATA[0]._replace(name="other")]
 )
-def test_a_volume_that_the_old_release_had_goes_back_to_its_path(claim):
+def test_a_rollback_restores_the_old_name_and_mount_path_of_a_volume(claim):
     shop = Stored()
     first = shop.deploy(code("web", "1", claims=DATA))
     shop.deploy(code("web", "2", claims=[claim]))
     assert shop.drafts.rollback(1, ()).release.objects == first.objects
 
 
-def test_a_volume_goes_back_to_its_former_writer():
+def test_a_rollback_returns_a_volume_to_the_service_that_wrote_to_it_before():
     shop = Stored()
     first = shop.deploy(code("web", "1"), code("worker", "1", claims=DATA))
     shop.deploy(code("web", "2", claims=DATA), code("worker", "2"))
     assert shop.drafts.rollback(1, ()).release.objects == first.objects
 
 
-def test_services_that_have_come_to_share_volumes_stay_on_one_node():
+def test_a_rollback_keeps_services_that_now_share_volumes_on_one_node():
     def services(version):
         return code("web", version, claims=[*DATA, UPLOADS]), code("worker", version, claims=DATA)
 
@@ -73,7 +75,7 @@ def test_services_that_have_come_to_share_volumes_stay_on_one_node():
     assert shop.drafts.rollback(1, ()).release.workloads == expected.workloads
 
 
-def test_an_image_goes_back_with_the_volume_unless_another_image_has_written_to_it():
+def test_a_rollback_keeps_a_newer_third_party_image_only_if_it_has_written_to_a_volume():
     shop = Stored()
     shop.deploy(service("db", image="postgres:15"), service("blog", image="ghost"))
     shop.deploy(
@@ -86,7 +88,7 @@ def test_an_image_goes_back_with_the_volume_unless_another_image_has_written_to_
     assert own_objects.claim_paths(back.workloads["blog"]) == {"uploads": "/uploads"}
 
 
-def test_a_service_that_has_joined_a_volume_s_writer_keeps_the_volume():
+def test_a_rollback_keeps_a_volume_that_a_service_has_begun_to_share_with_its_first_writer():
     shop = Stored()
     shop.deploy(code("web", "1"), code("worker", "1", claims=DATA))
     shop.deploy(code("web", "2", claims=DATA), code("worker", "2", claims=DATA))
@@ -94,7 +96,7 @@ def test_a_service_that_has_joined_a_volume_s_writer_keeps_the_volume():
     assert own_objects.claim_paths(web) == {"data": "/data"}
 
 
-def test_the_old_code_stays_the_sole_writer_of_its_former_volume_too():
+def test_a_rolled_back_service_is_the_only_writer_of_both_its_old_and_its_new_volume():
     shop = Stored()
     shop.deploy(code("web", "1", claims=DATA))
     shop.deploy(code("web", "2", claims=[UPLOADS]))

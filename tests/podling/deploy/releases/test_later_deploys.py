@@ -48,7 +48,7 @@ async def test_a_rollback_restores_all_services_and_runs_no_migration(user):
 
 
 @simulated()
-async def test_a_rollback_clears_away_a_failed_migration(user):
+async def test_a_rollback_deletes_the_job_of_a_failed_migration(user):
     shop = Shop(user)
     await shop.deploy(job(), service("web"))
     with pytest.raises(DeployFailed):
@@ -58,7 +58,7 @@ async def test_a_rollback_clears_away_a_failed_migration(user):
 
 
 @simulated()
-async def test_a_rollback_downgrades_a_database_only_if_it_is_named(user):
+async def test_a_rollback_downgrades_a_database_only_with_the_option_downgrade(user):
     shop = Shop(user)
     await shop.deploy(service("db", image="postgres:15", claims=DATA), service("web"))
     await shop.deploy(service("db", "2", image="postgres:16", claims=DATA), service("web", "2"))
@@ -75,7 +75,7 @@ async def test_a_rollback_downgrades_a_database_only_if_it_is_named(user):
 
 
 @simulated()
-async def test_a_built_image_goes_back_like_packed_code_unless_it_is_a_database(user):
+async def test_a_rollback_restores_an_old_built_image_unless_it_holds_a_database(user):
     def services(version):
         image = packed_names.of_built("shop", f"sha256:{version * 64}")
         web = service("web", image=image, claims=[Claim("uploads", "/uploads", True)])
@@ -89,7 +89,7 @@ async def test_a_built_image_goes_back_like_packed_code_unless_it_is_a_database(
 
 
 @simulated()
-async def test_variables_are_part_of_a_release_and_only_secrets_have_their_values(user):
+async def test_project_env_makes_a_release_whose_values_appear_only_in_secrets(user):
     shop = Shop(user)
     await shop.deploy(service("web"), service("db", image="postgres"))
     database = shop.pods("db")
@@ -112,7 +112,7 @@ async def test_variables_are_part_of_a_release_and_only_secrets_have_their_value
 
 
 @simulated()
-async def test_ten_releases_are_kept_with_their_secrets_and_failures_spare_the_good_ones(user):
+async def test_the_history_keeps_ten_releases_including_the_last_two_successful_ones(user):
     shop = Shop(user)
     for version in "123":
         await shop.deploy(service(f"web{version}", version))
@@ -127,7 +127,7 @@ async def test_ten_releases_are_kept_with_their_secrets_and_failures_spare_the_g
 
 
 @simulated()
-async def test_a_rollback_does_not_take_a_database_s_volume_away(user):
+async def test_a_rollback_does_not_remove_a_volume_that_a_database_has_gained(user):
     shop = Shop(user)
     await shop.deploy(service("db", image="postgres"), service("web"))
     await shop.deploy(service("db", image="postgres", claims=DATA), service("web", "2"))
@@ -137,7 +137,7 @@ async def test_a_rollback_does_not_take_a_database_s_volume_away(user):
 
 
 @simulated()
-async def test_a_variable_does_not_empty_an_adopted_database_without_a_volume(user):
+async def test_project_env_refuses_to_restart_a_database_that_has_no_volume_or_release_record(user):
     shop = Shop(user)
     await shop.deploy(service("db", image="postgres"))
     await user.client.delete(kinds.CONFIG_MAP, "podling-release-1", "shop")
@@ -147,7 +147,7 @@ async def test_a_variable_does_not_empty_an_adopted_database_without_a_volume(us
 
 @pytest.mark.parametrize("remedy", ["volume", "deletion", "--volumes"])
 @simulated()
-async def test_an_adopted_database_without_a_volume_is_not_taken_down_unasked(user, remedy):
+async def test_down_refuses_to_delete_a_database_that_has_no_volume_or_release_record(user, remedy):
     shop = Shop(user)
     await shop.deploy(service("db", image="postgres"), service("web"))
     await user.client.delete(kinds.CONFIG_MAP, "podling-release-1", "shop")

@@ -1,4 +1,4 @@
-"""Which records are trusted."""
+"""Which stored release records are accepted as valid."""
 
 import pytest
 
@@ -16,7 +16,7 @@ def recorded(objects=None, **summary):
     return release.encode("shop", made)
 
 
-def test_a_record_needs_its_own_secret():
+def test_a_release_config_map_is_rejected_without_the_secret_that_has_its_digest():
     secret, record = recorded()
     _, other = recorded(made_projects.objects(Service("web", "privileged")))
     assert release.decode(record, secret).summary.images == {"web": "app"}
@@ -25,11 +25,11 @@ def test_a_record_needs_its_own_secret():
 
 
 @pytest.mark.parametrize(("kind", "namespace"), [("RoleBinding", "shop"), ("Service", "blog")])
-def test_a_record_cannot_have_other_kinds_or_namespaces(kind, namespace):
+def test_a_release_record_with_an_unexpected_kind_or_namespace_is_rejected(kind, namespace):
     secret, record = recorded([{"kind": kind, "metadata": {"namespace": namespace}}])
     assert release.decode(record, secret) is None
 
 
-def test_a_newer_format_is_refused():
+def test_a_release_record_in_a_newer_format_is_refused():
     with pytest.raises(ProjectError, match="a newer Podling"):
         release.entry(recorded(format=2)[1])

@@ -1,4 +1,6 @@
-"""The objects of a service that runs, and an API server without controllers that has them."""
+"""Builds the objects of running services, and serves them from an API server
+without controllers.
+"""
 
 import contextlib
 from types import SimpleNamespace
@@ -25,7 +27,7 @@ def deployment(name="web", *ports, **fields):
 
 
 def running(name="web", uid="new", *, up=60, ready=True, restarts=0, events=()):
-    """Return a service's objects. Each Event is a reason, an age, and perhaps a message."""
+    """Return a running service's objects by kind. Each of `events` is (reason, age[, message])."""
     made, since = deployment(name), format_time(NOW - up)
     made["metadata"]["uid"] = name
     made["status"] = {"replicas": 1, "updatedReplicas": 1, "availableReplicas": int(ready)}
@@ -54,10 +56,10 @@ def running(name="web", uid="new", *, up=60, ready=True, restarts=0, events=()):
 
 
 class Programs(ApiLink):
-    """Stands in for the programs in the pods, which log and answer what a test sets."""
+    """A transport that fakes the logs and HTTP answers of pods, as a test sets them."""
 
     status = 200
-    """Their answer to a request, or 0 for none."""
+    """The HTTP status with which the pods answer, or 0 if they do not answer."""
     log = previous_log = ""
 
     async def request(self, request, *, timeout):
@@ -88,7 +90,10 @@ class EmptyAnswer:
 
 @contextlib.asynccontextmanager
 async def served_shop(*services, **programs):
-    """Yield a `Shop` with these results of `running`. `programs` sets up its `programs`."""
+    """Yield a `Shop` whose API server has these results of `running`.
+
+    The keyword arguments set the attributes of its `Programs`.
+    """
     async with LeanApiServer(lambda: NOW, random_uuid) as api:
         vars(link := Programs(api)).update(programs)
         shop = Shop(SimpleNamespace(client=Client(link, user_agent="test"), clock=lambda: NOW))

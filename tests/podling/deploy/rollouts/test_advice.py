@@ -1,4 +1,4 @@
-"""What a failed deploy shows of a finding."""
+"""Where a failed deploy reports that an image could not be pulled."""
 
 from podling.deploy.rollouts import advice
 from tests.podling.diagnosis.pods.pod_picture import crashing, ended, event, only, owner, pod
@@ -11,7 +11,7 @@ def on_a_stand_in(code):
     return only(web, one, event(one, "ImageNotPulled", PULL), answers={"/log": "no such table"})
 
 
-def test_a_failed_pull_comes_after_the_error_of_the_program_on_its_stand_in():
+def test_a_failed_image_pull_is_only_a_side_note_if_the_replacement_program_crashes():
     found = on_a_stand_in(1)
     assert found.evidence == ("log: no such table", PULL)
     assert advice.without_log(found, "web").evidence == ()
@@ -19,7 +19,7 @@ def test_a_failed_pull_comes_after_the_error_of_the_program_on_its_stand_in():
     assert advice.failed_pulls([found], "other") == []
 
 
-def test_a_failed_pull_that_is_the_cause_stays_in_its_finding():
+def test_a_failed_image_pull_stays_in_the_finding_if_it_caused_the_crash():
     found = on_a_stand_in(127)
     assert advice.without_log(found, "web").evidence[0] == PULL
     assert advice.failed_pulls([found], "web") == []

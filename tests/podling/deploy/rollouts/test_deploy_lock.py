@@ -39,7 +39,7 @@ async def server():
 
 
 @in_virtual_time
-async def test_deploys_that_begin_together_run_one_after_another_and_leave_no_lease():
+async def test_concurrent_deploys_of_one_project_run_one_after_another():
     steps = []
 
     async def run(deploy):
@@ -56,7 +56,7 @@ async def test_deploys_that_begin_together_run_one_after_another_and_leave_no_le
 
 
 @in_virtual_time
-async def test_a_deploy_gives_up_waiting_and_another_project_does_not_wait():
+async def test_a_deploy_times_out_waiting_for_the_lock_of_its_own_project_only():
     async with server() as api, (first := Deploy(api)).acquired():
         async with (blog := Deploy(api, "blog")).acquired():
             assert not blog.said
@@ -69,7 +69,7 @@ async def test_a_deploy_gives_up_waiting_and_another_project_does_not_wait():
 
 
 @in_virtual_time
-async def test_a_deploy_outlasts_a_long_outage_if_no_other_one_comes():
+async def test_a_deploy_keeps_its_lock_through_an_api_outage_if_no_other_deploy_takes_it():
     async with server() as api, (deploy := Deploy(api)).acquired():
         deploy.link.down = True
         await asyncio.sleep(4 * LEASE_SECONDS)
@@ -78,7 +78,7 @@ async def test_a_deploy_outlasts_a_long_outage_if_no_other_one_comes():
 
 
 @in_virtual_time
-async def test_a_silent_deploy_is_outwaited_and_changes_nothing_when_it_returns():
+async def test_a_deploy_whose_expired_lock_was_taken_over_can_change_nothing():
     async def assert_changes_nothing():
         with pytest.raises(LockNotHeld, match="has taken shop over"):
             await silent.objects.patch(kinds.DEPLOYMENT, "web", {})

@@ -1,4 +1,4 @@
-"""What the old version answers to `GET /` decides what the new one may answer."""
+"""The old pods' status for `GET /` decides which statuses the new pods may answer with."""
 
 import pytest
 
@@ -19,7 +19,7 @@ from tests.virtual_time import in_virtual_time
     ],
 )
 @in_virtual_time
-async def test_only_a_ready_pod_s_answer_shows_that_its_port_speaks_http_and_may_be_an_error(
+async def test_the_startup_check_of_new_pods_is_adjusted_only_to_the_answer_of_a_ready_old_pod(
     status, is_ready, expected
 ):
     async with served_shop(running(ready=is_ready), status=status) as shop:

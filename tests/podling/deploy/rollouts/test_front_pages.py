@@ -1,4 +1,4 @@
-"""A release fails if it turns a site's `/` into a refusal or a loop of redirects."""
+"""A release fails if `GET /` worked before, and now gives a 4xx status or a redirect loop."""
 
 from urllib.parse import urlencode
 
@@ -24,7 +24,10 @@ LOOP = Visit(fault="a loop of redirects")
 
 
 def serve(shop, application, *, knows_host=True):
-    """`application` gets a URL and the request's headers, and returns a status and headers."""
+    """Make the pods answer with `application`, and return the project's `ProjectObjects`.
+
+    `application` takes a URL and the request's headers, and returns a status and headers.
+    """
 
     async def stream(request, *, timeout):
         sent, query = request.headers, f"?{urlencode(request.query)}" if request.query else ""
@@ -40,7 +43,7 @@ def serve(shop, application, *, knows_host=True):
 
 
 def pages(answers):
-    """Each answer is a status, or the location of a redirect."""
+    """Return a fake application from a mapping of URLs to statuses or redirect locations."""
 
     def application(url, _headers):
         answer = answers.get(url, 404)
@@ -78,21 +81,26 @@ def with_cookie(_url, headers):
     ],
 )
 @in_virtual_time
-async def test_a_visit_ends_where_a_browser_s_would(application, expected):
+async def test_the_front_page_check_follows_redirects_and_cookies_like_a_browser(
+    application, expected
+):
     async with served_shop() as shop:
         pod = {"metadata": {"name": "web"}}
         assert await front_pages.visit(serve(shop, application), pod, PUBLIC) == expected
 
 
 @in_virtual_time
-async def test_a_response_that_is_not_the_pod_s_for_that_host_tells_nothing():
+async def test_the_front_page_check_ignores_a_response_if_the_proxy_did_not_forward_the_host():
     async with served_shop() as shop:
         objects = serve(shop, pages({}), knows_host=False)
         assert await front_pages.visit(objects, {"metadata": {"name": "web"}}, PUBLIC) == Visit()
 
 
 async def outcome(statuses, *others, domains=()):
-    """The first status is the old version's, and the last one stays."""
+    """Wait for a rollout whose `/` answers with these statuses, and return its error or "".
+
+    The first status is the old version's, and the last one is repeated.
+    """
     left, web = [*statuses], service("web", port=8000)
 
     def application(url, _headers):
@@ -113,7 +121,7 @@ async def outcome(statuses, *others, domains=()):
 
 
 @in_virtual_time
-async def test_a_page_that_stays_refused_fails_the_deploy_and_the_error_names_the_option():
+async def test_a_front_page_that_changes_from_200_to_400_fails_the_deploy():
     said = await outcome([200, 400])
     assert said.startswith("web answers shop.localhost/ with the status 400, but it worked before")
     assert "--accept-new-answer" in said
@@ -121,17 +129,19 @@ async def test_a_page_that_stays_refused_fails_the_deploy_and_the_error_names_th
 
 @pytest.mark.parametrize("statuses", [[200], [404], [500, 404], [200, 404, 404, 200]])
 @in_virtual_time
-async def test_a_page_that_never_worked_or_is_refused_only_briefly_fails_nothing(statuses):
+async def test_a_front_page_that_never_worked_or_fails_only_briefly_does_not_fail_the_deploy(
+    statuses,
+):
     assert await outcome(statuses) == ""
 
 
 @in_virtual_time
-async def test_a_new_domain_that_the_program_refuses_fails_the_deploy():
+async def test_a_new_domain_that_the_program_answers_with_400_fails_the_deploy():
     said = await outcome([200], domains=[Domain("a.example", "web", None)])
     assert "answers a.example/ with the status 400" in said
 
 
 @in_virtual_time
-async def test_a_refusal_is_not_blamed_while_another_service_starts():
+async def test_a_404_on_the_front_page_is_not_reported_while_another_service_is_starting():
     said = await outcome([200, 404], running("db", "db", ready=False))
     assert said.startswith("db did not become ready")

@@ -1,4 +1,4 @@
-"""A deploy that is cut off at any of its writes leaves one whole version, with nobody's help."""
+"""If a deploy is killed at any of its writes, the cluster ends up running one complete release."""
 
 import asyncio
 import contextlib
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.ci
 
 
 class Killed:
-    """A transport whose client hangs for ever after so many changes."""
+    """A transport that hangs forever after a given number of writes, like a killed client."""
 
     def __init__(self, transport, changes):
         self._transport, self._left = transport, changes
@@ -56,7 +56,7 @@ async def is_killed_after(user, changes, services):
 
 
 def serving(user):
-    """Return the Secret of each service that has pods, once nothing is left to do."""
+    """Return the `envFrom` of each service with pods, or None while any rollout is in progress."""
     deployments = user.state.of(kinds.DEPLOYMENT)
     if not all(
         release_labels.is_complete(each) and len(meta.labels(each)) == 2 for each in deployments
@@ -68,7 +68,9 @@ def serving(user):
 
 @pytest.mark.parametrize("is_good", [False, True])
 @simulated()
-async def test_within_a_minute_all_services_run_the_last_release_that_succeeded(user, is_good):
+async def test_a_minute_after_a_deploy_is_killed_all_services_run_the_last_successful_release(
+    user, is_good
+):
     shop = Shop(user)
     first = service("db", claims=DATA), service("web", needs=["db"], replicas=2)
     web = (
@@ -96,7 +98,7 @@ async def test_within_a_minute_all_services_run_the_last_release_that_succeeded(
 
 
 @simulated()
-async def test_labels_lead_only_to_a_revision_of_the_same_deployment(user):
+async def test_forged_rollback_labels_cannot_restore_the_template_of_another_deployment(user):
     shop = Shop(user)
     await shop.deploy(service("web"), service("admin", image="powerful"))
     with pytest.raises(DeployFailed):

@@ -34,7 +34,7 @@ def objects_of(name):
     return {*usual, f"NetworkPolicy/{name}-default"}
 
 
-def test_a_failure_goes_back_to_the_last_success_but_not_past_a_take_down(shop):
+def test_the_fallback_release_is_the_last_successful_one_unless_the_project_is_down(shop):
     shop.deploy(service("web"))
     shop.deploy(service("web", "2"), outcome=FAILED)
     history = shop.history
@@ -45,7 +45,7 @@ def test_a_failure_goes_back_to_the_last_success_but_not_past_a_take_down(shop):
 
 
 @pytest.mark.parametrize("flaw", ["", "unready", "edited", "deleted"])
-def test_a_failed_first_release_counts_only_once_all_of_it_runs(shop, flaw):
+def test_a_failed_first_release_counts_as_successful_once_all_its_services_are_ready(shop, flaw):
     shop.deploy(service("web"), service("db"), outcome=FAILED)
     if flaw == "unready":
         shop.deployment("db")["status"]["availableReplicas"] = 0
@@ -56,12 +56,12 @@ def test_a_failed_first_release_counts_only_once_all_of_it_runs(shop, flaw):
     assert (shop.history.previous is None) == bool(flaw)
 
 
-def test_an_adopted_project_can_be_gone_back_to_and_keeps_its_number(shop):
+def test_a_running_project_without_release_records_is_treated_as_release_1(shop):
     shop.add(*made_projects.objects(service("web")))
     assert (shop.history.previous.number, shop.history.next_number) == (1, 2)
 
 
-def test_only_the_oldest_releases_that_no_rollback_needs_expire(shop):
+def test_the_oldest_release_records_expire_except_for_the_last_two_successful_ones(shop):
     for outcome in (SUCCEEDED, SUCCEEDED, SUCCEEDED, FAILED):
         shop.deploy(service("web"), outcome=outcome)
     assert not shop.history.expired(5)
@@ -70,7 +70,7 @@ def test_only_the_oldest_releases_that_no_rollback_needs_expire(shop):
     assert shop.history.expired(KEPT + 2) == [1, 4]
 
 
-def test_a_secret_stays_while_a_workload_or_a_kept_release_names_it(shop):
+def test_a_secret_is_deleted_only_when_no_workload_or_kept_release_refers_to_it(shop):
     releases = [shop.deploy(service("web", version)) for version in "123"]
     first, _, _ = (
         own_objects.container(each.workloads["web"])["envFrom"][0]["secretRef"]["name"]
@@ -81,14 +81,14 @@ def test_a_secret_stays_while_a_workload_or_a_kept_release_names_it(shop):
     }
 
 
-def test_the_labels_of_a_release_that_has_succeeded_take_nothing_back(shop):
+def test_the_rollback_labels_of_a_release_that_has_succeeded_are_ignored(shop):
     previous, web = shop.deploy(service("web")), shop.deployment("web")
     for number, is_open in (1, False), (2, True):
         web["metadata"]["labels"] |= release_labels.PendingRelease(number).labels()
         assert bool(pending_release(web, previous)) == is_open
 
 
-def test_an_unchanged_service_keeps_its_pods_also_after_a_restart_by_hand(shop):
+def test_an_unchanged_service_keeps_its_pods_even_after_kubectl_rollout_restart(shop):
     shop.deploy(service("web", claims=DATA))
     template = shop.deployment("web")["spec"]["template"]
     template["metadata"]["annotations"]["kubectl.kubernetes.io/restartedAt"] = "now"
@@ -99,7 +99,7 @@ def test_an_unchanged_service_keeps_its_pods_also_after_a_restart_by_hand(shop):
     assert (planned.changes_pods, put["spec"]["template"]) == (False, template)
 
 
-def test_an_attempt_removes_nothing_and_waits_for_all_that_it_starts(shop):
+def test_a_plan_deletes_old_objects_only_after_all_new_services_are_ready(shop):
     shop.deploy(service("old", claims=DATA))
     planned = shop.plan(shop.draft(service("web", needs=["db"]), service("db"), job()))
     waits = [each for each in planned.attempt if isinstance(each, Await)]
@@ -111,13 +111,13 @@ def test_an_attempt_removes_nothing_and_waits_for_all_that_it_starts(shop):
     assert named(planned.conclusion, Delete) == objects_of("old")
 
 
-def test_only_a_claim_gets_its_new_annotations_during_an_attempt(shop):
+def test_only_claims_get_their_new_annotations_before_a_release_has_succeeded(shop):
     shop.deploy(service("web", claims=DATA))
     changed = service("web", claims=[DATA[0]._replace(identity="new")], aliases=["other"])
     assert named(shop.plan(shop.draft(changed)).attempt, Annotate) == {f"{CLAIM.kind}/data"}
 
 
-def test_an_object_of_somebody_else_is_never_replaced(shop):
+def test_a_deploy_refuses_to_replace_an_object_that_it_did_not_create(shop):
     shop.add({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}})
     with pytest.raises(ProjectError, match="was not made by"):
         shop.plan(shop.draft(service("web")))
@@ -129,7 +129,7 @@ def test_a_job_with_a_schedule_does_not_run_during_a_deploy(shop):
     assert named(planned.conclusion, Put) == {"CronJob/nightly"}
 
 
-def test_only_a_take_down_removes_one_off_jobs_and_none_removes_a_volume_or_another_job(shop):
+def test_one_off_jobs_are_deleted_by_a_take_down_but_not_by_a_deploy(shop):
     shop.deploy(service("web", claims=DATA))
     for name, labels in ("run", {ONE_OFF: "web"}), ("mine", {}):
         metadata = {"name": name, "labels": labels}
@@ -139,7 +139,7 @@ def test_only_a_take_down_removes_one_off_jobs_and_none_removes_a_volume_or_anot
     assert removed == {*objects_of("web"), "Job/run"}
 
 
-def test_going_back_restores_the_addresses_and_removes_what_is_new_except_volumes(shop):
+def test_undoing_a_failed_release_deletes_its_new_objects_except_for_claims(shop):
     previous = shop.deploy(service("web"))
     shop.deploy(service("web", port=81), service("new", claims=DATA), outcome=FAILED)
     steps = plan.back(previous, shop.live)
@@ -149,7 +149,7 @@ def test_going_back_restores_the_addresses_and_removes_what_is_new_except_volume
     assert steps[-1] == Await(["web"], ["web"], is_final=True)
 
 
-def test_a_service_that_had_completed_runs_again_if_it_may_no_longer_complete(shop):
+def test_a_completed_service_starts_again_once_it_is_declared_as_long_running(shop):
     shop.deploy(service("seed", port=0, may_complete=True), service("web"))
     shop.complete("seed")
     shop.deploy(service("web"))
@@ -159,7 +159,7 @@ def test_a_service_that_had_completed_runs_again_if_it_may_no_longer_complete(sh
     assert puts[kinds.DEPLOYMENT, "seed"]["spec"]["replicas"] == 1
 
 
-def test_a_draft_keeps_the_running_replicas_unless_they_are_given_or_have_completed(shop):
+def test_a_deploy_keeps_the_running_replica_count_unless_it_is_given_or_the_pods_completed(shop):
     def replicas(**settings):
         return shop.draft(service("web", **settings)).release.workloads["web"]["spec"]["replicas"]
 
@@ -187,7 +187,9 @@ def test_a_rollback_leaves_a_database_its_image_its_volume_and_its_variables(sho
         ("/var/lib/postgresql/data", "sh -c 'pg_dumpall ", "sh -c 'until pg_isready "),
     ],
 )
-def test_the_refusal_to_empty_a_pod_says_how_to_keep_its_data(shop, path, save, restore):
+def test_the_error_about_data_outside_any_volume_has_commands_to_save_and_restore_it(
+    shop, path, save, restore
+):
     shop.deploy(service("db"))
     shop.start_pod("db")
     claims = [DATA[0]._replace(target=path, is_implied=True)]
@@ -198,10 +200,15 @@ def test_the_refusal_to_empty_a_pod_says_how_to_keep_its_data(shop, path, save, 
     assert f"exec deployment/db -i -- {restore}" in restoring and restoring.endswith(" <db.dump")
 
 
-def test_a_first_release_of_only_a_job_stays_failed_and_its_variables_outlast_a_take_down(shop):
+def test_a_failed_first_release_without_deployments_never_counts_as_successful(shop):
     shop.deploy(job(), outcome=FAILED)
     shop.record(shop.drafts.env({"PASSWORD": "a"}, ()), FAILED)
     assert shop.history.previous is None
+
+
+def test_a_take_down_keeps_the_variables_of_a_failed_first_release(shop):
+    shop.deploy(job(), outcome=FAILED)
+    shop.record(shop.drafts.env({"PASSWORD": "a"}, ()), FAILED)
     assert "PASSWORD" in str(shop.drafts.down().release.settings)
 
 
@@ -227,7 +234,7 @@ def test_a_rollback_removes_only_a_job_that_has_failed(shop, condition):
 
 
 @pytest.mark.parametrize("state", ["running", "ended", "unscheduled"])
-def test_going_back_removes_only_a_job_that_has_never_begun(shop, state):
+def test_undoing_a_failed_release_deletes_a_job_only_if_its_pod_has_not_started(shop, state):
     previous = shop.deploy(service("web"))
     shop.deploy(service("web"), job(), outcome=FAILED)
     if state != "ended":
@@ -240,7 +247,7 @@ def test_going_back_removes_only_a_job_that_has_never_begun(shop, state):
 
 
 @pytest.mark.parametrize("change", [{"version": "2"}, {"replicas": 2}])
-def test_a_changed_deployment_says_what_to_go_back_to(shop, change):
+def test_a_changed_deployment_is_labelled_with_the_state_to_restore_on_failure(shop, change):
     previous = shop.deploy(service("web"))
     shop.start_pod("web")
     attempt = shop.plan(shop.draft(service("web", **change))).attempt
@@ -251,7 +258,7 @@ def test_a_changed_deployment_says_what_to_go_back_to(shop, change):
     assert release_labels.setting("/spec/replicas", 1) in undone.operations
 
 
-def test_a_writer_is_stopped_before_its_successor_gets_its_volume(shop):
+def test_a_service_is_stopped_before_another_service_takes_over_its_volume(shop):
     assert f"{CLAIM.kind}/data" in named(shop.plan(shop.draft(job(claims=DATA))).attempt, Put)
     shop.deploy(service("old", claims=DATA))
     attempt = shop.plan(shop.draft(service("new", claims=DATA))).attempt
@@ -278,7 +285,7 @@ def test_a_completed_service_runs_again_only_if_a_deploy_changes_it(
     assert shop.deployment("seed")["spec"]["replicas"] == replicas
 
 
-def test_a_release_takes_over_the_way_back_of_one_that_was_killed(shop):
+def test_a_deploy_after_a_killed_one_keeps_the_rollback_revision_of_the_killed_one(shop):
     shop.deploy(service("web"))
     shop.deploy(service("web", "2"), outcome=FAILED)
     shop.deployment("web")["metadata"]["labels"] |= release_labels.PendingRelease(

@@ -13,7 +13,7 @@ from tests.virtual_time import in_virtual_time
 
 
 @in_virtual_time
-async def test_a_service_has_an_address_only_with_a_port_and_keeps_it_when_that_changes():
+async def test_a_service_keeps_its_cluster_ip_across_port_changes_but_is_headless_without_ports():
     async def address(*ports):
         made = made_projects.objects(Service("db", "app", ports=[*map(Port, ports)]))
         await objects.put(next(each for each in made if each["kind"] == "Service"))

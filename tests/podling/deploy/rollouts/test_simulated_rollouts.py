@@ -1,4 +1,4 @@
-"""What a deploy changes, keeps and takes back, on a simulated cluster."""
+"""What a deploy changes, keeps and restores, on a simulated cluster."""
 
 import pytest
 
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.ci
 
 
 @simulated()
-async def test_a_failure_takes_back_the_services_that_had_already_changed(user):
+async def test_a_failed_deploy_restores_the_services_that_it_had_already_changed(user):
     shop = Shop(user)
     await shop.deploy(service("db"), service("web", needs=["db"]), service("old"))
     before = await shop.running()
@@ -40,7 +40,7 @@ async def test_a_failure_takes_back_the_services_that_had_already_changed(user):
 
 
 @simulated()
-async def test_a_first_deploy_that_fails_stays_and_counts_once_it_is_ready(user):
+async def test_a_first_deploy_that_timed_out_becomes_the_fallback_release_once_it_is_ready(user):
     shop = Shop(user)
     with pytest.raises(DeployFailed, match="did not become ready") as failure:
         await shop.deploy(service("web"), timeout=0.1)
@@ -55,7 +55,7 @@ async def test_a_first_deploy_that_fails_stays_and_counts_once_it_is_ready(user)
 
 
 @simulated()
-async def test_the_previous_version_is_not_said_to_serve_if_one_of_its_services_does_not(user):
+async def test_a_failed_deploy_reports_it_if_a_restored_service_does_not_become_ready(user):
     shop = Shop(user)
     await shop.deploy(service("web"), service("db", claims=DATA))
     await user.client.patch(
@@ -67,7 +67,7 @@ async def test_the_previous_version_is_not_said_to_serve_if_one_of_its_services_
 
 
 @simulated()
-async def test_a_failure_goes_back_to_the_last_release_and_not_to_a_broken_edit(user):
+async def test_a_failed_deploy_restores_the_last_release_instead_of_a_broken_manual_edit(user):
     shop = Shop(user)
     await shop.deploy(service("db", claims=DATA))
     edit = [{"op": "replace", "path": "/spec/template/spec/containers/0/image", "value": "missing"}]
@@ -81,7 +81,7 @@ async def test_a_failure_goes_back_to_the_last_release_and_not_to_a_broken_edit(
 
 
 @simulated()
-async def test_only_what_a_deploy_made_is_removed_and_an_unchanged_one_is_no_release(user):
+async def test_deploy_and_down_leave_objects_that_they_did_not_create(user):
     shop = Shop(user)
     await shop.deploy(service("web"), service("old"))
     for kind, rest in (kinds.SECRET, {}), (kinds.SERVICE, {"spec": {"clusterIP": "None"}}):
@@ -102,7 +102,7 @@ async def test_only_what_a_deploy_made_is_removed_and_an_unchanged_one_is_no_rel
 
 
 @simulated()
-async def test_an_interrupted_deploy_goes_back(user):
+async def test_an_interrupted_deploy_restores_the_previous_release(user):
     shop = Shop(user)
     await shop.deploy(service("db", port=0), service("web"))
     before = await shop.running()
@@ -121,7 +121,7 @@ async def test_an_interrupted_deploy_goes_back(user):
 
 
 @simulated()
-async def test_an_invalid_service_changes_nothing_and_a_valid_one_replaces_manual_edits(user):
+async def test_a_deploy_with_an_invalid_service_changes_nothing(user):
     shop = Shop(user)
     await shop.deploy(service("web"))
     before = await shop.running()
@@ -131,6 +131,12 @@ async def test_an_invalid_service_changes_nothing_and_a_valid_one_replaces_manua
     assert await shop.running() == before
     assert await shop.outcomes() == {1: "succeeded"}
 
+
+@simulated()
+async def test_a_deploy_reverts_manual_edits_to_a_deployment(user):
+    shop = Shop(user)
+    await shop.deploy(service("web"))
+    before = await shop.running()
     edit = {"spec": {"template": {"spec": {"hostname": "edited"}}}}
     await user.client.patch(kinds.DEPLOYMENT, "web", edit, "shop")
     await shop.deploy(service("web"))
@@ -156,7 +162,7 @@ async def test_a_renamed_service_gets_its_volume_only_after_the_old_one_has_stop
 
 
 @simulated()
-async def test_replicas_stay_as_they_are_but_a_writer_has_at_most_one(user):
+async def test_a_deploy_keeps_the_replica_count_but_caps_it_at_one_for_a_writer_of_a_volume(user):
     async def replicas(**settings):
         await shop.deploy(service("web", **settings))
         return (await shop.listed(kinds.DEPLOYMENT))["web"]["spec"]["replicas"]
@@ -168,7 +174,7 @@ async def test_replicas_stay_as_they_are_but_a_writer_has_at_most_one(user):
 
 
 @simulated()
-async def test_an_old_port_leads_to_old_and_new_pods_until_the_ingress_has_the_new_one(user):
+async def test_a_service_reaches_old_and_new_pods_throughout_a_change_of_its_port(user):
     def is_reached():
         [ingress], slices = user.state.of(kinds.INGRESS), user.state.of(kinds.ENDPOINT_SLICE, "web")
         number = ingress["spec"]["rules"][0]["http"]["paths"][0]["backend"]["service"]["port"][
@@ -213,7 +219,7 @@ async def test_a_job_runs_again_only_after_a_change_or_a_failure_or_on_a_new_vol
 
 
 @simulated()
-async def test_a_running_migration_keeps_its_pod_and_its_database(user):
+async def test_neither_a_running_migration_nor_its_database_is_stopped_by_a_deploy_or_down(user):
     shop = Shop(user)
     await shop.deploy(service("db", claims=DATA))
     changed = service("db", "2", claims=DATA), job(needs=["db"])
@@ -230,7 +236,7 @@ async def test_a_running_migration_keeps_its_pod_and_its_database(user):
 
 
 @simulated()
-async def test_the_role_edit_in_the_namespace_is_enough_and_view_shows_the_history(user):
+async def test_deploying_needs_only_the_role_edit_and_reading_the_history_only_the_role_view(user):
     await user.client.create(kinds.NAMESPACE, {"metadata": {"name": "shop"}})
     clients = {}
     for role in ("edit", "view"):
@@ -256,7 +262,7 @@ async def test_the_role_edit_in_the_namespace_is_enough_and_view_shows_the_histo
 
 
 @simulated()
-async def test_a_pod_that_has_its_image_s_data_only_in_itself_is_not_replaced(user):
+async def test_a_deploy_refuses_to_replace_a_pod_whose_data_is_not_on_a_volume(user):
     shop, data = Shop(user), [DATA[0]._replace(identity="db:/data", is_implied=True)]
     await shop.deploy(service("db"))
     with pytest.raises(ProjectError, match="db has its data in /data on no volume"):
@@ -267,7 +273,7 @@ async def test_a_pod_that_has_its_image_s_data_only_in_itself_is_not_replaced(us
 
 
 @simulated(nodes=2, max_nodes=2)
-async def test_no_pod_is_stopped_for_volumes_that_lie_on_different_nodes(user):
+async def test_a_deploy_is_refused_if_one_service_would_mount_volumes_on_different_nodes(user):
     shop, other = Shop(user), [Claim("other", "/other", is_written=True)]
     placed = [
         service(
@@ -281,7 +287,7 @@ async def test_no_pod_is_stopped_for_volumes_that_lie_on_different_nodes(user):
 
 
 @simulated()
-async def test_a_second_writer_can_join_the_first(user):
+async def test_a_second_service_can_write_to_a_volume_without_stopping_the_first(user):
     shop = Shop(user)
     await shop.deploy(service("web", claims=DATA))
     await shop.deploy(job(claims=DATA), service("web", claims=DATA, needs=["migrate"]))
@@ -294,7 +300,7 @@ async def test_a_second_writer_can_join_the_first(user):
 
 
 @simulated()
-async def test_a_cron_job_follows_only_the_releases_that_succeed(user):
+async def test_a_cron_job_is_updated_only_by_a_release_that_succeeds(user):
     async def secret():
         [cron] = (await shop.listed(kinds.CRON_JOB)).values()
         return own_objects.container(cron["spec"]["jobTemplate"])["envFrom"]
@@ -312,7 +318,7 @@ async def test_a_cron_job_follows_only_the_releases_that_succeed(user):
 
 
 @simulated()
-async def test_a_service_that_completes_runs_once_for_each_change_unless_it_kept_running(user):
+async def test_a_service_that_exits_with_0_runs_once_per_change_but_fails_if_it_ran_on_before(user):
     def seed(version):
         return service("seed", version, port=0, may_complete=True)
 
@@ -334,7 +340,7 @@ async def test_a_service_that_completes_runs_once_for_each_change_unless_it_kept
 
 
 @simulated()
-async def test_a_release_without_replicas_is_not_said_to_serve(user):
+async def test_a_restored_release_with_zero_replicas_is_not_reported_as_serving(user):
     shop = Shop(user)
     await shop.deploy(service("web", replicas=0))
     with pytest.raises(DeployFailed) as failure:
@@ -343,7 +349,7 @@ async def test_a_release_without_replicas_is_not_said_to_serve(user):
 
 
 @simulated()
-async def test_a_release_that_changes_no_pod_is_recorded_and_annotates_its_volume(user):
+async def test_a_release_that_only_changes_a_claim_s_annotation_is_recorded_without_restarts(user):
     shop = Shop(user)
     await shop.deploy(service("db", claims=DATA))
     pods = shop.pods()

@@ -1,4 +1,4 @@
-"""While a release is tried, old and new pods are both served."""
+"""During a rollout, Services and NetworkPolicies work for both the old and the new pods."""
 
 import pytest
 
@@ -29,14 +29,16 @@ def between(old, new):
         ([80], [], {}),
     ],
 )
-def test_every_port_of_either_version_leads_to_where_the_pods_listen(old, new, targets):
+def test_during_a_rollout_a_service_forwards_the_ports_of_both_the_old_and_the_new_release(
+    old, new, targets
+):
     spec = between(web(*old), web(*new))["spec"]
     assert {it["port"]: it.get("targetPort", it["port"]) for it in spec.get("ports", ())} == targets
     assert spec.get("clusterIP") == (None if targets else "None")
     assert spec["selector"] == web()["Service"]["spec"]["selector"]
 
 
-def test_both_versions_have_their_names_and_only_the_old_one_its_ports_on_the_host():
+def test_during_a_rollout_a_service_has_old_and_new_aliases_but_only_its_old_host_ports():
     old, new = web(80, aliases=["a", "b"]), web(80, aliases=["b", "c"])
     for each, ports in (old, "8080:80"), (new, "9090:80"):
         each["Service"]["metadata"]["annotations"][HOST_PORTS] = ports
@@ -45,7 +47,7 @@ def test_both_versions_have_their_names_and_only_the_old_one_its_ports_on_the_ho
 
 
 @pytest.mark.parametrize("was_internal", [True, False])
-def test_a_policy_allows_what_either_version_allows(was_internal):
+def test_during_a_rollout_a_network_policy_allows_what_the_old_or_the_new_one_allows(was_internal):
     internal = {"egress": ["project"], "policyTypes": ["Ingress", "Egress"]}
     old = internal if was_internal else {"policyTypes": ["Ingress"]}
     both = transitions.policy(

@@ -1,4 +1,4 @@
-"""When a service counts as working, and what the user is told otherwise."""
+"""When a rollout counts a service as ready or as failed, and what advice the user then gets."""
 
 import pytest
 
@@ -41,17 +41,17 @@ def state(*services, old=None):
         ({"events": [(FIRST_FAILED, 10)]}, "done"),
     ],
 )
-def test_a_service_is_done_once_nothing_speaks_against_it(web, expected):
+def test_a_service_is_rolled_out_once_it_is_ready_without_recent_restarts_or_errors(web, expected):
     assert state(running(**web)) == expected
 
 
 @pytest.mark.parametrize(("up", "expected"), [(5, ""), (6, "usable")])
-def test_a_service_that_answers_with_errors_lets_those_start_that_it_may_need(up, expected):
+def test_a_service_that_answers_with_502_for_five_seconds_lets_its_dependents_start(up, expected):
     event = "Unhealthy", 0, "Readiness probe failed: GET / was answered with 502"
     assert state(running(ready=False, up=up, events=[event])) == expected
 
 
-def test_failing_requests_are_excused_if_they_failed_before_or_another_service_was_starting():
+def test_failing_requests_are_ignored_if_they_failed_before_or_another_service_is_starting():
     web = running(events=[(REASON, 3)])
     assert state(web, old=running(uid="old", events=[(REASON, 60)])) == "done"
     assert state(web, old=running(uid="old", events=[(REASON, 600)])) == "failed"
@@ -64,7 +64,9 @@ def test_failing_requests_are_excused_if_they_failed_before_or_another_service_w
     ("cause", "restarts", "ends"),
     [("lookup", 0, False), ("lookup", 1, True), ("probe-port", 1, False), ("localhost", 0, True)],
 )
-def test_a_guess_never_ends_a_deploy(cause, restarts, ends):
+def test_a_finding_that_a_slow_start_could_explain_does_not_fail_the_deploy_early(
+    cause, restarts, ends
+):
     verdict, web = judged(running(ready=False, restarts=restarts))
     finding = Finding(cause, Subject("Deployment", "shop", "web"), "", "")
     assert verdict.ends_attempt(finding, web) == ends
@@ -78,14 +80,16 @@ def test_a_guess_never_ends_a_deploy(cause, restarts, ends):
         ("node-cordoned", "Open it: podling kubectl uncordon node-1", "uncordon node-1"),
     ],
 )
-def test_advice_changes_no_object_of_the_project_and_names_no_pod(cause, remedy, expected):
+def test_advice_after_a_failed_deploy_names_no_pod_and_no_kubectl_edit_of_the_project(
+    cause, remedy, expected
+):
     finding = Finding(cause, Subject("Deployment", "shop", "web"), "web-x7 fails", remedy)
     found = advice.for_folder(finding, Live("shop", running()), is_compose=False)
     assert expected in found.remedy and "web" not in found.remedy
     assert found.summary == "web fails"
 
 
-def test_a_service_whose_turn_has_not_come_is_not_blamed_for_having_no_pods():
+def test_findings_about_a_service_that_the_deploy_has_not_started_yet_are_dropped():
     kept, *others = (
         Finding("", Subject("Service", *each), "", "")
         for each in [("shop", "db"), ("shop", "web"), ("blog", "db")]
@@ -103,19 +107,23 @@ def test_a_service_whose_turn_has_not_come_is_not_blamed_for_having_no_pods():
         ([5678, 8000], {}, 5678, 3),
     ],
 )
-def test_the_first_request_goes_to_the_port_that_may_speak_http(ports, fields, probed, patience):
+def test_the_startup_request_goes_to_the_port_that_is_most_likely_to_speak_http(
+    ports, fields, probed, patience
+):
     made = deployment("web", *ports, **fields)
     request = FirstRequest.of(made["spec"]["template"])
     assert (checks.probed_port(made), request and request.patience) == (probed, patience)
 
 
 @pytest.mark.parametrize(("status", "allowed"), [(200, ()), (503, (503,))])
-def test_the_old_version_s_answer_is_allowed_and_shows_that_the_port_speaks_http(status, allowed):
+def test_new_pods_may_answer_their_startup_request_with_the_same_5xx_as_the_old_pods(
+    status, allowed
+):
     made = checks.after_answer(deployment("web", 7123), status)
     assert FirstRequest.of(made["spec"]["template"]) == ("shop.localhost", allowed, True, 0)
 
 
-def test_init_scripts_are_unfinished_between_their_first_line_and_their_last():
+def test_database_init_scripts_count_as_unfinished_until_the_log_reports_their_end():
     begun = "/usr/local/bin/docker-entrypoint.sh: running /docker-entrypoint-initdb.d/a.sql\n"
     assert init_scripts.are_unfinished(begun, "ERROR:  syntax error")
     assert not init_scripts.are_unfinished(begun, "MySQL init process done. Ready for start up.")
@@ -126,7 +134,7 @@ def container(listed):
     return listed[kinds.POD][0]["status"]["containerStatuses"][0]
 
 
-def test_a_service_is_not_done_while_its_deployment_s_status_is_behind_its_pods():
+def test_a_service_is_not_rolled_out_while_its_deployment_status_disagrees_with_its_pods():
     unready, gone, joined = running(ready=False), running(), running()
     unready[kinds.DEPLOYMENT][0]["status"]["availableReplicas"] = 1
     gone[kinds.POD].clear()
@@ -134,13 +142,13 @@ def test_a_service_is_not_done_while_its_deployment_s_status_is_behind_its_pods(
     assert [state(unready), state(gone), state(joined)] == ["", "", "usable"]
 
 
-def test_a_service_is_not_done_while_an_old_pod_is_left():
+def test_a_service_is_not_rolled_out_while_an_old_pod_is_left():
     web = running()
     web[kinds.DEPLOYMENT][0]["status"]["replicas"] = 2
     assert state(web) == "usable"
 
 
-def test_only_the_restarts_during_the_attempt_raise_a_doubt():
+def test_only_restarts_during_the_rollout_delay_its_success():
     assert state(running(up=1)) == "done"
     assert state(running(restarts=3, up=1), old=running(restarts=3)) == "done"
     assert state(running(restarts=4, up=1), old=running(restarts=3)) == "usable"
@@ -154,7 +162,7 @@ def test_a_pod_that_ran_out_of_memory_before_does_not_fail_a_deploy_that_keeps_i
     ("condition", "is_done", "has_failed"),
     [("Complete", True, False), ("Failed", False, True), ("Suspended", False, False)],
 )
-def test_only_a_job_that_has_completed_lets_others_start(condition, is_done, has_failed):
+def test_a_job_lets_its_dependents_start_only_once_it_has_completed(condition, is_done, has_failed):
     job = {"kind": "Job", "metadata": {"name": "migrate"}}
     job["status"] = {"conditions": [{"type": condition, "status": "True"}]}
     found = judged(running())[0].state(job)
@@ -171,7 +179,9 @@ def test_only_a_job_that_has_completed_lets_others_start(condition, is_done, has
         (False, 0, None, "done"),
     ],
 )
-def test_a_service_may_end_only_if_it_did_not_keep_running_before(ready, restarts, code, expected):
+def test_a_service_that_exits_with_0_fails_the_deploy_if_it_was_long_running_before(
+    ready, restarts, code, expected
+):
     web, old = running(), running(uid="old", ready=ready, restarts=restarts)
     container(old)["lastState"] = {"terminated": {"exitCode": code}}
     web[kinds.DEPLOYMENT][0]["spec"]["replicas"] = 0
@@ -185,7 +195,7 @@ def test_a_service_may_end_only_if_it_did_not_keep_running_before(ready, restart
     ("is_named", "ports", "expected"),
     [(True, [81], "failed"), (False, [81, 8000], "failed"), (False, [81], "done")],
 )
-def test_a_new_port_excuses_failing_requests_only_if_the_service_cannot_follow_it(
+def test_failing_requests_during_a_port_change_are_ignored_only_if_the_old_port_is_unnamed(
     is_named, ports, expected
 ):
     web, old = running(events=[(REASON, 0)]), running(uid="old")
@@ -198,14 +208,14 @@ def test_a_new_port_excuses_failing_requests_only_if_the_service_cannot_follow_i
     assert state(web, old=old) == expected
 
 
-def test_only_another_service_that_is_meant_to_run_excuses_failing_requests():
+def test_a_service_scaled_to_zero_does_not_excuse_another_service_s_failing_requests():
     assert state(running(up=1, events=[(REASON, 0)])) == "failed"
     stopped = running("db", "db", up=1)
     stopped[kinds.DEPLOYMENT][0]["spec"]["replicas"] = 0
     assert state(running(events=[(REASON, 0)]), stopped) == "failed"
 
 
-def test_a_container_that_has_not_started_is_not_taken_for_a_slow_one():
+def test_an_image_error_fails_the_deploy_early_if_the_container_has_not_started():
     container(web := running(ready=False))["state"] = {"waiting": {}}
     verdict, workload = judged(web)
     finding = Finding("image", Subject("Deployment", "shop", "web"), "", "")
@@ -216,12 +226,14 @@ def test_a_container_that_has_not_started_is_not_taken_for_a_slow_one():
     ("cause", "is_symptom", "ends"),
     [("image", False, True), ("crash", True, False), ("no-room", False, False)],
 )
-def test_a_job_is_given_up_only_for_a_cause_that_lasts(cause, is_symptom, ends):
+def test_a_job_fails_the_deploy_early_only_for_a_cause_that_is_not_transient(
+    cause, is_symptom, ends
+):
     finding = Finding(cause, Subject("Job", "shop", "migrate"), "", "", is_symptom=is_symptom)
     assert judged(running())[0].ends_attempt(finding, {"kind": "Job"}) == ends
 
 
-def test_a_service_is_judged_by_its_own_faults_and_by_those_that_affect_it():
+def test_a_service_s_findings_include_those_of_other_services_that_affect_it():
     web, db = (Subject("Deployment", "shop", name) for name in ("web", "db"))
     faults = [Finding("crash", web, "", ""), Finding("crash", db, "", "", affects=frozenset({web}))]
     others = [Finding("crash", db, "", ""), Finding("database-open", web, "", "")]
@@ -236,11 +248,11 @@ def two_pods(**of_second):
     return web
 
 
-def test_one_pod_that_has_just_restarted_keeps_its_service_from_being_done():
+def test_a_service_is_not_rolled_out_while_one_of_its_pods_has_just_restarted():
     assert [state(two_pods()), state(two_pods(restarts=1, up=1))] == ["done", "usable"]
 
 
-def test_one_pod_that_kept_running_before_makes_the_end_of_its_service_a_failure():
+def test_a_service_that_exits_with_0_fails_the_deploy_if_even_one_old_pod_was_running():
     [ended] = (web := running())[kinds.DEPLOYMENT]
     ended["spec"]["replicas"] = 0
     ended["metadata"]["annotations"] = {release_labels.COMPLETED: format_time(NOW)}
@@ -248,7 +260,7 @@ def test_one_pod_that_kept_running_before_makes_the_end_of_its_service_a_failure
     assert judged(web, old=running(ready=False))[0].state(ended).is_usable
 
 
-def test_a_service_without_a_probe_is_usable_only_once_it_has_lasted():
+def test_a_service_without_a_probe_lets_dependents_start_only_after_its_minimum_ready_time():
     [unprobed] = (web := running())[kinds.DEPLOYMENT]
     del own_objects.container(unprobed)["readinessProbe"]
     assert state(web) == "done" and judged(web)[0].state(unprobed).is_usable
@@ -257,7 +269,7 @@ def test_a_service_without_a_probe_is_usable_only_once_it_has_lasted():
 
 
 @pytest.mark.parametrize("age", [30, 900])
-def test_requests_that_failed_before_the_deploy_began_are_not_held_against_it(age):
+def test_requests_that_failed_before_a_deploy_began_do_not_fail_that_deploy(age):
     finding = Finding("requests-failing", Subject("Deployment", "shop", "web"), "", "")
     earlier = running(events=[(REASON, age)])
     assert state(earlier, old=earlier) == "done"

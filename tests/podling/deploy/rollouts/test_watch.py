@@ -1,4 +1,4 @@
-"""When the wait for the services of an attempt ends, and how."""
+"""When a rollout's wait for its services succeeds, and when it fails."""
 
 import asyncio
 
@@ -22,13 +22,13 @@ from tests.virtual_time import in_virtual_time
 FINAL, USABLE = Await(["web"], ["web"], is_final=True), Await(["web"], ["web"])
 LATE = "web did not become ready within the --timeout"
 OUTPUT = f"{'x' * 99}\n" * 700
-"""This is more than one look at a log shows."""
+"""Log output that is longer than the part which a deploy reads at once."""
 BEGUN = f"running {init_scripts.FOLDER}/a.sql\n{OUTPUT}"
 ENDED = f"{BEGUN}init process complete\n"
 
 
 async def outcome(shop, step=FINAL, before=None, jobs=(), timeout=0.3):
-    """Return why the wait fails, or nothing."""
+    """Run one wait step, and return its error message, or "" if it succeeds."""
     lock = DeployLock(shop.client, "shop", shop.now)
     objects = ProjectObjects(shop.client, "shop", lock, str)
     watch = Watch(objects, Diagnoser(shop.client, "shop", shop), shop.now, print)
@@ -52,13 +52,13 @@ async def outcome(shop, step=FINAL, before=None, jobs=(), timeout=0.3):
     ],
 )
 @in_virtual_time
-async def test_a_wait_succeeds_once_the_needed_services_have_come_far_enough(web, step, expected):
+async def test_a_wait_step_succeeds_once_the_services_that_it_needs_are_ready(web, step, expected):
     async with served_shop(running(**web), running("db", "other")) as shop:
         assert await outcome(shop, step) == expected
 
 
 @in_virtual_time
-async def test_a_failed_job_ends_a_wait_that_does_not_need_it():
+async def test_a_failed_job_fails_the_rollout_even_while_it_waits_for_another_service():
     status = {"conditions": [{"type": "Failed", "status": "True"}]}
     job = own_objects.own(kinds.JOB, "shop", "migrate", spec={}, status=status)
     async with served_shop(running(), {kinds.JOB: [job]}) as shop:
@@ -77,7 +77,7 @@ async def test_a_failed_job_ends_a_wait_that_does_not_need_it():
     ],
 )
 @in_virtual_time
-async def test_the_verdict_on_a_new_pod_that_has_stopped_answering_waits_for_its_clients(
+async def test_a_rollout_waits_longer_for_a_new_pod_that_does_not_answer_an_http_request(
     is_http, status, step, is_new, waits
 ):
     web, now = running(), asyncio.get_running_loop().time
@@ -90,7 +90,7 @@ async def test_the_verdict_on_a_new_pod_that_has_stopped_answering_waits_for_its
 
 
 def database(**state):
-    """Return `web` with init scripts and a volume."""
+    """Return the objects of a service `web` that has init scripts and a volume, like a database."""
     web = running(**state)
     [made], [replica_set] = web[kinds.DEPLOYMENT], web[kinds.REPLICA_SET]
     made["spec"] = replica_set["spec"] = deployment(claims=DATA)["spec"]
@@ -103,7 +103,9 @@ def database(**state):
 
 @pytest.mark.parametrize(("log", "expected"), [(BEGUN, LATE), (ENDED, ""), ("", "")])
 @in_virtual_time
-async def test_a_database_is_not_usable_while_its_init_scripts_run(log, expected):
+async def test_a_database_does_not_let_its_dependents_start_while_its_init_scripts_run(
+    log, expected
+):
     async with served_shop(database(), log=log) as shop:
         assert await outcome(shop, USABLE) == expected
 
@@ -113,7 +115,7 @@ async def test_a_database_is_not_usable_while_its_init_scripts_run(log, expected
     [(BEGUN, True, True), (ENDED, True, False), (BEGUN, False, False)],
 )
 @in_virtual_time
-async def test_a_restart_during_the_init_scripts_fails_and_marks_the_volume(
+async def test_a_database_restart_during_its_init_scripts_fails_the_deploy_and_marks_the_claim(
     log, is_new, has_failed
 ):
     async with served_shop(database(restarts=1), previous_log=log) as shop:
@@ -124,7 +126,7 @@ async def test_a_restart_during_the_init_scripts_fails_and_marks_the_volume(
 
 
 @in_virtual_time
-async def test_the_end_of_the_init_scripts_is_remembered_when_later_lines_hide_it():
+async def test_init_scripts_stay_finished_after_their_last_line_has_scrolled_out_of_the_log():
     web = database()
     web[kinds.POD][0]["metadata"]["annotations"] = {ANNOTATION: '{"is_http":true}'}
     async with served_shop(web, log=ENDED, status=0) as shop:

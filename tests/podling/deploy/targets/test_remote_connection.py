@@ -1,4 +1,4 @@
-"""`--kubeconfig` and `--context`, from a machine that has no cluster, to an in-memory one."""
+"""Deploying with `--kubeconfig` and `--context` from a machine without a cluster of its own."""
 
 import asyncio
 import contextlib
@@ -39,7 +39,10 @@ def admin(cluster):
 
 @pytest.fixture
 def run(tmp_path, monkeypatch, admin):
-    """The project's folder has the kubeconfig, and the cache as in GitLab's jobs."""
+    """Return a function that runs `podling` in a project folder.
+
+    The folder contains the kubeconfig and the cache directory, as in a GitLab job.
+    """
     files = {"Procfile": "worker: sleep 1000", "prod.yaml": yaml.safe_dump(admin)}
     monkeypatch.chdir(write(tmp_path / "shop", files))
     monkeypatch.delenv("VIRTUAL_ENV", raising=False)
@@ -73,7 +76,9 @@ def save(path, admin, *, server=None, user=None, namespace="default"):
     return path
 
 
-def test_a_project_is_deployed_and_managed_without_a_cluster_here(run, cluster, admin, tmp_path):
+def test_a_remote_project_can_be_deployed_listed_and_taken_down_without_a_local_cluster(
+    run, cluster, admin, tmp_path
+):
     output = run("deploy --kubeconfig prod.yaml")
     assert f"changing the cluster at {admin['clusters'][0]['cluster']['server']}" in output
     assert "shop is deployed\n  this cluster simulates its pods" in output
@@ -98,7 +103,9 @@ def test_a_project_is_deployed_and_managed_without_a_cluster_here(run, cluster, 
     assert not (tmp_path / "none").exists()
 
 
-def test_no_other_cluster_is_chosen_unasked(run, admin, monkeypatch, tmp_path):
+def test_a_remote_cluster_is_used_only_if_kubeconfig_or_context_is_given_as_an_option(
+    run, admin, monkeypatch, tmp_path
+):
     monkeypatch.setenv("KUBECONFIG", f"{tmp_path}/missing:prod.yaml")
     assert "or name another with --kubeconfig" in run("deploy", fails=True)
     assert "--context is empty" in run(["deploy", "--context", ""], fails=True)
@@ -131,7 +138,9 @@ def test_a_cluster_that_is_not_podling_is_only_asked_for_its_version(run, admin,
     assert set(asked) == {"/version"}
 
 
-def test_an_upload_needs_a_right_in_its_namespace(run, cluster, admin, tmp_path):
+def test_an_upload_needs_the_right_to_create_code_in_the_project_s_namespace(
+    run, cluster, admin, tmp_path
+):
     def grant(namespace, verbs):
         rule = {"apiGroups": ["podling.io"], "resources": ["code"], "verbs": verbs}
         role = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "rules": [rule]}
@@ -164,7 +173,9 @@ def test_an_upload_needs_a_right_in_its_namespace(run, cluster, admin, tmp_path)
 
 @contextlib.asynccontextmanager
 async def cutting_link(config, after):
-    """Yield a transport whose connections are all cut once, and a list of what it has carried."""
+    """Yield a transport whose connections are cut once after `after` bytes, and a list of the sizes
+    of the chunks that it has sent.
+    """
     host, port = config.server.removeprefix("https://").split(":")
     carried, connections = [], []
 
@@ -193,7 +204,9 @@ async def cutting_link(config, after):
             yield transport, carried
 
 
-async def test_a_cut_upload_continues_where_it_was(cluster, admin, tmp_path):
+async def test_an_upload_resumes_where_it_stopped_after_its_connection_is_cut(
+    cluster, admin, tmp_path
+):
     laptop, said = Laptop(tmp_path, 20_000_000), []
     offer = laptop.offer("cut")
     config = kubeconfig.load(save(tmp_path / "config", admin))
@@ -205,7 +218,9 @@ async def test_a_cut_upload_continues_where_it_was(cluster, admin, tmp_path):
     assert (image.layers[0] / "app/data").read_bytes() == (laptop.project / "data").read_bytes()
 
 
-async def test_a_damaged_cache_is_discarded_and_never_named(cluster, admin, tmp_path):
+async def test_a_damaged_blob_in_the_upload_cache_is_discarded_without_creating_an_image(
+    cluster, admin, tmp_path
+):
     laptop = Laptop(tmp_path, 7000)
     offer = laptop.offer("damaged")
     largest = max(laptop.store.folder.glob("blobs/*/*"), key=lambda it: it.stat().st_size)
@@ -221,7 +236,9 @@ async def test_a_damaged_cache_is_discarded_and_never_named(cluster, admin, tmp_
     assert stored(cluster, "damaged")
 
 
-def test_no_builder_gets_the_kubeconfig(run, tmp_path, monkeypatch):
+def test_a_build_is_refused_if_the_kubeconfig_is_in_its_context_and_not_ignored(
+    run, tmp_path, monkeypatch
+):
     monkeypatch.setenv("PODLING_BUILDER", "none")
     compose = "services: {web: {build: {dockerfile_inline: FROM scratch}}}"
     write(tmp_path / "shop", {"compose.yaml": compose})
@@ -231,7 +248,7 @@ def test_no_builder_gets_the_kubeconfig(run, tmp_path, monkeypatch):
     assert "PODLING_BUILDER must be one of" in run(deploy, fails=True)
 
 
-def test_kubectl_needs_no_cluster_here_if_it_is_told_of_another(admin, tmp_path):
+def test_podling_kubectl_with_a_kubeconfig_needs_no_local_cluster(admin, tmp_path):
     laptop, file = Shell(tmp_path / "none"), save(tmp_path / "config", admin)
     assert "kube-system" in laptop("kubectl", "get", "namespaces", f"--kubeconfig={file}")
     assert "no cluster in" in laptop("kubectl", "get", "namespaces", fails=True)

@@ -1,4 +1,4 @@
-"""An API server on which `ci` is the user of the project `shop`."""
+"""An in-memory API server with the project `shop` and its project user `ci`."""
 
 import contextlib
 

@@ -1,4 +1,4 @@
-"""The rights of a project's user, and how they end."""
+"""The rights of a project user, and how they expire or are revoked."""
 
 import re
 from pathlib import Path
@@ -30,7 +30,7 @@ async def may(client, verb, resource, namespace="shop", group=""):
 
 
 @pytest.mark.ci
-async def test_a_user_has_rights_only_in_the_project_and_cannot_get_more():
+async def test_a_project_user_has_only_deploy_rights_in_the_project_s_namespace():
     async with granted() as it:
         stored = await it.ci.get(kinds.NAMESPACE, "shop")
         assert own_objects.is_own(stored, "shop")
@@ -57,14 +57,14 @@ async def test_a_user_has_rights_only_in_the_project_and_cannot_get_more():
                     assert not await may(it.ci, verb, resource, group=group), resource
 
 
-def test_admission_judges_each_kind_that_a_user_writes_unless_it_stays_in_the_namespace():
+def test_admission_checks_each_writable_kind_that_could_affect_other_namespaces():
     rules = rights.role(CI)["rules"]
     written = {name for each in rules if "patch" in each["verbs"] for name in each["resources"]}
     harmless = {"leases", "networkpolicies", "poddisruptionbudgets"}
     assert written - harmless == {each.plural for each in ProjectWrites.applies_to}
 
 
-def test_the_layers_that_cannot_import_each_other_agree_on_names():
+def test_the_node_and_the_deploy_code_use_the_same_isolation_label_and_annotations():
     assert rights.ISOLATION == ISOLATION_LABEL
     assert container_notes.CONFINED == project_users.CONFINED
     assert container_notes.WHERE_POSSIBLE == project_users.WHERE_POSSIBLE
@@ -86,7 +86,7 @@ async def test_each_token_expires_at_its_own_time():
 
 
 @pytest.mark.ci
-async def test_revoking_ends_all_tokens_of_one_user_for_good():
+async def test_revoking_a_project_user_invalidates_their_tokens_even_if_the_user_is_created_again():
     async with granted() as it:
         jane = ProjectUser("shop", "jane")
         ended, kept = [it.token, await it.grant()], await it.grant(jane)
@@ -105,7 +105,7 @@ async def test_revoking_ends_all_tokens_of_one_user_for_good():
 
 
 @pytest.mark.ci
-async def test_a_user_of_format_1_is_listed_and_limited():
+async def test_a_project_user_stored_in_format_1_is_still_listed_and_restricted():
     async with granted() as it:
         stored = orjson.loads((Path(__file__).parent / "user_version_1.json").read_bytes())
         for each in stored:
@@ -125,7 +125,7 @@ async def test_a_user_of_format_1_is_listed_and_limited():
 
 
 @pytest.mark.ci
-async def test_nothing_is_made_for_a_namespace_that_is_no_project_s_or_without_isolation():
+async def test_no_project_user_is_created_for_a_foreign_namespace_or_on_nodes_without_isolation():
     async with granted() as it:
         await it.admin.create(kinds.NAMESPACE, {"metadata": {"name": "vault"}})
         await it.admin.create(kinds.NAMESPACE, project_labels.namespace("old"))

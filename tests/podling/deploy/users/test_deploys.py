@@ -35,7 +35,7 @@ def marks(user):
 
 
 @simulated()
-async def test_a_user_deploys_rolls_back_and_takes_down(user):
+async def test_a_project_user_can_deploy_roll_back_and_take_down_their_project(user):
     shop = await limited(user)
     db = service("db", claims=DATA)
     web = service("web", replicas=2, host_ports=[HostPort("127.0.0.1", 8080, 80)])
@@ -55,7 +55,9 @@ async def test_a_user_deploys_rolls_back_and_takes_down(user):
 
 
 @simulated()
-async def test_a_refusal_changes_nothing_and_a_failure_goes_back_to_an_administrator_s(user):
+async def test_a_project_user_cannot_deploy_privileges_but_can_fall_back_to_an_admin_s_release(
+    user,
+):
     shop = await limited(user)
     await Shop(user).deploy(service("web", **MORE))
     before = await shop.running(), meta.annotations((await shop.listed(kinds.SERVICE))["web"])
@@ -70,7 +72,9 @@ async def test_a_refusal_changes_nothing_and_a_failure_goes_back_to_an_administr
 
 
 async def forge(shop, change):
-    """Have the user record the current release again, as one that has succeeded, but changed."""
+    """Store a forged release record as the project user: a copy of the current one with `change`
+    applied.
+    """
     history = await shop.history()
     objects = copy.deepcopy(history.current.objects)
     change({each["kind"]: each["spec"] for each in objects})
@@ -82,7 +86,7 @@ async def forge(shop, change):
 
 
 @simulated()
-async def test_an_administrator_lends_no_rights_to_a_record_that_a_user_wrote(user):
+async def test_a_forged_release_record_gets_no_privileges_when_an_administrator_applies_it(user):
     shop, admin = await limited(user), Shop(user)
     await shop.deploy(service("web"))
     await forge(shop, lambda specs: specs["Deployment"]["template"]["spec"].update(hostPID=True))
@@ -98,7 +102,7 @@ async def test_an_administrator_lends_no_rights_to_a_record_that_a_user_wrote(us
 
 
 @simulated()
-async def test_a_revoked_user_s_releases_can_be_restored_and_stay_confined(user):
+async def test_a_revoked_user_s_release_is_still_confined_after_an_administrator_restores_it(user):
     shop, admin = await limited(user), Shop(user)
     await shop.deploy(service("web"))
     await accounts.revoke(user.client, CI)
@@ -115,7 +119,7 @@ async def test_a_revoked_user_s_releases_can_be_restored_and_stay_confined(user)
 
 
 @simulated()
-async def test_settings_that_a_user_has_swapped_make_the_release_theirs(user):
+async def test_a_release_counts_as_a_project_user_s_once_they_have_replaced_its_secret(user):
     shop, admin = await limited(user), Shop(user)
     await admin.deploy(service("web"))
     secret, _ = records.encode("shop", (await shop.history()).current)

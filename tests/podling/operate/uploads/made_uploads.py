@@ -1,4 +1,4 @@
-"""Code that is packed into a cache, as on a laptop."""
+"""A developer's machine for tests of uploads, with a project that is packed into a local cache."""
 
 import random
 

@@ -1,4 +1,4 @@
-"""The room that a project's uploads may take."""
+"""The limits on the disk space and the number of images of a project's uploads."""
 
 import random
 
@@ -28,7 +28,7 @@ def store(laptop, project="shop"):
     SharedStore(laptop.store.folder).name_copy(offer.name, manifest)
 
 
-def test_the_compressed_and_the_unpacked_files_count_with_the_upload(tmp_path):
+def test_the_quota_counts_stored_blobs_unpacked_files_and_the_new_upload(tmp_path):
     laptop = Laptop(tmp_path, size=MIB)
     store(laptop)
     check(laptop, "3Mi")
@@ -38,7 +38,7 @@ def test_the_compressed_and_the_unpacked_files_count_with_the_upload(tmp_path):
             check(laptop, limit, added)
 
 
-def test_a_file_that_releases_share_counts_once(tmp_path):
+def test_a_file_that_several_images_share_counts_once_toward_the_quota(tmp_path):
     laptop = Laptop(tmp_path, size=0)
     for number in range(8):
         (laptop.project / f"part-{number}").write_bytes(random.Random(number).randbytes(MIB // 2))
@@ -48,14 +48,16 @@ def test_a_file_that_releases_share_counts_once(tmp_path):
     check(laptop, "12Mi")
 
 
-def test_the_number_of_images_is_limited(tmp_path, monkeypatch):
+def test_an_upload_is_refused_once_a_project_has_the_maximum_number_of_images(
+    tmp_path, monkeypatch
+):
     store(laptop := Laptop(tmp_path))
     monkeypatch.setattr(quota, "IMAGES_MAX", 1)
     with pytest.raises(InvalidImage, match="has 1 images, which is its limit"):
         check(laptop, quota.DEFAULT)
 
 
-def test_a_malformed_quota_is_named(tmp_path):
+def test_a_malformed_quota_annotation_gets_an_error_that_quotes_it(tmp_path):
     limit = quota.of({"metadata": {"annotations": {quota.ANNOTATION: "5 GB"}}})
     with pytest.raises(InvalidImage, match="must be a size such as 50Gi, not '5 GB'"):
         check(Laptop(tmp_path), limit)

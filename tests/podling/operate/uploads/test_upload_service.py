@@ -1,4 +1,4 @@
-"""What a machine takes in from a project, and what it refuses."""
+"""Which uploads of a project's images a machine accepts, and which it refuses."""
 
 import dataclasses
 import json
@@ -34,7 +34,7 @@ def service(layout, project="shop", sees_all=False):
 
 
 def send(to, laptop, offer, change=bytes):
-    """Answer one receipt, and return what it has asked for."""
+    """Offer an image once, upload the blobs that are asked for, and return those."""
     receipt = to.offer(offer)
     assert not receipt.problem
     for wanted in receipt.missing:
@@ -43,7 +43,7 @@ def send(to, laptop, offer, change=bytes):
 
 
 def upload(to, laptop, offer):
-    """Return the number of bytes that it took."""
+    """Upload an image completely, and return the number of bytes that were sent."""
     sent = []
     while missing := send(to, laptop, offer):
         sent += missing
@@ -68,7 +68,7 @@ def staged(layout):
 
 
 @pytest.mark.ci
-def test_content_is_sent_once_and_only_its_own_project_is_spared_that(layout, laptop):
+def test_a_stored_blob_must_be_uploaded_again_only_by_a_user_of_another_project(layout, laptop):
     offer = laptop.offer()
     assert upload(service(layout), laptop, offer) > 5000
     (layer,) = ImageStore(layout.image_store).find(offer.name).layers
@@ -88,7 +88,7 @@ def test_content_is_sent_once_and_only_its_own_project_is_spared_that(layout, la
     assert upload(service(layout, "blog", sees_all=True), laptop, laptop.offer("blog")) == 0
 
 
-def test_a_cut_upload_continues_for_a_day(layout, laptop):
+def test_an_interrupted_upload_can_be_resumed_for_a_day(layout, laptop):
     offer, store = laptop.offer(), ImageStore(layout.image_store)
     send(service(layout), laptop, offer)
     asked = send(service(layout), laptop, offer, lambda content: content[:10])
@@ -103,20 +103,24 @@ def test_a_cut_upload_continues_for_a_day(layout, laptop):
         service(layout).write(asked[0].blob, 10, b"a")
 
 
-def test_a_manifest_with_another_digest_is_asked_for_again(layout, laptop):
+def test_an_uploaded_manifest_that_does_not_match_its_digest_is_requested_again(layout, laptop):
     offer = laptop.offer()
     asked = send(service(layout), laptop, offer, lambda content: content[::-1])
     assert service(layout).offer(offer).missing == asked
 
 
 @pytest.mark.parametrize(("offset", "more"), [(1, -1), (0, 1), (-1, 0)])
-def test_a_part_leaves_no_gap_and_stays_within_its_blob(layout, laptop, offset, more):
+def test_an_uploaded_part_is_refused_if_it_leaves_a_gap_or_exceeds_its_blob(
+    layout, laptop, offset, more
+):
     (wanted,) = service(layout).offer(laptop.offer()).missing
     with pytest.raises(NotWanted):
         service(layout).write(wanted.blob, offset, bytes(wanted.blob.size + more))
 
 
-def test_no_part_is_taken_for_another_project_or_size(layout, laptop):
+def test_an_uploaded_part_is_refused_if_its_project_or_blob_size_differs_from_the_offer(
+    layout, laptop
+):
     (wanted,) = service(layout).offer(laptop.offer()).missing
     with pytest.raises(NotWanted):
         service(layout, "blog").write(wanted.blob, 0, b"a")
@@ -134,7 +138,9 @@ def test_no_part_is_taken_for_another_project_or_size(layout, laptop):
         (packed_names.name("shop", f"sha256:{0:064}"), 0, "at most 4 MiB"),
     ],
 )
-def test_a_bad_offer_changes_nothing(layout, name, size, problem):
+def test_an_offer_with_a_bad_image_name_or_manifest_size_is_refused_without_storing_anything(
+    layout, name, size, problem
+):
     assert problem in service(layout).offer(Offer(name, size, 0)).problem
     assert not staged(layout)
 
@@ -152,7 +158,9 @@ def test_an_image_beyond_the_limits_is_refused_before_its_blobs_are_sent(layout,
     assert problem in crafted(service(layout), *sizes).problem
 
 
-def test_unfinished_uploads_of_a_project_share_its_limit(layout, monkeypatch):
+def test_a_new_upload_evicts_the_project_s_unfinished_ones_if_together_they_are_too_large(
+    layout, monkeypatch
+):
     monkeypatch.setattr(layers, "FREE_BYTES", -BYTES_MAX)
     (small,) = crafted(service(layout), 5).missing
     (first,) = crafted(service(layout), BYTES_MAX // 2).missing
@@ -162,7 +170,9 @@ def test_unfinished_uploads_of_a_project_share_its_limit(layout, monkeypatch):
         service(layout).write(first.blob, 0, b"a")
 
 
-def test_the_reserve_of_the_disk_is_kept(layout, laptop, monkeypatch):
+def test_an_upload_is_refused_if_it_would_use_the_disk_s_reserved_free_space(
+    layout, laptop, monkeypatch
+):
     offer = laptop.offer()
     (wanted,) = service(layout).offer(offer).missing
     monkeypatch.setattr(layers, "FREE_BYTES", 1 << 60)
@@ -173,14 +183,14 @@ def test_the_reserve_of_the_disk_is_kept(layout, laptop, monkeypatch):
     assert not staged(layout)
 
 
-def test_each_project_has_a_salt_of_its_own(layout):
+def test_each_project_gets_its_own_stable_salt_for_secret_names(layout):
     layout.key("admin").parent.mkdir()
     layout.key("admin").write_bytes(b"key")
     first, again, other = (service(layout, it).about().salt for it in ("shop", "shop", "blog"))
     assert first == again != other
 
 
-def test_a_part_is_written_where_the_one_before_it_has_ended(layout, laptop):
+def test_a_blob_can_be_uploaded_in_consecutive_parts_even_if_one_is_repeated(layout, laptop):
     (wanted,) = service(layout).offer(offer := laptop.offer()).missing
     content = laptop.content(wanted)
     for start, end in (0, 10), (0, 10), (10, None):
@@ -189,7 +199,9 @@ def test_a_part_is_written_where_the_one_before_it_has_ended(layout, laptop):
 
 
 @pytest.mark.ci
-def test_an_upload_is_pinned_and_does_not_wait_a_week_for_its_first_use(layout, laptop):
+def test_an_uploaded_image_is_pinned_without_the_week_of_protection_for_unused_images(
+    layout, laptop
+):
     offer, store = laptop.offer(), SharedStore(layout.image_store)
     upload(service(layout), laptop, offer)
     assert store.held()[offer.name].is_pinned and not store.held()[offer.name].awaited
