@@ -121,7 +121,8 @@ class DeletedVolumes:
                         await asyncio.sleep(POLL_SECONDS)
         except TimeoutError:
             raise ProjectError(
-                f"the pods of {name} have not stopped yet; no data is lost, so try again"
+                f"the pods that use the claim {name} have not stopped yet; no data is lost, so "
+                "try again"
             ) from None
 
     async def _stop_pods(self, claim: str) -> None:

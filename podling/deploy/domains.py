@@ -106,7 +106,7 @@ def ingress(project: str, domain: Domain, rule: Object) -> Object:
 
 
 def among(objects: Iterable[Object]) -> dict[str, Object]:
-    """Return the Ingresses of domains, by their hosts."""
+    """Return the Ingresses among `objects` that serve a project's domains, by domain."""
     ingresses = (each for each in objects if each["kind"] == "Ingress")
     named = {meta.name(each): each for each in ingresses}
     return {at.removeprefix(_PREFIX): it for at, it in named.items() if at.startswith(_PREFIX)}
@@ -123,4 +123,7 @@ def taken(project: str, names: Iterable[str], ingresses: Iterable[Object]) -> It
         for rule in each["spec"].get("rules") or ()
     }
     for name in filter(owners.__contains__, names):
-        yield f"{name} belongs to {owners[name]}; remove it there first, or choose another --domain"
+        yield (
+            f"{name} belongs to {owners[name]}, whose Ingress has that host; remove it there "
+            "first, or choose another --domain"
+        )

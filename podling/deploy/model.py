@@ -131,13 +131,13 @@ class Service:
     name: str
     image: str = ""
     build: str = ""
-    """The directory to pack, which takes the place of `image`."""
+    """The local directory to pack as the service's code, which is used instead of `image`."""
     built: ImageBuild | None = None
     """The image to build with Docker, Podman or buildah, which is used instead of `image` or
     `build`.
     """
     base: str = ""
-    """The image with which its Dockerfile begins."""
+    """The base image in the `FROM` of the service's Dockerfile."""
     entrypoint: Sequence[str] = ()
     command: Sequence[str] = ()
     recipe: Recipe = field(default_factory=Recipe)
@@ -166,7 +166,7 @@ class Service:
     """The number of replicas, or None to keep as many as are running now."""
     resources: dict[str, dict[str, str]] = field(default_factory=dict)
     user: str = ""
-    """A user, perhaps with `:GROUP`. Each is an ID, or a name that the image knows."""
+    """The user to run as, in the form `USER[:GROUP]`. Each is an ID, or a name in the image."""
     ulimits: dict[str, str] = field(default_factory=dict)
     security: dict[str, Any] = field(default_factory=dict)
     """Fields of the container's securityContext."""
@@ -230,7 +230,7 @@ def as_name(text: str) -> str:
 
 
 def service_name(text: str) -> str:
-    """Return the name in Kubernetes of a service of a compose file."""
+    """Convert the name of a Compose service into a valid name for Kubernetes objects."""
     return re.sub("^(?=[0-9])", "s", as_name(text))
 
 
@@ -281,7 +281,9 @@ def is_database_image(image: str) -> bool:
 
 
 def stages(needs: Mapping[str, Sequence[str]]) -> Iterator[list[str]]:
-    """Yield groups of services that need only those of earlier groups. Raises CycleError."""
+    """Yield the services in dependency order, in groups that can start together.
+    Raises CycleError.
+    """
     order = graphlib.TopologicalSorter(needs)
     order.prepare()
     while ready := order.get_ready():
@@ -313,7 +315,10 @@ def problems(services: Sequence[Service], settings: Settings) -> Iterator[str]:
             yield f"{service.name}: it depends on {other}, which is not a service{hint}"
     names = [each.name for each in services]
     for name in sorted({each for each in names if names.count(each) > 1}):
-        yield f"two services differ only in case or punctuation; rename one {name}"
+        yield (
+            "the names of two services differ only in case or punctuation, so both become "
+            f"{name}; rename one"
+        )
     try:
         list(stages(needs_of(services)))
     except graphlib.CycleError as error:
@@ -328,14 +333,14 @@ def variable_problems(variables: Mapping[str, str], command: Sequence[str] = ())
     if any(re.search("[\0\ud800-\udfff]", each) for each in texts):
         yield "a variable or the command has a NUL character, or is not UTF-8"
     elif sum(len(each.encode()) for each in texts) > SECRET_MAX:
-        yield "its variables and command are larger than 1 MB"
+        yield "the service's variables and command are larger than 1 MB together"
 
 
 def _problems_of(service: Service) -> Iterator[str]:
     if not is_name(service.name):
-        yield f"rename it, because a name in DNS needs {NAME_RULE}"
+        yield f"rename the service, because a name in DNS needs {NAME_RULE}"
     if (service.replicas or 0) > REPLICAS_MAX:
-        yield f"it can have at most {REPLICAS_MAX} replicas"
+        yield f"a service can have at most {REPLICAS_MAX} replicas"
     if (service.is_job or service.schedule) and service.replicas not in (None, 1):
         yield "it is a job that runs to its end, so it cannot be scaled"
     is_scaled = (service.replicas or 0) > 1
@@ -352,7 +357,9 @@ def _problems_of(service: Service) -> Iterator[str]:
             )
     for mount in service.mounts:
         if sum(len(each.content) for each in mount.files.values()) > SECRET_MAX:
-            yield f"what it mounts at {mount.target} is larger than 1 MB"
+            yield (
+                f"the files that the service mounts at {mount.target} are larger than 1 MB together"
+            )
     targets = service.targets
     for target in sorted({each for each in targets if targets.count(each) > 1}):
         yield f"it mounts two things at {target}; remove one of them"

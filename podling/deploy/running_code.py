@@ -1,4 +1,6 @@
-"""Tells which projects run a packed image, so that it is not removed."""
+"""Finds the projects that are running a packed image, so that `podling image` does
+not remove it.
+"""
 
 from collections.abc import Collection, Sequence
 

@@ -19,7 +19,9 @@ def _checked(_: click.Context, __: click.Parameter, name: str) -> str:
     from podling.deploy import model
 
     if not model.is_name(name):
-        raise click.BadParameter(f"{name!r} is no project's name; see: podling project list")
+        raise click.BadParameter(
+            f"{name!r} is not a valid name of a project; see: podling project list"
+        )
     return name
 
 
@@ -158,7 +160,7 @@ def run(context: click.Context, name: str, service: Sequence[str], timeout: floa
     podling project run shop worker -- ./import <orders.csv
     """
     if not (command := context.meta[releases.COMMAND]) or len(service) > 1:
-        raise click.UsageError("give the command after --")
+        raise click.UsageError("give at most one service, and the command after --")
     sys.exit(releases.runner(name, timeout).one_off(name, "".join(service), command))
 
 

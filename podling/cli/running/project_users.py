@@ -52,7 +52,10 @@ def grant(
             "past NetworkPolicies, and reach the machine's own servers"
         )
     if cluster.machine is None:
-        _say("note: this is a cluster of one machine, so other machines cannot reach that server")
+        _say(
+            "note: this is a cluster of one machine, so other machines cannot reach the API "
+            "server in this kubeconfig"
+        )
 
 
 def revoke(layout: Layout, project: str, name: str) -> None:

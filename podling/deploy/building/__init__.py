@@ -1,1 +1,1 @@
-"""Has the user's Docker, Podman or buildah build a service's image, and stores its blobs."""
+"""Builds a service's image with the user's Docker, Podman or buildah, and stores its blobs."""

@@ -69,7 +69,7 @@ def check_left_out(project: Project, files: Sequence[str]) -> None:
             if not ignore_patterns.docker_excludes(rules, inner):
                 raise ProjectError(
                     f"the kubeconfig {inner} could end up in the image; move it out of "
-                    f"{build.context}, or name it in {ignore_file.name}"
+                    f"{build.context}, or exclude it in {ignore_file.name}"
                 )
 
 

@@ -121,7 +121,7 @@ class Environments:
             if name := file():
                 self._say(
                     f"note: nothing is installed from {name}, because no command seems to run "
-                    f"{language}; --install would do it"
+                    f"{language}; --install would do it anyway"
                 )
         return False
 

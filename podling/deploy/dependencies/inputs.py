@@ -62,7 +62,9 @@ class Inputs:
 
 
 def _clone(project: Path, copy: Path) -> None:
-    """Give the copy the project's history, since many packages take their version from a tag."""
+    """Give the project's copy its git history, since many packages take their
+    version from a tag.
+    """
     plain = {name: it for name, it in os.environ.items() if not name.startswith("GIT_")}
     git = partial(subprocess.run, cwd=copy, env=plain, capture_output=True, check=False)
     if not git(["git", "clone", "--shared", "--no-checkout", project, "."]).returncode:

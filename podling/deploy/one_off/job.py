@@ -84,7 +84,9 @@ def start_error(pod: Object, events: Sequence[Object]) -> str:
     if waiting.get("reason") not in _STARTING:
         return str(waiting.get("message") or waiting["reason"])
     if conditions.status_of(pod, "PodScheduled") == "False":
-        return str((conditions.of(pod, "PodScheduled") or {}).get("message", "no node suits it"))
+        return str(
+            (conditions.of(pod, "PodScheduled") or {}).get("message", "no node can run the pod")
+        )
     last = max(events, key=lambda each: int(each["metadata"]["resourceVersion"]), default={})
     return str(last.get("message", "")) if last.get("type") == "Warning" else ""
 

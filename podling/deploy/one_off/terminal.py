@@ -20,7 +20,7 @@ from podling.deploy.model import ProjectError
 
 PROTOCOL: Final = "v5.channel.k8s.io"
 STDIN, STDOUT, STDERR, STATUS, RESIZE, CLOSE = 0, 1, 2, 3, 4, 255
-"""The protocol's channels. The first three are also the descriptors of these streams."""
+"""The channel numbers of the attach protocol. The first three are also the file descriptors."""
 PIECE: Final = 32 << 10
 _THREADS: Final = OwnThreads()
 """The threads that read and write the standard streams.

@@ -35,7 +35,7 @@ _ADDONS: Final = "build/Release/*.node", "lib/binding/*/*.node"
 
 
 def refuse(project: str, venv: str, platform: Platform) -> None:
-    """Raise ValueError if a project's main environments cannot run on the platform."""
+    """Raise ValueError if a project's `.venv` or `node_modules` cannot run on the platform."""
     modules = Path(project, "node_modules")
     found = {venv: venv and of_venv(Path(venv), platform), modules: of_modules(modules, platform)}
     for path, why in found.items():

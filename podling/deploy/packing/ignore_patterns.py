@@ -34,7 +34,7 @@ def of_docker(text: str) -> list[Rule]:
         if line.startswith("#") or not (line := line.strip()):
             continue
         if line == "!":
-            raise ValueError('"!" needs a pattern')
+            raise ValueError('a line with only "!" needs a pattern after it')
         glob = posixpath.normpath(line.removeprefix("!").strip()).lstrip("/")
         rules.append(Rule(glob, _expression(glob, negations="^"), not line.startswith("!")))
     return rules

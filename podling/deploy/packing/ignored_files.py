@@ -127,7 +127,9 @@ def _by_files(root: Path, directory: Path) -> Callable[[str], bool]:
 
     @functools.cache
     def rules(folder: Path) -> list[tuple[int, Rule]]:
-        """Return each rule that applies in a folder, with the length of its own folder's path."""
+        """Return the ignore rules for a folder, each with the length of the path prefix that it
+        skips.
+        """
         files = [*filter(os.path.exists, general)] if folder == root else []
         start = len(str(folder).rstrip("/")) + 1
         way = [

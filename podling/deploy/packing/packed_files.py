@@ -16,7 +16,7 @@ from podling.node.runtime.packed_label import APP
 from podling.node.runtime.shim.isolation import credentials
 
 BATCH: Final = 5000
-"""About how many files git is asked about at once."""
+"""Roughly how many paths are passed to one call of `git check-ignore`."""
 EXAMPLES: Final = 3
 _WHITEOUT: Final = f"/{WHITEOUT}"
 _ENV_FILE: Final = re.compile(r"\.env(\..*)?", re.DOTALL)
@@ -196,7 +196,9 @@ class PackedFiles:
     def _is_of_project(self, found: os.DirEntry[str]) -> bool:
         if self.environments and self.place(found.path) in self.environments.values():
             if os.path.realpath(found.path) not in self.environments:
-                self._leave_out("what another environment replaces", found.path)
+                self._leave_out(
+                    "a .venv or node_modules that another environment replaces", found.path
+                )
             return False
         if self._is_secret(found):
             return False

@@ -42,7 +42,10 @@ def of_project(layout: Layout, name: str, image: MappedImage, files: PackedFiles
     complete, notes = _call(layout, partial(_named, name, image, files))
     file = layout.cluster_file
     if file.exists() and not cluster_file.load(file).registries.policy.is_local(complete):
-        notes += (f"the image policy has no rule with `local: true` for {packed_names.REGISTRY}",)
+        notes += (
+            f"the image policy has no rule with `local: true` for {packed_names.REGISTRY}, so "
+            "pods may not run packed code",
+        )
     return complete, notes
 
 
@@ -155,7 +158,9 @@ def _with_programs(image: MappedImage, files: PackedFiles) -> Iterator[Entry]:
         yield entry
     for path in missing.values():
         relative = one_line(os.path.relpath(path, image.project))
-        raise ValueError(f"the program {relative} would be left out; try: --include {relative}")
+        raise ValueError(
+            f"the program {relative} would be left out of the image; try: --include {relative}"
+        )
 
 
 def _placed(word: str, files: PackedFiles) -> str:

@@ -44,7 +44,10 @@ Counted this way, a bundle has BUNDLE_BYTES on average.
 ATTEMPTS: Final = 5
 MEMO_FORMAT: Final = 2
 _WITHOUT_REFERENCES: Final = 2
-"""The last version of `marshal` that gives equal bytes for equal values. It is faster than JSON."""
+"""The newest `marshal` format that always serializes equal values to equal bytes.
+
+It is used for hashing, because it is faster than JSON.
+"""
 
 
 class _Changed(Exception):

@@ -37,7 +37,7 @@ class Packed:
 
 @dataclass(frozen=True, slots=True)
 class Destination:
-    """An image store that gets the blobs of an image, which is neither unpacked nor named there."""
+    """The image store that a deploy packs its code into, and the platform to pack for."""
 
     store: Path
     platform: Platform
@@ -106,7 +106,10 @@ def stage_whole(to: Destination, name: str, directory: str) -> Packed:
     if not os.path.isdir(folder):
         raise ValueError(f"{one_line(directory)} is not a directory")
     if own.is_relative_to(folder) or folder.is_relative_to(own):
-        raise ValueError(f"{one_line(directory)} cannot be copied: it has files of the cluster")
+        raise ValueError(
+            f"{one_line(directory)} cannot be copied into a volume, because it overlaps the "
+            "directory with the files of the cluster"
+        )
     return Packed(*packed_images.staged_data(to.store, to.platform, name, str(folder)))
 
 
@@ -125,7 +128,9 @@ def _files(
     if not image.project:
         raise ValueError("only a project can be packed; name it with --project")
     if image.venv and Path(image.project).is_relative_to(image.venv):
-        raise ValueError("the project cannot be packed, because it is in its virtual environment")
+        raise ValueError(
+            "the project cannot be packed, because it lies inside its own virtual environment"
+        )
     if layout:
         mapping_checks.check_directories(image, layout)
     included = [_included(image.project, path) for path in include]
@@ -140,9 +145,10 @@ def would_pack(
     top: str = "",
     include: Sequence[Path] = (),
 ) -> set[str]:
-    """Return those of the relative paths that would be in the image. Raises ValueError.
+    """Return those of the relative paths in `parts` that `pack` would put into the image.
 
-    A directory is there if anything in it is. The other arguments are those of `pack`.
+    A directory counts if anything in it does. The other arguments are as for `pack`. Raises
+    ValueError.
     """
     root = os.path.realpath(project)
     own = project_venv.find(Path(root))

@@ -56,7 +56,7 @@ class PodLogs:
 
 
 def _last_run(status: Object) -> str:
-    """Return the ID of the newest container that has a log; one that is only created has none."""
+    """Return the ID of the container's latest run that has a log, or "" if it has never started."""
     if "waiting" in status.get("state", {}):
         status = status.get("lastState", {}).get("terminated", {})
     return str(status.get("containerID", ""))

@@ -1,4 +1,4 @@
-"""Reports edits to mapped projects, and changes to the mappings themselves."""
+"""Detects edits to the projects of mapped images, and changes made with `podling image map`."""
 
 import asyncio
 import contextlib
@@ -30,14 +30,16 @@ Writable = Callable[[], Collection[Path]]
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A reason to restart the pods of the mapping called `name`."""
+    """A change that restarts the pods of the mapped image `name`. `what` describes
+    it for the user.
+    """
 
     name: str
     what: str
 
 
 class ProjectChanges:
-    """Watches the projects of the named mappings, or of all if there are no names."""
+    """Watches the project folders of the named mapped images, or of all if `names` is empty."""
 
     def __init__(self, layout: Layout, names: Collection[str], say: Callable[[str], None]) -> None:
         self._table = ImageTable(layout)
@@ -158,12 +160,16 @@ class _Project:
         for path in blocked:
             self._tell(
                 f"warning: {self._relative(path)} keeps changing after restarts, and pods can "
-                f"write it; it causes no restart until it has rested for {SECONDS:g} s"
+                f"write it; it causes no restart until it has been unchanged for {SECONDS:g} s"
             )
         return {path for path in paths if suspects[path] not in blocked}
 
     def _relative(self, path: Path) -> str:
-        return "the list of files" if path == self._root else os.path.relpath(path, self._root)
+        return (
+            "the project's list of files"
+            if path == self._root
+            else os.path.relpath(path, self._root)
+        )
 
     def _tell(self, text: str) -> None:
         if text not in self._said:

@@ -96,7 +96,10 @@ class SourceFiles:
     def _list(self, folder: str, found: Stamps, targets: list[str]) -> Iterator[str]:
         """Yield the subdirectories. Add the files to `found`, and linked folders to `targets`."""
         if len(found) > FILES_MAX:
-            self._warn(f"only the first {FILES_MAX:,} files are watched; let git ignore more")
+            self._warn(
+                f"only the first {FILES_MAX:,} files are watched; add folders without source code "
+                "to .gitignore"
+            )
             return
         files = []
         for entry in self._entries(folder):

@@ -128,7 +128,7 @@ class _Watch:
         return {Path(os.path.realpath(path)) for path in paths}
 
     def _containers(self, pod: Object, names: Collection[str]) -> list[Object]:
-        """Return the statuses of the pod's containers that run one of the named mappings."""
+        """Return the statuses of the pod's containers that run one of these mapped images."""
         spec, status = pod["spec"], pod["status"]
         statuses = (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ()))
         by_name = {each["name"]: each for each in statuses}

@@ -41,7 +41,10 @@ _OF_THE_ENVIRONMENT: Final = frozenset(
 _INSTALLED: Final = re.compile(r"/(.*(env|/\.local)/bin|usr/local/s?bin|(usr/)?sbin)/(?=[^/]+$)")
 _INITS: Final = frozenset({"tini", "tini-static", "dumb-init"})
 _PROGRAM_FILE: Final = re.compile(r"[-\w./]+\.(py|[cm]?js|ts|rb|php|sh|jar|dll)")
-_NOTHING_IS_BUILT: Final = "Podling runs no `RUN`, so build it there first, or use an `image`"
+_NOTHING_IS_BUILT: Final = (
+    "Packing does not execute a Dockerfile's `RUN`, so build that file in the folder first, or "
+    "use an `image`"
+)
 _FOR_THE_BUILDER: Final = "context", "dockerfile", "dockerfile_inline", "args", "target", "network"
 _SWITCHES: Final = "no_cache", "pull"
 _WITHOUT_EFFECT: Final = "labels", "tags", "cache_from", "cache_to", "platforms"
@@ -161,7 +164,8 @@ class Build:
     def _require_server(self) -> None:
         if self.stage.runs:
             raise ValueError(
-                f"{self.stage.base} would have to be built; use an `image`, and mount files"
+                f"{self.stage.base} would have to be built, because the Dockerfile has a `RUN`; "
+                "use an `image`, and mount your files into it"
             )
         for path, source in self._copy_targets.made(self.stage).items():
             if source is None:
@@ -191,7 +195,10 @@ class Build:
         service = self._service
         mounts = {each.target: each for each in self._mounts()}
         if len(mounts) > MOUNTS_MAX:
-            raise ValueError(f"its Dockerfile moves more than {MOUNTS_MAX} files; use an `image`")
+            raise ValueError(
+                f"its Dockerfile copies more than {MOUNTS_MAX} files to other paths than they "
+                "have in the folder, which is too many to mount; use an `image`"
+            )
         service.packed_mounts += mounts.values()
         if not service.build:
             return

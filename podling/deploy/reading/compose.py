@@ -117,7 +117,7 @@ class ComposeProject:
         elif key in SECTIONS:
             values.mapping(value)
         elif key not in ("name", "version") and not key.startswith("x-"):
-            raise ValueError("it is not supported; remove it")
+            raise ValueError("this top-level key is not supported; remove it")
 
     def _share_builds(self) -> None:
         """Copy the `build` of a service to the other services that use the image
@@ -186,7 +186,7 @@ class _ServiceReader:
                 remedy = f"did you mean `{near}`?" if near else _OTHERWISE
                 self._file.problems.append(f"{self._place}.{key}: it is not supported; {remedy}")
         if not self._given.get("image") and "build" not in self._given:
-            self._file.problems.append(f"{self._place}: it needs `image` or `build`")
+            self._file.problems.append(f"{self._place}: a service needs `image` or `build`")
         if "networks" not in self._given:
             self._read("networks", partial(self._networks, ["default"]))
         if self._build and self.service.ports:  # The Dockerfile says which port it is mainly for.
@@ -309,7 +309,10 @@ class _ServiceReader:
                 content = os.fsencode(self._file.known[variable])
                 self._file.fixed.add(variable)
             else:
-                raise ValueError(f"{name} needs a `file`, or an `environment` that is set")
+                raise ValueError(
+                    f"the secret or config {name} needs a `file`, or an `environment` variable "
+                    "that is set"
+                )
             target = posixpath.join(folder, values.text(given.get("target", name)))
             self.service.mounts.append(Mount(target, {"": File(content)}))
 

@@ -74,7 +74,7 @@ class ComposeFiles:
         given = values.mapping(given, ("path", "project_directory", "env_file"))
         names = [merging.moved_path(each, folder) for each in values.several(given.get("path"))]
         if not names:
-            raise ValueError("it needs a `path`")
+            raise ValueError("each entry of `include` needs a `path`")
         home = os.path.dirname(names[0])
         if "project_directory" in given:
             home = merging.moved_path(given["project_directory"], folder)

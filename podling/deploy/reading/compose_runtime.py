@@ -44,7 +44,7 @@ def _only(*allowed: str, remedy: str) -> Reader:
 def stop_signal(service: Service, value: Any) -> None:
     name = values.text(value).upper().removeprefix("SIG")
     if not re.fullmatch(r"HUP|INT|QUIT|ABRT|KILL|USR[12]|TERM|WINCH|PWR|RTMIN\+[1-9]", name):
-        raise ValueError(f"{value!r} is not the name of a signal that stops, such as SIGINT")
+        raise ValueError(f"{value!r} is not the name of a stop signal, such as SIGINT")
     service.stop_signal = f"SIG{name}"
 
 

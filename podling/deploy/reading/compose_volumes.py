@@ -31,7 +31,7 @@ _DATA: Final = re.compile(
 in the folder.
 """
 _OUTPUT: Final = re.compile("(backup|upload|log)s?")
-"""The folders that programs write to, even if git tracks an example in them."""
+"""Matches the names of folders that always count as data, even if git tracks a file in them."""
 _BUILT: Final = re.compile("dist|build")
 _DATABASES: Final = ".db", ".sqlite", ".sqlite3"
 _PLACEHOLDERS: Final = re.compile(r"(.*/)?(\.git\w*|\.keep|\.empty|README(\.\w+)?)")
@@ -154,7 +154,10 @@ class Volumes:
             and str(path) == built.context
             and volume.target in built.copied_to
         ):
-            self._file.notes.append(f"{volume.source} is not mounted, because the image has it")
+            self._file.notes.append(
+                f"{volume.source} is not mounted, because the built image already has its files "
+                "there"
+            )
         elif is_volume or (volume.is_written and self._is_data(volume, path)):
             has_files = self._is_near(path) and os.path.isdir(path) and bool(os.listdir(path))
             seed = str(path) if has_files else ""

@@ -87,7 +87,7 @@ class CopyTargets:
                 for it in self._copied(each, one)
             ]
             if len(found) > TARGETS_MAX:
-                raise ValueError(f"it copies more than {TARGETS_MAX} paths")
+                raise ValueError(f"the Dockerfile copies more than {TARGETS_MAX} paths")
             self._of_stages[id(stage)] = found
         return self._of_stages[id(stage)]
 

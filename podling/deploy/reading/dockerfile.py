@@ -19,7 +19,7 @@ _PART: Final = re.compile(r"""\\(.)|'([^']*)'|"((?:\\.|[^"\\])*)"|((?:\$\{[^}]*\
 class Copy(NamedTuple):
     sources: list[str]
     target: str
-    """An absolute path, which ends with a slash if it must be a directory."""
+    """The absolute path to copy to. It ends with a slash if it must be a directory."""
     origin: Stage | None = None
     """The stage that `COPY --from` names, or None if the files come from the build context."""
 
@@ -38,7 +38,7 @@ class Stage:
     volumes: list[str] = field(default_factory=list)
     copies: list[Copy] = field(default_factory=list)
     runs: bool = False
-    """Whether it has a `RUN`."""
+    """Whether the stage has a `RUN` instruction."""
     shell: list[str] = field(default_factory=lambda: ["sh", "-c"])
 
     @property
@@ -63,9 +63,10 @@ def read(text: str, arguments: Mapping[str, str], target: str = "") -> Stage:
         stages[str(len({*map(id, stages.values())}))] = stage
         stages[words[-1].lower() if len(words) > 2 else f" {count}"] = stage
         if len(stages) > 2 * STAGES_MAX:
-            raise ValueError(f"it has more than {STAGES_MAX} stages")
+            raise ValueError(f"the Dockerfile has more than {STAGES_MAX} stages")
     if not stages or (target and target.lower() not in stages):
-        raise ValueError(f"it has no stage {target}" if stages else "it has no FROM")
+        missing = f"stage {target}" if stages else "FROM"
+        raise ValueError(f"the Dockerfile has no {missing}")
     return stages[target.lower()] if target else reader.stage
 
 

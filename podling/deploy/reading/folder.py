@@ -157,7 +157,9 @@ class Folder:
         except ValueError as error:
             raise ProjectError(f"domains: {error}") from None
         if of_file and chosen != of_file:
-            self._notes.append(f"--domain or --no-domain has replaced {', '.join(of_file)}")
+            self._notes.append(
+                f"--domain or --no-domain has replaced {', '.join(of_file)} of the compose file"
+            )
         is_plain = self._choices.behind_proxy
         # The setting is dropped with the last domain, so that a later domain gets TLS by default.
         now.is_behind_proxy = bool(chosen) and (
@@ -208,7 +210,9 @@ class Folder:
         if not (self._env_file or self._has(name)):
             now.file = kept.file
             if kept.file:
-                self._notes.append(f"there is no {name}, so its variables stay as they are")
+                self._notes.append(
+                    f"there is no {name}, so its variables stay as they are in the current release"
+                )
             return now
         try:
             text = config_files.decode(self._files.content(name))
@@ -225,7 +229,8 @@ class Folder:
         if lost := settings.lost(kept, now):
             raise ProjectError(
                 f"there is no {now.file_name}, so the running values of {', '.join(lost)} would be "
-                "lost; deploy once from a folder that has the file. An empty one drops them"
+                "lost; deploy once from a folder that has the file. To drop those values, create "
+                "an empty file"
             )
 
     def _compose(self, now: Settings, name: str = "") -> ComposeFiles:

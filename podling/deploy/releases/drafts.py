@@ -121,7 +121,7 @@ class Drafts:
             f"rollback to {goal.number}", goal.summary, objects, settings, writer=writer
         )
         notes.append(
-            "a rollback restores code and variables; it leaves data alone, and migrates none"
+            "a rollback restores code and variables; it leaves data alone, and runs no migration"
         )
         return dataclasses.replace(draft, runs_jobs=False, notes=notes)
 
@@ -149,7 +149,7 @@ class Drafts:
             raise ProjectError(f"no earlier release of {project} has succeeded")
         found = next((each for each in self.history.releases if each.number == number), None)
         if found is None or found.outcome != SUCCEEDED or not found.objects:
-            why = "is not kept" if found is None else "has never served"
+            why = "is not in the history" if found is None else "has never served"
             raise ProjectError(f"release {number} {why}; see: podling project history {project}")
         return found
 

@@ -71,7 +71,7 @@ def _with_claims(old: Object, now: Object, added: Mapping[str, str]) -> Object:
 
 
 def _mounts(workload: Object) -> list[tuple[Object, Object]]:
-    """Return each mount with its volume."""
+    """Return a (volume, volumeMount) pair for each mount of a workload's container."""
     volumes = {it["name"]: it for it in workload["spec"]["template"]["spec"].get("volumes", ())}
     mounts = own_objects.container(workload).get("volumeMounts", ())
     return [(volumes[each["name"]], each) for each in mounts]

@@ -23,7 +23,10 @@ _PORT: Final = (
     "Have the program listen on 0.0.0.0 and the port in $PORT",
     "Have the program listen on 0.0.0.0 and the port that `ports` or `expose` gives it",
 )
-_MEMORY: Final = "Have it use less memory", "Raise the service's memory limit in the compose file"
+_MEMORY: Final = (
+    "Have the program use less memory",
+    "Raise the service's memory limit in the compose file",
+)
 _BY_CAUSE: Final = {
     **dict.fromkeys(("probe-port", "target-port", "protocol", "localhost"), _PORT),
     **dict.fromkeys(("memory", "worker-memory"), _MEMORY),
@@ -36,7 +39,7 @@ _BY_CAUSE: Final = {
     "ingress-protocol": ("Have the program serve plain HTTP",) * 2,
     "command": ("Correct the command", "Correct the service's `command` or `entrypoint`"),
     "exits": (
-        "Keep the program in the foreground. Only `release` may end",
+        "Keep the program in the foreground. Only a Procfile's `release` and `migrate` may end",
         "Keep the program in the foreground. A service may end only if another one depends on it "
         "with `service_completed_successfully`",
     ),

@@ -80,8 +80,9 @@ class DeployLock:
                 self._renewed = began
                 return
         raise LockNotHeld(
-            f"the cluster or another deploy has taken {self._project} over, because this one was "
-            f"silent for {LEASE_SECONDS} seconds; see what runs now with: podling status"
+            f"the cluster or another deploy has taken {self._project} over, because this deploy "
+            "did not "
+            f"renew its lock for {LEASE_SECONDS} seconds; see what runs now with: podling status"
         )
 
     def _now(self) -> tuple[float, float]:

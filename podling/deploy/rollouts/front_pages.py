@@ -55,7 +55,7 @@ class Visit(NamedTuple):
 
 
 def sites(objects: Iterable[Object]) -> dict[str, Site]:
-    """Return the site of each service that has an Ingress among a deploy's objects."""
+    """Return the host names and the port of each service that has an Ingress among `objects`."""
     found: dict[str, Site] = {}
     for ingress in sorted((it for it in objects if it["kind"] == "Ingress"), key=meta.name):
         with contextlib.suppress(LookupError):  # An adopted Ingress may have another shape.

@@ -160,7 +160,10 @@ def _emptied(live: Live, name: str, workload: Object) -> Iterator[str]:
     if not (old and model.is_database_image(image)) or claim_paths(old):
         return
     if _has_data(live, old) and not checks.have_same_pods(old, workload):
-        yield f"{name} has no volume, so a new pod would empty it; deploy its folder first"
+        yield (
+            f"the database {name} has no volume, so a new pod would empty it; deploy its folder "
+            "first, which gives it one"
+        )
 
 
 def _repository(workload: Object) -> str:

@@ -23,7 +23,9 @@ from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 
-_LEFT_TO_THE_CLUSTER = "the cluster goes back by itself within a minute; see: podling status"
+_LEFT_TO_THE_CLUSTER = (
+    "the cluster goes back by itself within a minute, to the previous release; see: podling status"
+)
 
 
 class Rollout:
@@ -50,7 +52,7 @@ class Rollout:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(self._timeout):
                 while running := (await self._objects.look([kinds.JOB, kinds.POD])).migrations():
-                    self._watch.show(running[0], "waiting for its earlier run to end")
+                    self._watch.show(running[0], "waiting for this Job's earlier run to end")
                     await asyncio.sleep(POLL_SECONDS)
         return await self._objects.look()
 

@@ -40,7 +40,7 @@ CERTAIN: Final = frozenset({"localhost", "worker-memory"})
 class State(NamedTuple):
     text: str
     is_usable: bool = False
-    """Whether the services that need this one may start."""
+    """Whether the service is far enough along that the services which depend on it may start."""
     is_done: bool = False
     failure: str = ""
 

@@ -209,7 +209,7 @@ class Watch:
                     failure.findings = findings
                     raise failure
                 if workload["kind"] != "Job":
-                    self.show(f"{name} is still awaited", each.summary)
+                    self.show(f"{name} is not ready yet", each.summary)
 
 
 async def _check_pages(pages: FrontPages, live: Live, *, is_last: bool) -> None:

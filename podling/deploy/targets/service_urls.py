@@ -60,7 +60,7 @@ class ServiceUrls:
         except Forbidden:
             admitted = {each.port for each in annotation_values.host_ports(stored)}
             for number in sorted({each.number for each in service.host_ports} - admitted):
-                self._warn(service, number, "it is below 1024, or another project has it")
+                self._warn(service, number, "that port is below 1024, or another project has it")
             return []
         problems = await host_ports.host_port_problems(self._client, stored, HOST_PORT_SECONDS)
         for number, problem in problems.items():

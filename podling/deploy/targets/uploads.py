@@ -62,7 +62,7 @@ class Upload:
             try:
                 receipt = await self._offered()
                 if receipt.problem:
-                    raise ProjectError(f"the cluster does not take the code: {receipt.problem}")
+                    raise ProjectError(f"the cluster refuses the uploaded code: {receipt.problem}")
                 if not receipt.missing:
                     return receipt.warnings
                 # After a failover, the next server asks for the same blobs. So only several repeats

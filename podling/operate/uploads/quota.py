@@ -56,7 +56,7 @@ class Quota:
         if len(images) >= IMAGES_MAX:
             raise InvalidImage(
                 f"{self._project} has {len(images)} images, which is its limit; those that no "
-                "release names are removed within an hour"
+                "release uses are removed within an hour"
             )
         room = self._bytes() - sum((stored | {it.digest: it.size for it in added}).values())
         layers = {folder for image in images for folder in image.layers}
@@ -65,7 +65,7 @@ class Quota:
         if sum(map(_size_alone, layers)) > room and _size_together(layers) > room:
             raise InvalidImage(
                 f"it would exceed the {self._limit} that the code of {self._project} may take. "
-                "Code that no release names is removed within an hour. An administrator can raise "
+                "Code that no release uses is removed within an hour. An administrator can raise "
                 f"the quota: podling kubectl annotate --overwrite namespace {self._project} "
                 f"{ANNOTATION}=SIZE"
             )

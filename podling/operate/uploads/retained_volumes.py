@@ -83,7 +83,7 @@ class RetainedVolumes:
                 # Its pods would go on accepting writes that nobody could bring back.
                 raise BadRequest(
                     f"the claim {meta.key(claim)} still has the volume {name}; a deleted claim "
-                    "goes when its pods have stopped"
+                    "is removed only when its pods have stopped"
                 )
             ended = msgspec.structs.replace(retention, is_discarded=True)
             return volume_retention.recorded(volume, ended)

@@ -133,7 +133,7 @@ async def _answer(work: Callable[[], object]) -> ApiResponse:
     try:
         return ApiResponse(200, msgspec.json.encode(await _in_thread(work)))
     except NotWanted:
-        text = "no offer has asked for these bytes; offer the image again"
+        text = "the server does not expect this part of a blob; start the image's upload again"
         raise errors.ApiError(text, code=errors.Conflict.CODE, reason="Conflict") from None
     except ValueError as error:
         raise errors.BadRequest(str(error)) from None

@@ -144,7 +144,7 @@ class UploadService:
                 f"{self._project}"
             )
         if not 0 < offer.size <= MANIFEST_MAX:
-            raise InvalidImage(f"its manifest must have at most {MANIFEST_MAX >> 20} MiB")
+            raise InvalidImage(f"the image's manifest must have at most {MANIFEST_MAX >> 20} MiB")
         return Descriptor(descriptors.MANIFEST, digest, offer.size)
 
     def _is_intact(self, name: str) -> bool:
@@ -173,7 +173,8 @@ class UploadService:
             offer.name
         ):
             warnings.append(
-                f"the image policy has no rule with `local: true` for {packed_names.REGISTRY}"
+                f"the image policy has no rule with `local: true` for {packed_names.REGISTRY}, so "
+                "pods may not run packed code"
             )
         return [*filter(None, warnings)]
 
@@ -207,9 +208,10 @@ def _blobs(manifest: Descriptor, content: bytes) -> Sequence[Descriptor]:
     parsed = descriptors.manifest(content)
     blobs = [*{each.digest: each for each in (parsed.config, *parsed.layers)}.values()]
     if not all(_DIGEST.fullmatch(each.digest) and each.size > 0 for each in blobs):
-        raise InvalidImage("its manifest has a malformed digest or size")
+        raise InvalidImage("the image's manifest has a malformed digest or size")
     if len(blobs) > BLOBS_MAX or manifest.size + sum(each.size for each in blobs) > BYTES_MAX:
         raise InvalidImage(
-            f"it exceeds the limit of {BYTES_MAX >> 30} GiB, compressed, in {BLOBS_MAX:,} blobs"
+            f"the image exceeds the limit of {BYTES_MAX >> 30} GiB, compressed, in {BLOBS_MAX:,} "
+            "blobs"
         )
     return blobs

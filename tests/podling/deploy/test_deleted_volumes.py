@@ -91,7 +91,7 @@ async def test_a_release_that_would_stop_the_pods_of_a_claim_being_deleted_is_re
             await change()
     await site.deploy(service("db", claims=DATA), service("web", "2"))
     assert site.pods("db") == database
-    with pytest.raises(BadRequest, match="goes when its pods have stopped"):
+    with pytest.raises(BadRequest, match="only when its pods have stopped"):
         await site.deleted.discard("data", "")
 
     others = site.pods("web")
@@ -168,7 +168,7 @@ async def test_only_an_administrator_can_undelete_a_volume_of_a_deleted_namespac
 
 
 @with_disks
-async def test_down_with_volumes_erases_current_volumes_but_keeps_those_deleted_earlier(
+async def test_deploy_down_with_volumes_erases_current_volumes_but_not_those_deleted_earlier(
     user, tmp_path
 ):
     site = await Site.deployed(user, tmp_path)

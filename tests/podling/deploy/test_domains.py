@@ -76,7 +76,7 @@ def test_the_option_domain_overrides_the_compose_file_s_domains_in_later_deploys
         ([f"a{each}.example" for each in range(21)], "can have 20 domains"),
     ],
 )
-def test_a_bad_domain_is_refused(tmp_path, given, problem):
+def test_a_malformed_ambiguous_or_excess_domain_is_refused(tmp_path, given, problem):
     with pytest.raises(ProjectError, match=problem):
         Read(tmp_path, {"compose.yaml": COMPOSE}, domains=given)
 

@@ -16,7 +16,7 @@ from tests.virtual_time import in_virtual_time
 
 
 @in_virtual_time
-async def test_down_removes_nothing_if_the_project_was_deployed_from_another_folder():
+async def test_deploy_down_removes_nothing_if_the_project_came_from_another_folder():
     def refuse(history):
         raise ProjectError(f"{history.project} is another folder's")
 
@@ -31,7 +31,9 @@ async def test_down_removes_nothing_if_the_project_was_deployed_from_another_fol
 
 @pytest.mark.release
 @simulated()
-async def test_down_after_a_failed_first_deploy_keeps_the_volume_unless_volumes_is_given(user):
+async def test_deploy_down_deletes_a_failed_first_deploy_s_volume_only_with_the_option_volumes(
+    user,
+):
     shop = Shop(user)
     with pytest.raises(DeployFailed):
         await shop.deploy(broken("db", claims=DATA))

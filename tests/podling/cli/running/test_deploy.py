@@ -34,7 +34,7 @@ def test_options_that_contradict_each_other_are_refused(run, options, problem):
     assert (result.exit_code, problem in result.output) == (2, True), result.output
 
 
-def test_down_for_a_missing_folder_suggests_the_option_name(run, tmp_path):
+def test_deploy_down_for_a_missing_folder_suggests_the_option_name(run, tmp_path):
     shutil.rmtree(tmp_path / "shop")
     result = run("--down")
     assert (result.exit_code, "--down --name NAME" in result.output) == (2, True), result.output

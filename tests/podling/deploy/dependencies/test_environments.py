@@ -184,7 +184,7 @@ def active_for_podling(tmp_path, monkeypatch):
     monkeypatch.setattr(sys, "prefix", str(own))
 
 
-def test_podlings_own_environment_is_left_out_if_the_standard_library_is_enough(
+def test_podling_s_own_venv_is_not_packed_if_the_project_uses_only_the_standard_library(
     tmp_path, monkeypatch
 ):
     active_for_podling(tmp_path, monkeypatch)

@@ -56,7 +56,7 @@ def test_npm_installs_for_the_cluster_s_platform_with_install_scripts_only_if_it
     assert any("the install scripts of made were not run" in each for each in staged.said)
 
 
-def test_an_addon_that_cannot_be_compiled_for_the_cluster_is_refused(tmp_path, cache):
+def test_a_native_npm_addon_that_cannot_be_compiled_for_the_cluster_is_refused(tmp_path, cache):
     root = tmp_path / "shop"
     script = "mkdir -p build/Release; cp addon build/Release/a.node"
     files = {"binding.gyp": "", "addon": f"\0node_register_module_v{platforms.own().node_abi}"}

@@ -27,7 +27,7 @@ def test_gitignore_applies_with_or_without_a_repository_in_or_above_the_project(
     assert kept(tmp_path / "shop", script, "app.py a.log keep.log build/x") == "app.py keep.log"
 
 
-def test_a_tracked_file_is_not_ignored(tmp_path):
+def test_a_file_that_git_tracks_is_not_ignored_even_if_a_rule_matches_it(tmp_path):
     script = "git init; touch a.log; git add a.log; echo '*.log' >.git/info/exclude"
     assert kept(tmp_path, script, "a.log b.log") == "a.log"
 

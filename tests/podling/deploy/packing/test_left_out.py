@@ -83,7 +83,9 @@ def test_gitignore_applies_where_git_cannot_be_asked(tmp_path, monkeypatch, trou
     names = ["app.py", "key.pem", "public.pem", "mine"]
     top = write(tmp_path / "shop", {".gitignore": "*.pem", **{f"api/{n}": "" for n in names}})
     git(top, "git init; git add -f api/public.pem")
-    settings = "[core]\nexcludesFile = ~/ignore\n" + "[oops" * (trouble == "settings")
+    settings = "[core]\nexcludesFile = ~/ignore\n"
+    if trouble == "settings":
+        settings += "[oops"
     write(tmp_path, {".gitconfig": settings, "ignore": "mine"})
     monkeypatch.setenv("HOME", str(tmp_path))
     if trouble == "no .git":
@@ -127,7 +129,7 @@ def test_credential_files_are_packed_only_if_included_by_name_or_tracked_without
     assert files(layout.root, packed) == {*own, ".kube/config"}
 
 
-def test_a_pointer_of_git_lfs_gets_a_note(layout, tmp_path):
+def test_packing_a_git_lfs_pointer_instead_of_its_file_gives_a_note(layout, tmp_path):
     pointer = f"version https://git-lfs.github.com/spec/v1\noid sha256:{'0' * 64}\nsize 5\n"
     (note,) = pack(layout.root, plain(write(tmp_path / "shop", {"model": pointer}))).notes
     assert note == "packed Git LFS pointers, not their files (run: git lfs pull): model"

@@ -79,7 +79,7 @@ def test_a_volume_that_the_image_declares_gets_a_claim_unless_another_mount_cove
 )
 def test_a_writable_folder_of_data_becomes_a_volume(tmp_path, source, files, is_volume, is_seeded):
     found = read(tmp_path, f"volumes: ['{source}:/a']", files=files)
-    assert [bool(each.seed) for each in found.web.claims] == [is_seeded] * is_volume
+    assert [bool(each.seed) for each in found.web.claims] == ([is_seeded] if is_volume else [])
     assert len(found.web.mounts) != is_volume
     assert any("lives in the volume" in each for each in found.project.notes) == is_volume
 

@@ -56,7 +56,7 @@ def test_a_variable_restored_by_a_rollback_reaches_an_unchanged_database_only_if
     assert again.settings.values("db")["PASSWORD"] == "old"
 
 
-def test_project_env_and_down_keep_the_limits_of_the_user_who_wrote_the_current_release():
+def test_a_release_that_only_changes_variables_keeps_the_limits_of_the_previous_writer():
     shop = Stored()
     deploy(shop, "15", writer="ann")
     drafts = shop.drafts.env({"PIN": "0"}, ()), shop.drafts.down(), shop.draft(service("web"))

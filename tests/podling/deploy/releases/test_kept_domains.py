@@ -75,7 +75,7 @@ def test_a_rollback_gives_no_domain_to_an_unrelated_service_that_had_none():
     assert not domains.among(shop.drafts.rollback(1, ()).release.objects)
 
 
-def test_a_rollback_after_a_take_down_restores_the_last_domains():
+def test_a_rollback_after_deploy_down_restores_the_last_domains():
     shop = Stored()
     shop.record(draft(shop, [service("web")], {}))
     shop.record(draft(shop, [service("web", "2")], {"a.example": "web"}))

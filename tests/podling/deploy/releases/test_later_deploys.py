@@ -147,7 +147,9 @@ async def test_project_env_refuses_to_restart_a_database_that_has_no_volume_or_r
 
 @pytest.mark.parametrize("remedy", ["volume", "deletion", "--volumes"])
 @simulated()
-async def test_down_refuses_to_delete_a_database_that_has_no_volume_or_release_record(user, remedy):
+async def test_deploy_down_refuses_to_delete_a_database_that_has_no_volume_or_release_record(
+    user, remedy
+):
     shop = Shop(user)
     await shop.deploy(service("db", image="postgres"), service("web"))
     await user.client.delete(kinds.CONFIG_MAP, "podling-release-1", "shop")

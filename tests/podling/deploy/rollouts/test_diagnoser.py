@@ -12,7 +12,7 @@ from tests.podling.diagnosis.cluster_picture import NOW, made
 from tests.podling.diagnosis.network.shop import app, node
 
 
-async def test_the_diagnoser_reports_a_failing_readiness_probe_of_a_pod_that_may_still_be_starting():
+async def test_a_failing_readiness_probe_is_diagnosed_even_if_the_pod_may_still_be_starting():
     _, pod = app("web", ready=False, up=60, readinessProbe={"httpGet": {"port": 80}})
     async with LeanApiServer(lambda: NOW, random_uuid) as api:
         await api.store(kinds.NAMESPACE, made("Namespace", "shop", namespace=""))

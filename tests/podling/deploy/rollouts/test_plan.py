@@ -129,7 +129,7 @@ def test_a_job_with_a_schedule_does_not_run_during_a_deploy(shop):
     assert named(planned.conclusion, Put) == {"CronJob/nightly"}
 
 
-def test_one_off_jobs_are_deleted_by_a_take_down_but_not_by_a_deploy(shop):
+def test_one_off_jobs_are_deleted_by_deploy_down_but_not_by_a_deploy(shop):
     shop.deploy(service("web", claims=DATA))
     for name, labels in ("run", {ONE_OFF: "web"}), ("mine", {}):
         metadata = {"name": name, "labels": labels}
@@ -206,7 +206,7 @@ def test_a_failed_first_release_without_deployments_never_counts_as_successful(s
     assert shop.history.previous is None
 
 
-def test_a_take_down_keeps_the_variables_of_a_failed_first_release(shop):
+def test_deploy_down_keeps_the_variables_of_a_failed_first_release(shop):
     shop.deploy(job(), outcome=FAILED)
     shop.record(shop.drafts.env({"PASSWORD": "a"}, ()), FAILED)
     assert "PASSWORD" in str(shop.drafts.down().release.settings)

@@ -81,7 +81,7 @@ async def test_a_failed_deploy_restores_the_last_release_instead_of_a_broken_man
 
 
 @simulated()
-async def test_deploy_and_down_leave_objects_that_they_did_not_create(user):
+async def test_a_deploy_never_deletes_objects_that_it_did_not_create(user):
     shop = Shop(user)
     await shop.deploy(service("web"), service("old"))
     for kind, rest in (kinds.SECRET, {}), (kinds.SERVICE, {"spec": {"clusterIP": "None"}}):
@@ -219,7 +219,7 @@ async def test_a_job_runs_again_only_after_a_change_or_a_failure_or_on_a_new_vol
 
 
 @simulated()
-async def test_neither_a_running_migration_nor_its_database_is_stopped_by_a_deploy_or_down(user):
+async def test_a_deploy_stops_neither_a_running_migration_nor_its_database(user):
     shop = Shop(user)
     await shop.deploy(service("db", claims=DATA))
     changed = service("db", "2", claims=DATA), job(needs=["db"])
@@ -318,7 +318,7 @@ async def test_a_cron_job_is_updated_only_by_a_release_that_succeeds(user):
 
 
 @simulated()
-async def test_a_service_that_exits_with_0_runs_once_per_change_but_fails_if_it_ran_on_before(user):
+async def test_a_service_that_runs_to_completion_is_rerun_only_when_a_deploy_changes_it(user):
     def seed(version):
         return service("seed", version, port=0, may_complete=True)
 

@@ -25,7 +25,11 @@ def judged(web, *others, old=None):
 def state(*services, old=None):
     verdict, web = judged(*services, old=old)
     found = verdict.state(web)
-    return "failed" if found.failure else "done" if found.is_done else "usable" * found.is_usable
+    if found.failure:
+        return "failed"
+    if found.is_done:
+        return "done"
+    return "usable" if found.is_usable else ""
 
 
 @pytest.mark.parametrize(
@@ -201,7 +205,7 @@ def test_failing_requests_during_a_port_change_are_ignored_only_if_the_old_port_
     web, old = running(events=[(REASON, 0)]), running(uid="old")
     for each in (kinds.DEPLOYMENT, kinds.REPLICA_SET):
         [port] = own_objects.container(old[each][0])["ports"]
-        port["name"] = checks.MAIN_PORT * is_named
+        port["name"] = checks.MAIN_PORT if is_named else ""
     own_objects.container(web[kinds.DEPLOYMENT][0])["ports"] = [
         {"containerPort": each} for each in ports
     ]

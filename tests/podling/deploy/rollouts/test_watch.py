@@ -86,7 +86,7 @@ async def test_a_rollout_waits_longer_for_a_new_pod_that_does_not_answer_an_http
     async with served_shop(web, status=status) as shop:
         began = now()
         assert not await outcome(shop, step, None if is_new else web, timeout=2 * HANG_SECONDS)
-        assert round(now() - began) == waits * HANG_SECONDS
+        assert round(now() - began) == (HANG_SECONDS if waits else 0)
 
 
 def database(**state):
@@ -120,7 +120,7 @@ async def test_a_database_restart_during_its_init_scripts_fails_the_deploy_and_m
 ):
     async with served_shop(database(restarts=1), previous_log=log) as shop:
         found = await outcome(shop, before=None if is_new else database())
-        assert found == "an init script of web has failed" * has_failed
+        assert found == ("an init script of web has failed" if has_failed else "")
         claim = (await shop.listed(CLAIM))["data"]
         assert (init_scripts.FAILED in meta.annotations(claim)) == has_failed
 
