@@ -80,7 +80,9 @@ def pods(podling: Shell) -> str:
 
 
 @pytest.mark.ci
-def test_a_folder_serves_and_stays_as_it_is_until_it_deploys_a_change(podling: Shell, shop):
+def test_a_deployed_folder_keeps_its_pods_through_an_unchanged_deploy_and_a_failed_one(
+    podling: Shell, shop
+):
     output = podling("deploy", str(shop))
     serves_the_first_version(output)
     before = pods(podling)
@@ -101,7 +103,9 @@ def test_a_folder_serves_and_stays_as_it_is_until_it_deploys_a_change(podling: S
 
 
 @pytest.mark.release
-def test_a_deploy_waits_until_another_one_has_gone_back(podling: Shell, shop, tmp_path):
+def test_a_deploy_waits_until_a_concurrent_failing_deploy_has_rolled_back(
+    podling: Shell, shop, tmp_path
+):
     (shop / "Procfile").write_text("web: python3 app.py")
     podling("deploy", str(shop))
     good = shutil.copytree(shop, tmp_path / "other" / "shop")
@@ -143,7 +147,7 @@ def test_a_bad_edit_fails_with_its_cause_and_the_old_version_keeps_serving(podli
 
 
 @pytest.mark.release
-def test_logs_are_followed_through_a_rollout_and_a_volume_goes_only_when_asked(
+def test_deploy_follow_keeps_printing_logs_after_the_pods_are_replaced(
     podling: Shell, shop, tmp_path
 ):
     def wait_for(text):

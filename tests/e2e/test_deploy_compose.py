@@ -71,7 +71,9 @@ make_server("0.0.0.0", 8000, app).serve_forever()
 """
 
 
-def test_code_names_ports_and_data_are_as_in_compose(podling: Shell, tmp_path, monkeypatch):
+def test_a_compose_project_keeps_its_service_names_ports_and_data_as_with_docker_compose(
+    podling: Shell, tmp_path, monkeypatch
+):
     def answers(expected, path="/"):
         def get():
             try:
@@ -123,7 +125,7 @@ def test_code_names_ports_and_data_are_as_in_compose(podling: Shell, tmp_path, m
         pytest.param("healthcheck: {test: 'true'},", id="early-check", marks=pytest.mark.release),
     ],
 )
-def test_the_advice_for_a_database_without_a_volume_saves_its_rows(
+def test_the_suggested_commands_move_a_database_s_rows_to_its_new_volume(
     podling, tmp_path, monkeypatch, check
 ):
     def shell(command):

@@ -46,7 +46,9 @@ def answer(output):
 
 
 @pytest.mark.release
-def test_a_package_runs_with_what_uv_has_installed(podling: Shell, tmp_path, monkeypatch):
+def test_a_python_package_runs_with_the_dependencies_that_uv_has_installed(
+    podling: Shell, tmp_path, monkeypatch
+):
     monkeypatch.delenv("VIRTUAL_ENV", raising=False)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.setenv("UV_OFFLINE", "1")
@@ -62,7 +64,9 @@ def test_a_package_runs_with_what_uv_has_installed(podling: Shell, tmp_path, mon
 @pytest.mark.skipif(
     not (shutil.which("buildah") and shutil.which("busybox")), reason="needs buildah and busybox"
 )
-def test_a_built_image_is_the_projects_code(podling: Shell, tmp_path, monkeypatch):
+def test_an_image_built_with_buildah_can_be_deployed_and_rolled_back_like_packed_code(
+    podling: Shell, tmp_path, monkeypatch
+):
     storage = f'[storage]\ndriver = "vfs"\ngraphroot = "{tmp_path}/a"\nrunroot = "{tmp_path}/b"\n'
     monkeypatch.setenv("CONTAINERS_STORAGE_CONF", str(write(tmp_path, {"conf": storage}) / "conf"))
     monkeypatch.setenv("PODLING_BUILDER", "buildah")

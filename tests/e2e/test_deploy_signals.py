@@ -23,7 +23,7 @@ while True:
 """
 
 
-def test_sigterm_passes_the_shell_and_ends_the_program_at_every_level(podling, tmp_path):
+def test_sigterm_reaches_a_procfile_s_program_at_every_isolation_level(podling, tmp_path):
     shop = tmp_path / "shop"
     shop.mkdir()
     (shop / "app.py").write_text(APP)

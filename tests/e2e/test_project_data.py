@@ -17,7 +17,9 @@ volumes: {data: }
 """
 
 
-def test_files_outlast_a_restart_and_a_volume_outlasts_its_claim(podling: Shell, tmp_path):
+def test_a_project_s_data_survives_a_cluster_restart_and_the_deletion_of_its_claim(
+    podling: Shell, tmp_path
+):
     def has_starts(own: int, in_volume: int) -> bool:
         pods = podling("kubectl", "-n", "shop", "get", "pods")
         if pods.count("db-") != 1 or " 1/1 " not in pods:

@@ -59,7 +59,9 @@ async def run(user, shop, objects):
 @pytest.mark.ci
 @pytest.mark.parametrize("kind", FOLDERS)
 @simulated()
-async def test_adoption_replaces_no_pod_and_loses_no_variable(user, kind, tmp_path):
+async def test_redeploying_a_project_without_release_records_keeps_its_pods_and_variables(
+    user, kind, tmp_path
+):
     shop, folder = Shop(user), write(tmp_path / "shop", FOLDERS[kind])
     objects = stored(kind)
     for each in (it for it in objects if it["kind"] == "Deployment"):
@@ -88,7 +90,9 @@ async def test_adoption_replaces_no_pod_and_loses_no_variable(user, kind, tmp_pa
 
 @pytest.mark.ci
 @simulated()
-async def test_pods_keep_their_reach_until_the_next_deploy_even_of_the_same_code(user, tmp_path):
+async def test_pods_from_an_older_podling_stay_unrestricted_only_until_the_next_deploy(
+    user, tmp_path
+):
     async def are_of_earlier_deploy():
         pods = filter(pod_state.is_active, (await shop.listed(kinds.POD)).values())
         return {limited_reach.is_of_earlier_deploy(each, "shop") for each in pods}
@@ -100,7 +104,7 @@ async def test_pods_keep_their_reach_until_the_next_deploy_even_of_the_same_code
     assert await are_of_earlier_deploy() == {False}
 
 
-def test_a_record_of_format_1_is_read():
+def test_a_release_record_of_format_1_is_still_read():
     secret, record = json.loads((STORED.parent / "formats/release-1.json").read_text())
     release = History(Live("shop", {kinds.SECRET: [secret], kinds.CONFIG_MAP: [record]})).previous
     summary = release.summary

@@ -22,7 +22,9 @@ def why_forbidden(host: str, project: str, taken: Collection[str]) -> str:
 
 
 def of(ingress: Object, project: str, others: Iterable[Object]) -> Iterator[Violation]:
-    """`others` are the Ingresses of other namespaces."""
+    """Yield the violations in a project's Ingress. `others` are the Ingresses of
+    other namespaces.
+    """
     spec, taken = ingress["spec"], {host for each in others for _, host in _hosts(each)}
     yield from violations.of_metadata(ingress, _KEYS)
     if spec.get("defaultBackend"):

@@ -1,4 +1,4 @@
-"""Applies the limits to the requests of projects' users, with what is stored in the cluster."""
+"""Applies the limits to the requests of project users, looking up other objects where needed."""
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 
@@ -37,7 +37,9 @@ class Judge:
         self._catch_up = catch_up
 
     async def prepare(self, admission: Admission) -> None:
-        """Mark what others must not trust, and take from a Service what is not free."""
+        """Mutate a project user's write: mark pod templates as confined, record the writer of a
+        ConfigMap or Secret, and remove a Service's host ports that are not available.
+        """
         obj = admission.obj or {}
         if admission.kind in (kinds.CONFIG_MAP, kinds.SECRET):
             stored_data.note_writer(obj, admission.old, admission.user.name)
@@ -50,7 +52,9 @@ class Judge:
             admission.warn([reach.advice(admission.namespace)])
 
     async def note_machine_ports(self, admission: Admission) -> None:
-        """Give the new pod of a project's user the ports that its Namespace allows it."""
+        """Copy the ports of the machine that a project user's pods may call from the Namespace's
+        annotation to a new pod.
+        """
         pod = admission.obj or {}
         notes = dict(meta.annotations(pod))
         notes.pop(limited_reach.MACHINE_PORTS, None)
@@ -59,7 +63,10 @@ class Judge:
         pod["metadata"]["annotations"] = notes
 
     async def check_write(self, admission: Admission) -> None:
-        """Raise errors.Invalid, which in a dry run stops a deploy before it changes anything."""
+        """Raise errors.Invalid if a write violates the limits.
+
+        A deploy stops at that error in its dry run, before it has changed anything.
+        """
         if found := await self._violations(admission, admission.obj or {}):
             causes = [
                 errors.FieldError.forbidden(it.field, f"{_MAY_NOT} {it.action}") for it in found
@@ -67,7 +74,9 @@ class Judge:
             raise errors.Invalid(kind=admission.kind, name=admission.name, errors=causes)
 
     async def check_connection(self, admission: Admission) -> None:
-        """Keep the user out of the pods to which an administrator may have given more."""
+        """Refuse exec, attach or proxy requests to pods that may have more privileges than the
+        user.
+        """
         # A proxy's name may be `SCHEME:POD:PORT` or `POD:PORT`.
         parts = admission.name.split(":")
         name = parts[1 if len(parts) == 3 else 0]
@@ -131,7 +140,11 @@ class Judge:
         ]
 
     async def _old(self, admission: Admission) -> Object:
-        """A deploy tries each object out by creating it in a dry run, also if it exists."""
+        """Return the stored version of the object, or {} if there is none.
+
+        A deploy validates each object with a dry-run create, which must be judged as an update if
+        it exists.
+        """
         if admission.old is None and admission.dry_run:
             return (
                 await self._existing(admission.kind).find(admission.name, admission.namespace) or {}

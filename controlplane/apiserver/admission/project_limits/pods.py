@@ -42,7 +42,9 @@ _OF_THE_KERNEL = re.compile(r"/+(dev(?!/shm(/|$))|proc|sys)(/.*)?")
 
 
 def are_same(one: Object, other: Object) -> bool:
-    """Whether two templates make the same pods, but for LIMITED. Either may be a ReplicaSet's."""
+    """Return whether two pod templates are equal, apart from LIMITED and a
+    ReplicaSet's hash label.
+    """
 
     def plain(template: Object) -> Object:
         labels = dict(meta.labels(template))
@@ -80,7 +82,10 @@ def of_spec(template: Object, project: str) -> Iterator[Violation]:
 
 
 def of_access(pod: Object) -> Iterator[Violation]:
-    """Yield what would lead a command in a pod, or in those of a template, out of the project."""
+    """Yield the violations by which a process in a pod could reach outside the project.
+
+    `pod` may also be a pod template.
+    """
     for each in standards.violations(pod, policy.Standard(policy.BASELINE)):
         yield Violation("spec", f"use {each}")
     for at, volume in enumerate(pod["spec"].get("volumes") or ()):
@@ -117,7 +122,10 @@ def _of_image(image: str, project: str) -> str:
 
 
 def _names_namespaces(affinity: Object) -> bool:
-    """A pod's anti-affinity also keeps the pods that it selects away from its node."""
+    """Return whether an affinity selects pods of other namespaces.
+
+    Anti-affinity to those pods would also keep them off this pod's node.
+    """
     terms = (each.get("podAffinityTerm", each) for it in _lists(affinity) for each in it)
     return any(it.get("namespaces") or it.get("namespaceSelector") is not None for it in terms)
 

@@ -1,4 +1,5 @@
-"""Sees to it that what a project's user writes gets the limits of `limited_reach`. Pure.
+"""Ensures that the pod templates which a project user writes get the limits of `limited_reach`.
+Pure.
 
 A template from before those limits may stay, so that an upgrade takes no site down. For the same
 reason, a deploy that fails may go back to it. Nothing else brings such a template back.
@@ -27,8 +28,11 @@ _MACHINE: Final = "host.podling.internal"
 
 
 def keeps_former(template: Object, old: Object, path: str, revisions: Mapping[str, Object]) -> bool:
-    """Whether a template is one without limits that the stored workload has, or is trying to
-    replace. `path` leads to a workload's template, and `revisions` has those of its ReplicaSets.
+    """Return whether `template` is an unrestricted one that the stored workload `old` has now, or
+    had before its pending release.
+
+    `path` is the field of a workload's template, and `revisions` has the templates of its
+    ReplicaSets.
     """
     former = value_at(old, path), revisions.get(meta.labels(old).get(PENDING_REVISION, "none"))
     return any(it and not _is_limited(it) and pods.are_same(template, it) for it in former)
@@ -37,7 +41,10 @@ def keeps_former(template: Object, old: Object, path: str, revisions: Mapping[st
 def of_pending_release(
     new: Object, old: Object, revisions: Mapping[str, Object]
 ) -> Iterator[Violation]:
-    """The controller goes back to whichever revision the label names."""
+    """Yield a violation if a Deployment's new rollback label names an old, unrestricted revision.
+
+    The controller would otherwise restore that revision for the user.
+    """
     named = meta.labels(new).get(PENDING_REVISION)
     if not named or named == meta.labels(old).get(PENDING_REVISION) or named not in revisions:
         return
@@ -50,7 +57,9 @@ def of_pending_release(
 
 
 def names_machine(kind: Kind, obj: Object) -> bool:
-    """Whether a workload or its variables mention the machine, which its pods probably call."""
+    """Return whether a workload or Secret mentions `host.podling.internal`, which its pods probably
+    call.
+    """
     if kind == kinds.SECRET:
         with contextlib.suppress(ValueError):
             values = map(base64.b64decode, (obj.get("data") or {}).values())

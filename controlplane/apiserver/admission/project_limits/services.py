@@ -39,10 +39,11 @@ def of(service: Object) -> Iterator[Violation]:
 
 
 def drop_unavailable_ports(service: Object, old: Object, others: Iterable[Object]) -> list[str]:
-    """Remove the new ports on localhost that are not free, and return a warning for each.
+    """Remove a Service's new localhost ports that are privileged or in use, and return a warning
+    for each.
 
-    Two projects often publish the same port, and that fails no deploy. The older Service would get
-    it, however, even if it asked last.
+    Two projects often publish the same port, which should not fail a deploy. But if the port
+    stayed, the older Service would get it, even if it asked last.
     """
     had = set(map(str, _served(old)))
     taken = {
@@ -67,7 +68,9 @@ def _why_unavailable(port: HostPort, taken: Collection[tuple[int, str]]) -> str:
 
 
 def _served(service: Object) -> list[HostPort]:
-    """Return the host ports that lead somewhere. Another one counts as new once it does."""
+    """Return the host ports that map to one of the Service's ports. The others have
+    no effect yet.
+    """
     listed = (service.get("spec") or {}).get("ports") or ()
     ports = {(each.get("port"), each.get("protocol")) for each in listed}
     wanted = annotation_values.host_ports(service)

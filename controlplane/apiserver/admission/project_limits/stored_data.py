@@ -14,7 +14,11 @@ _SECRET_TYPES = ("Opaque", "kubernetes.io/dockerconfigjson", "kubernetes.io/tls"
 
 
 def of_claim(claim: Object, default_class: str | None) -> Iterator[Violation]:
-    """A claim of another class, or of none, could be bound to a directory of a machine."""
+    """Yield the violations in a project user's claim.
+
+    Only the default StorageClass is allowed, since any other claim could be bound to a machine's
+    directory.
+    """
     spec = claim["spec"]
     yield from violations.of_metadata(claim, _CLAIM_KEYS)
     for field in sorted(spec.keys() - _CLAIM_FIELDS):
@@ -24,13 +28,20 @@ def of_claim(claim: Object, default_class: str | None) -> Iterator[Violation]:
 
 
 def of_secret(secret: Object) -> Iterator[Violation]:
-    """The cluster would write a token that never expires into a Secret of one other type."""
+    """Yield a violation if a Secret's type is not allowed.
+
+    The cluster would write a token that never expires into a Secret of the type
+    `service-account-token`.
+    """
     if secret["type"] not in _SECRET_TYPES:
         yield Violation("type", f"write a Secret of the type {secret['type']}")
 
 
 def note_writer(obj: Object, old: Object | None, user: str) -> None:
-    """Name the user in an object whose data they change. They can neither remove nor forge it."""
+    """Record the user in the annotation WRITTEN_BY if they change an object's data.
+
+    The user can neither remove nor forge that annotation.
+    """
     is_same = old and all(old.get(it) == obj.get(it) for it in ("data", "binaryData", "stringData"))
     writer = meta.annotations(old or {}).get(WRITTEN_BY) if is_same else user
     notes = {key: it for key, it in meta.annotations(obj).items() if key != WRITTEN_BY}

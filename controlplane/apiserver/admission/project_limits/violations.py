@@ -12,11 +12,18 @@ _USUAL = ("app.kubernetes.io/", "kubectl.kubernetes.io/")
 class Violation(NamedTuple):
     field: str
     action: str
-    """What completes "a project's user may not". It names all that makes two violations differ."""
+    """The end of the sentence "a project's user may not ...".
+
+    It includes the offending value, so that different violations never compare equal.
+    """
 
 
 def of_metadata(obj: Object, allowed: tuple[str, ...]) -> Iterator[Violation]:
-    """Yield the keys that a controller could act on. An allowed one may be a prefix with a `/`."""
+    """Yield a violation for each label or annotation with a prefix that is not allowed.
+
+    A controller could act on such a key. An entry of `allowed` is a key, or a prefix that ends in
+    `/`.
+    """
     for part, entries in (("label", meta.labels(obj)), ("annotation", meta.annotations(obj))):
         for key, value in entries.items():
             prefix, slash, _ = key.partition("/")

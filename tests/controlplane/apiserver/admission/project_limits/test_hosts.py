@@ -10,7 +10,7 @@ TAKEN = {"blog.example.org", "*.apps.example.org", "*.localhost", "old.shop.loca
 @pytest.mark.parametrize(
     "host", ["shop.localhost", "api.shop.localhost", "shop.example.org", "a.b.apps.example.org"]
 )
-def test_its_own_names_and_free_ones_are_allowed(host):
+def test_a_project_may_use_its_own_localhost_names_and_any_unclaimed_host(host):
     assert hosts.why_forbidden(host, "shop", TAKEN) == ""
 
 
@@ -28,5 +28,5 @@ def test_its_own_names_and_free_ones_are_allowed(host):
         ("old.shop.localhost", "another namespace"),
     ],
 )
-def test_a_name_that_is_or_could_be_another_s_is_refused(host, why):
+def test_a_host_that_belongs_or_could_belong_to_another_namespace_is_refused(host, why):
     assert why in hosts.why_forbidden(host, "shop", TAKEN)

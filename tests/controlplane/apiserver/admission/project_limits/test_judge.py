@@ -181,7 +181,7 @@ async def tried(client, obj):
     return ""
 
 
-async def test_each_way_out_of_the_project_is_refused_by_name_but_not_to_an_administrator(it):
+async def test_settings_that_reach_outside_the_project_are_refused_only_for_a_project_user(it):
     tls = [{"hosts": ["secure.example.org"], "secretName": "a"}]
     await it.admin.create(kinds.INGRESS, ingress("blog.example.org", namespace="blog", tls=tls))
     for obj, cause in [*((deployment(**each), cause) for each, cause in PODS), *OTHER_KINDS]:
@@ -190,7 +190,9 @@ async def test_each_way_out_of_the_project_is_refused_by_name_but_not_to_an_admi
         assert await tried(it.admin, obj) == ""
 
 
-async def test_all_that_a_deploy_makes_of_ordinary_files_is_accepted(it, tmp_path):
+async def test_a_project_user_may_create_all_objects_of_an_ordinary_compose_file_or_procfile(
+    it, tmp_path
+):
     compose = {"compose.yaml": COMPOSE, "Dockerfile": "FROM python\nCOPY . /code\nCMD serve"}
     procfile = {"Procfile": "web: serve\nrelease: migrate"}
     for name, files in (("a", compose | {"a.conf": "", "data/a.sqlite": ""}), ("b", procfile)):
@@ -207,7 +209,7 @@ async def test_all_that_a_deploy_makes_of_ordinary_files_is_accepted(it, tmp_pat
         assert await tried(it.ci, deployment(**allowed)) == ""
 
 
-async def test_a_user_s_pods_are_marked_whatever_the_user_writes(it):
+async def test_a_project_user_cannot_remove_or_weaken_the_confined_annotation(it):
     unmarked = {"metadata": {"annotations": {CONFINED: "where-possible"}}}
     for make in (deployment, made.job, made.cron_job):
         stored = await it.ci.create(kind_of(make()), make(**unmarked))
@@ -218,7 +220,7 @@ async def test_a_user_s_pods_are_marked_whatever_the_user_writes(it):
     await it.ci.patch(kinds.JOB, "web", {"spec": {"activeDeadlineSeconds": 9}}, "shop")
 
 
-async def test_a_config_map_tells_whether_a_user_wrote_its_data(it):
+async def test_a_config_map_is_annotated_with_the_project_user_who_wrote_its_data(it):
     async def patched(name, **fields):
         return meta.annotations(await it.ci.patch(kinds.CONFIG_MAP, name, fields, "shop"))
 
@@ -255,7 +257,7 @@ async def test_an_administrator_s_template_can_be_kept_and_restored_but_not_chan
     assert template_of(await it.ci.update(kinds.DEPLOYMENT, own)) == template_of(stored)
 
 
-async def test_what_an_administrator_has_opened_stays_but_cannot_be_widened(it):
+async def test_a_project_user_can_keep_but_not_extend_the_ports_and_hosts_an_admin_has_opened(it):
     await it.admin.create(kinds.SERVICE, service(type="NodePort", externalIPs=["192.0.2.1"]))
     await it.admin.create(kinds.INGRESS, ingress("*.example.org", ingressClassName="a"))
     await it.admin.create(kind_of(claim()), claim(volumeName="given"))
@@ -272,12 +274,12 @@ async def test_what_an_administrator_has_opened_stays_but_cannot_be_widened(it):
             await it.ci.patch(kind, "web", {"spec": spec}, "shop")
 
 
-async def test_the_project_s_own_ingress_does_not_take_a_host_from_it(it):
+async def test_a_project_user_may_use_one_host_in_several_ingresses_of_the_project(it):
     await it.ci.create(kinds.INGRESS, ingress("example.org"))
     assert await tried(it.ci, ingress("example.org") | {"metadata": {"name": "api"}}) == ""
 
 
-async def test_without_a_default_class_no_claim_can_take_a_volume_that_has_none(it):
+async def test_a_project_user_s_claim_is_refused_if_there_is_no_default_storage_class(it):
     await it.admin.delete(kinds.STORAGE_CLASS, "local")
     await it.server.core.access.catch_up()
     assert "the default StorageClass" in await tried(it.ci, claim(storageClassName=""))
@@ -304,7 +306,7 @@ async def test_a_port_on_localhost_is_dropped_with_a_warning_unless_it_is_free(i
     assert (await patched({}, ports=[{"port": 81}]))[0] == published()
 
 
-async def test_commands_run_only_in_pods_that_have_no_more_than_the_user(it):
+async def test_a_project_user_can_exec_only_into_confined_pods_without_extra_privileges(it):
     async def error(client, name, part):
         with pytest.raises(ApiError) as raised:  # No node runs these pods.
             query = {"command": "sh", "stdout": "true"}

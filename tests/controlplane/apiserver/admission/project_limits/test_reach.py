@@ -53,7 +53,7 @@ async def allow(it, ports):
     )
 
 
-async def test_the_former_template_stays_until_it_is_changed_and_does_not_come_back(it):
+async def test_a_project_user_cannot_return_to_an_unrestricted_template_after_changing_it(it):
     scaled = await it.ci.patch(kinds.DEPLOYMENT, "web", {"spec": {"replicas": 2}}, "shop")
     assert not is_limited(scaled)
     changed = deployment(container={"image": "other"})
@@ -65,13 +65,13 @@ async def test_the_former_template_stays_until_it_is_changed_and_does_not_come_b
     assert is_limited(await it.ci.update(kinds.DEPLOYMENT, deployment(**OF_USER)))
 
 
-async def test_a_deploy_that_fails_goes_back_to_exactly_what_ran_before(it):
+async def test_a_project_user_s_failed_deploy_may_restore_the_unrestricted_template_it_replaced(it):
     tried = pending(deployment(container={"image": "other"}))
     assert is_limited(await it.ci.update(kinds.DEPLOYMENT, tried))
     assert not is_limited(await it.ci.update(kinds.DEPLOYMENT, deployment(**OF_USER)))
 
 
-async def test_a_pod_gets_the_machine_s_ports_only_from_its_namespace(it):
+async def test_the_machine_ports_that_a_pod_may_call_come_only_from_its_namespace_s_annotation(it):
     async def ports():
         pod = made.template(metadata={"generateName": "web-"})
         pod["metadata"]["annotations"] = {CONFINED: "always", MACHINE_PORTS: "22"}
@@ -86,7 +86,9 @@ async def test_a_pod_gets_the_machine_s_ports_only_from_its_namespace(it):
         await it.ci.update(kinds.DEPLOYMENT, own)
 
 
-async def test_a_variable_that_names_the_machine_gets_a_warning_with_the_remedy(it):
+async def test_a_secret_that_mentions_the_machine_s_host_name_gets_a_warning_about_blocked_ports(
+    it,
+):
     async def warning(value):
         data = {"URL": base64.b64encode(value).decode()}
         body = orjson.dumps({"metadata": {"generateName": "a-"}, "data": data})
