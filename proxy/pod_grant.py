@@ -5,7 +5,7 @@ import contextlib
 import logging
 from collections.abc import Callable, Sequence
 
-from podling.aiokit.concurrency.tasks import TaskSet
+from podling.aiokit.concurrency.loop_component import LoopComponent
 from podling.kube import kinds
 from podling.kube.client.transport import TransportError
 from podling.kube.control.event_recorder import WARNING
@@ -20,7 +20,7 @@ ROLE = "podling:pod-directory"
 _RBAC = "rbac.authorization.k8s.io"
 
 
-class PodGrant:
+class PodGrant(LoopComponent):
     """The controller that keeps the ClusterRoleBinding `podling:OWNER` while `needed()` is true.
 
     `needed` is asked again whenever one of `inputs` has changed.
@@ -39,15 +39,9 @@ class PodGrant:
         self._bindings = context.informers.informer(kinds.CLUSTER_ROLE_BINDING)
         self._inputs = (*inputs, self._bindings)
         self._needed = needed
-        self._tasks = TaskSet(self.name)
+        super().__init__()
 
-    async def start(self) -> None:
-        self._tasks.keep(self._keep, name="keep")
-
-    async def stop(self) -> None:
-        await self._tasks.close()
-
-    async def _keep(self) -> None:
+    async def _run(self) -> None:
         changed, backoff = asyncio.Event(), self._context.backoff()
         with contextlib.ExitStack() as subscriptions:
             for informer in self._inputs:

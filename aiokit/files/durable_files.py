@@ -6,12 +6,15 @@ was renamed into place.
 
 import contextlib
 import ctypes
+import errno
 import os
+import stat
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO
 
+from podling.aiokit.files.file_trees import is_mount_point
 from podling.aiokit.system import os_errors, portable
 
 UNFINISHED = ".new"
@@ -52,6 +55,21 @@ def make_folder(folder: Path, mode: int = 0o777) -> None:
     folder.mkdir(mode=mode, parents=True, exist_ok=True)
     for each in missing:
         sync_folder(each.parent)
+
+
+def move(source: Path, target: Path) -> None:
+    """Rename a file or directory durably, even a directory that its owner has made read-only."""
+    if is_mount_point(source):
+        raise OSError(errno.EBUSY, f"{source} is a mount point, so unmount it first")
+    mode = source.lstat().st_mode
+    is_read_only = stat.S_ISDIR(mode) and not os.access(source, os.W_OK)
+    if is_read_only:  # Its entry `..` must be rewritten.
+        source.chmod(mode | stat.S_IWUSR)
+    source.rename(target)
+    if is_read_only:
+        target.chmod(mode)
+    sync_folder(target.parent)
+    sync_folder(source.parent)
 
 
 def sync_folder(folder: Path) -> None:

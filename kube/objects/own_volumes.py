@@ -50,6 +50,12 @@ def folder(csi: Object) -> str:
     return "/".join((driver, *parts))
 
 
+def node_of(path: str) -> str:
+    """Return the node of the local volume in the directory `path`, or "" for a shared volume."""
+    driver, _, rest = path.partition("/")
+    return rest.partition("/")[0] if driver == LOCAL else ""
+
+
 def node_affinity(hostname: str) -> Object:
     """Return the `nodeAffinity` of a local volume on the node with this hostname label."""
     expression = {"key": HOSTNAME, "operator": "In", "values": [hostname]}

@@ -189,10 +189,9 @@ def why_closed(record: VolumeRecord) -> str:
 def owner(volume: Object) -> str:
     """Return the node of a local volume, or "" for any other kind."""
     try:
-        driver, node, *_ = own_volumes.folder(volume["spec"]["csi"]).split("/")
+        return own_volumes.node_of(own_volumes.folder(volume["spec"]["csi"]))
     except KeyError, TypeError, ValueError:
         return ""
-    return node if driver == own_volumes.LOCAL else ""
 
 
 def is_managed(volume: Object) -> bool:

@@ -5,7 +5,7 @@ import logging
 import math
 from collections.abc import Awaitable, Callable
 
-from podling.aiokit.concurrency.tasks import TaskSet
+from podling.aiokit.concurrency.loop_component import LoopComponent
 from podling.aiokit.timing.clock import next_beat
 from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
@@ -19,7 +19,7 @@ PATIENCE = 6.0
 RETRY = 0.2
 
 
-class StaleCheck:
+class StaleCheck(LoopComponent):
     """The component that marks a cache as stale. It reads from the store only while the revision
     stands still, which the renewals of Leases prevent in a healthy cluster.
 
@@ -32,13 +32,7 @@ class StaleCheck:
     def __init__(self, cache: WatchCache, is_another_ready: Callable[[], Awaitable[bool]]) -> None:
         self._is_another_ready = is_another_ready
         self._cache = cache
-        self._tasks = TaskSet(self.name)
-
-    async def start(self) -> None:
-        self._tasks.keep(self._run, name="check")
-
-    async def stop(self) -> None:
-        await self._tasks.close()
+        super().__init__()
 
     async def _run(self) -> None:
         now = asyncio.get_running_loop().time

@@ -21,7 +21,7 @@ from jeepney.io import blocking
 from jeepney.io.asyncio import open_dbus_router
 from jeepney.wrappers import unwrap_msg
 
-from podling.aiokit.concurrency.tasks import TaskSet
+from podling.aiokit.concurrency.loop_component import LoopComponent
 from podling.node.kubelet.shutdown.node_shutdown import NodeShutdown
 
 log = logging.getLogger(__name__)
@@ -34,7 +34,7 @@ TIMEOUT = 30.0
 """The timeout of one D-Bus call, in seconds."""
 
 
-class ShutdownInhibitor:
+class ShutdownInhibitor(LoopComponent):
     """The component that holds logind's shutdown lock. Without logind it only logs that fact."""
 
     name = "shutdown-inhibitor"
@@ -44,13 +44,7 @@ class ShutdownInhibitor:
         self._shutdown = shutdown
         self._seconds = seconds
         self._bus = bus
-        self._tasks = TaskSet(self.name)
-
-    async def start(self) -> None:
-        self._tasks.keep(self._run, name="follow")
-
-    async def stop(self) -> None:
-        await self._tasks.close()
+        super().__init__()
 
     async def _run(self) -> None:
         try:

@@ -9,7 +9,8 @@ import logging
 
 import aiohttp
 
-from podling.aiokit.concurrency.tasks import OnDeath, TaskSet
+from podling.aiokit.concurrency.loop_component import LoopComponent
+from podling.aiokit.concurrency.tasks import OnDeath
 from podling.aiokit.timing.clock import WallClock
 from podling.cluster.identity import certificates, credentials
 from podling.cluster.layout import Layout
@@ -42,10 +43,11 @@ def is_due(age: float, me: Machine, replicas: tuple[Machine, ...], serving: set[
     return age >= turn and serving.issuperset(replicas)
 
 
-class Lifecycle:
+class Lifecycle(LoopComponent):
     """The component that rotates this machine's certificates and stops it after its removal."""
 
     name = "lifecycle"
+    restarts = False
 
     def __init__(
         self,
@@ -61,13 +63,7 @@ class Lifecycle:
         self._session = session
         self._monitor = monitor
         self._clock = clock
-        self._tasks = TaskSet(self.name, fatal)
-
-    async def start(self) -> None:
-        self._tasks.spawn(self._run(), name="run")
-
-    async def stop(self) -> None:
-        await self._tasks.close()
+        super().__init__(fatal)
 
     async def _run(self) -> None:
         monitor, uid = self._monitor, membership.entry(self._cluster).uid

@@ -13,7 +13,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import asdict, replace
 
 from podling import __version__
-from podling.aiokit.concurrency.tasks import OnDeath, TaskSet
+from podling.aiokit.concurrency.loop_component import LoopComponent
+from podling.aiokit.concurrency.tasks import OnDeath
 from podling.aiokit.files import input_files
 from podling.aiokit.timing.clock import WallClock
 from podling.cluster.identity import certificates, credentials
@@ -67,12 +68,13 @@ BINDING: Object = {
 }
 
 
-class Registrar:
+class Registrar(LoopComponent):
     """The component that admits and removes machines. Its methods raise MachineError and API
     errors.
     """
 
     name = "registrar"
+    restarts = False
 
     def __init__(
         self,
@@ -93,13 +95,7 @@ class Registrar:
         self._monitor = monitor
         self._store = store
         self._clock = clock
-        self._tasks = TaskSet(self.name, fatal)
-
-    async def start(self) -> None:
-        self._tasks.spawn(self._reconcile(), name="reconcile")
-
-    async def stop(self) -> None:
-        await self._tasks.close()
+        super().__init__(fatal)
 
     async def preflight(self, request: JoinRequest, caller: str) -> Offer:
         """Check that a machine could join, and return the offer. The machine listens on its ports
@@ -254,7 +250,7 @@ class Registrar:
         written = await self._client.update(kinds.CONFIG_MAP, stored | data)
         self._monitor.update(roster, meta.resource_version(written))
 
-    async def _reconcile(self) -> None:
+    async def _run(self) -> None:
         """Periodically publish the roster, promote learners and record the backup schedule.
 
         There is only work while a replica is not serving, after `backup --every`, and after an old

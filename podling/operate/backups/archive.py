@@ -371,7 +371,7 @@ def _machine_name(
     nodes = {each.parent.name for each in folders if VOLUMES + os.fsencode(each.name) in keys}
     own = membership.default_name()
     if not nodes and former.machine and f"/registry/minions/node-{own}".encode() not in keys:
-        saved = {folder.split("/")[1] for folder in backup.contents.volumes if "/" in folder}
+        saved = set(map(own_volumes.node_of, backup.contents.volumes))
         nodes = saved & {node.name for node in former.nodes}
     if (name := inheritance.machine_name(own, former, nodes)) != own:
         say(f"this machine takes the name {name}, because it has that machine's volumes")

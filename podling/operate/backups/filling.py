@@ -44,7 +44,7 @@ def fill_volumes(backup: Path, targets: Mapping[str, Path]) -> None:
         for stage in staged.values():
             _sync(stage)
         for folder, stage in staged.items():
-            move(stage / "volume", targets[folder])
+            durable_files.move(stage / "volume", targets[folder])
 
 
 def fill_images(backup: Path, folder: Path, images: Mapping[str, Descriptor]) -> None:
@@ -78,16 +78,6 @@ def _sync(stage: Path) -> None:
         durable_files.sync_file_system(stage)
     else:
         os.sync()
-
-
-def move(volume: Path, target: Path) -> None:
-    """Give a restored directory its name, durably. Raises OSError."""
-    mode = volume.stat().st_mode
-    if not mode & 0o200:  # Moving a directory changes its `..`.
-        volume.chmod(mode | 0o200)
-    volume.rename(target)  # This replaces nothing but an empty directory.
-    target.chmod(mode)
-    durable_files.sync_folder(target.parent)
 
 
 @contextlib.contextmanager

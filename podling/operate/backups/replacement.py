@@ -115,9 +115,8 @@ def _swap(layout: Layout, backup: Path, saved: str, folder: str, has_marks: bool
                 if has_marks:  # First, so that the older files never replace the volume's copy.
                     marks.write(folder, Mark(""))
                 if exists:
-                    target.rename(former)
-                    durable_files.sync_folder(aside)
-                filling.move(new, target)
+                    durable_files.move(target, former)
+                durable_files.move(new, target)
         finally:
             if not os.path.lexists(former):
                 remove_tree(aside)

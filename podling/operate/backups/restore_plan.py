@@ -53,7 +53,7 @@ def rewritten(records: Iterable[KeyValue], moved: Mapping[str, str]) -> Iterator
 
     What the former cluster noted about copies and moves goes too, since no disk fits it any more.
     """
-    successors = {old.split("/")[1]: new.split("/")[1] for old, new in moved.items()}
+    successors = {own_volumes.node_of(old): own_volumes.node_of(new) for old, new in moved.items()}
     gone = {NODES + node.encode() for node in successors}
     for each in records:
         if each.key.startswith(VOLUMES):
@@ -95,7 +95,7 @@ def _volume(record: KeyValue, moved: Mapping[str, str]) -> KeyValue:
     if volume_state.owner(volume) and (
         folder := moved.get(own_volumes.folder(volume["spec"]["csi"]))
     ):
-        node = folder.split("/")[1]
+        node = own_volumes.node_of(folder)
         volume = own_volumes.relocated(volume, node, node)
     return record if volume is stored else record._replace(value=encoded.dump(volume))
 

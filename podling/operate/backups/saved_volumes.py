@@ -12,11 +12,11 @@ import msgspec
 
 from podling.aiokit.system import os_errors
 from podling.aiokit.text import terminal_text
+from podling.cluster.clients.agent_connection import AgentConnection
 from podling.cluster.identity import tls
 from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.machines import roster
 from podling.cluster.machines.roster import Machine
-from podling.cluster.network.addresses import AGENT_PORT
 from podling.cluster.state.cluster_file import Cluster
 from podling.controlplane.apiserver.storage import encoded, interface
 from podling.controlplane.store.key_values import KeyValue
@@ -41,8 +41,7 @@ class Volume:
     @property
     def node(self) -> str:
         """The node of a local volume, or "" for a shared one."""
-        driver, node, *_ = self.folder.split("/")
-        return node if driver == own_volumes.LOCAL else ""
+        return own_volumes.node_of(self.folder)
 
 
 def find(stored: Sequence[KeyValue], failed: dict[str, str]) -> list[Volume]:
@@ -137,15 +136,9 @@ def _local(layout: Layout, limits: Mapping[str, float]) -> Iterator[Callable[[in
 def _remote(
     layout: Layout, machine: Machine, limits: Mapping[str, float]
 ) -> Iterator[Callable[[int], bytes]]:
-    connection = http.client.HTTPSConnection(
-        machine.address,
-        AGENT_PORT,
-        timeout=CONNECT_SECONDS,
-        context=tls.client_context(layout, ADMIN),
-    )
+    context = tls.client_context(layout, ADMIN)
+    connection = AgentConnection(machine.address, context, CONNECT_SECONDS, SILENCE_SECONDS)
     with contextlib.closing(connection):
-        connection.connect()
-        connection.sock.settimeout(SILENCE_SECONDS)
         connection.request("POST", "/v1/captures", msgspec.json.encode(limits))
         with connection.getresponse() as response:
             if response.status != HTTPStatus.OK:

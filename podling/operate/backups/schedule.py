@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from podling.aiokit.concurrency.tasks import TaskSet
+from podling.aiokit.concurrency.loop_component import LoopComponent
 from podling.aiokit.files import input_files
 from podling.aiokit.timing.clock import WallClock
 from podling.cluster.layout import Layout
@@ -143,7 +143,7 @@ def notes(layout: Layout) -> list[str]:
     return []
 
 
-class ScheduledBackups:
+class ScheduledBackups(LoopComponent):
     """The component that starts due backups. It never touches their directory, which may be a hung
     mount.
     """
@@ -153,13 +153,7 @@ class ScheduledBackups:
     def __init__(self, layout: Layout, clock: WallClock) -> None:
         self._layout = layout
         self._clock = clock
-        self._tasks = TaskSet(self.name)
-
-    async def start(self) -> None:
-        self._tasks.keep(self._run, name="run")
-
-    async def stop(self) -> None:
-        await self._tasks.close()
+        super().__init__()
 
     async def _run(self) -> None:
         while True:

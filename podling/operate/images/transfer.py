@@ -9,8 +9,8 @@ from http import HTTPStatus
 from typing import Final
 
 from podling.aiokit.files import durable_files
+from podling.cluster.clients.agent_connection import AgentConnection
 from podling.cluster.machines.roster import Machine
-from podling.cluster.network.addresses import AGENT_PORT
 from podling.node.images import layers
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.shared_store import SharedStore
@@ -58,9 +58,8 @@ class Transfer:
         while missing:
             if not sources:
                 raise Unavailable(f"no machine delivers it ({'; '.join(reasons)})")
-            connection = http.client.HTTPSConnection(
-                sources[0].address, AGENT_PORT, timeout=CONNECT_SECONDS, context=self.tls
-            )
+            address = sources[0].address
+            connection = AgentConnection(address, self.tls, CONNECT_SECONDS, SILENCE_SECONDS)
             try:
                 while missing:
                     self._download(connection, manifest, missing[0])
@@ -79,9 +78,6 @@ class Transfer:
     ) -> None:
         try:
             self._check_running()
-            if connection.sock is None:
-                connection.connect()
-            connection.sock.settimeout(SILENCE_SECONDS)
             connection.request("GET", f"/v1/images/{manifest.digest}/{blob.digest}")
             response = connection.getresponse()
         except (OSError, http.client.HTTPException) as error:

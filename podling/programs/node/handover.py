@@ -7,7 +7,7 @@ import os
 import socket
 from collections.abc import Callable, Iterable
 
-from podling.aiokit.concurrency.tasks import TaskSet
+from podling.aiokit.concurrency.loop_component import LoopComponent
 from podling.aiokit.sockets import kept_listeners
 from podling.aiokit.web.acceptor import has_left
 from podling.cluster.layout import Layout
@@ -23,7 +23,7 @@ LAST_SECONDS = 1.0
 POLL_SECONDS = 0.2
 
 
-class Handover:
+class Handover(LoopComponent):
     """The component that takes and gives the listeners. It starts before any that listens."""
 
     name = "handover"
@@ -42,18 +42,15 @@ class Handover:
         self._layout = layout
         self._node = node
         self._end_process = end_process
-        self._tasks = TaskSet(self.name)
+        super().__init__()
 
     async def start(self) -> None:
         with contextlib.suppress(OSError):  # Only an upgrade offers any.
             for listener in node_handover.receive(self._layout, node_handover.taking(self._node)):
                 kept_listeners.keep(listener)
-        self._tasks.keep(self._serve, name="serve")
+        await super().start()
 
-    async def stop(self) -> None:
-        await self._tasks.close()
-
-    async def _serve(self) -> None:
+    async def _run(self) -> None:
         with node_handover.offering(self._layout, node_handover.giving(self._node)) as server:
             server.setblocking(False)
             while True:

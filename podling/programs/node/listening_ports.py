@@ -9,7 +9,8 @@ import contextlib
 import logging
 from collections.abc import Mapping
 
-from podling.aiokit.concurrency.tasks import OnDeath, TaskSet
+from podling.aiokit.concurrency.loop_component import LoopComponent
+from podling.aiokit.concurrency.tasks import OnDeath
 from podling.aiokit.sockets import addresses
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -42,7 +43,7 @@ def reachable(ports: Mapping[Port, bool], client_ports: range) -> list[Port]:
     )
 
 
-class ListeningPorts:
+class ListeningPorts(LoopComponent):
     """The component that keeps the annotation LISTENING of this node's pods."""
 
     name = "listening-ports"
@@ -67,15 +68,12 @@ class ListeningPorts:
         self._written: dict[str, list[Port]] = {}
         """By pod UID."""
         self._changed = asyncio.Event()
-        self._tasks = TaskSet(self.name, on_death)
+        super().__init__(on_death)
 
     async def start(self) -> None:
         for informer in (self._services, self._slices):
             informer.subscribe(lambda _: self._changed.set())
-        self._tasks.keep(self._run, name="look")
-
-    async def stop(self) -> None:
-        await self._tasks.close()
+        await super().start()
 
     async def _run(self) -> None:
         looks, pods = 0, set[str]()

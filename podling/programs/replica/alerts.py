@@ -4,7 +4,8 @@ import asyncio
 import logging
 from typing import Final
 
-from podling.aiokit.concurrency.tasks import TaskSet, contain
+from podling.aiokit.concurrency.loop_component import LoopComponent
+from podling.aiokit.concurrency.tasks import contain
 from podling.cluster.layout import ALERTS, Layout
 from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
@@ -14,7 +15,7 @@ log = logging.getLogger(__name__)
 INTERVAL: Final = 5.0
 
 
-class Alerts:
+class Alerts(LoopComponent):
     """The component that waits for the Secret. It needs no API if the machine remembers one."""
 
     name = "alerts"
@@ -26,14 +27,11 @@ class Alerts:
             kinds.SECRET, namespace=namespace, field_selector=f"metadata.name={name}"
         )
         self._changed = asyncio.Event()
-        self._tasks = TaskSet(self.name, contain)
+        super().__init__(contain)
 
     async def start(self) -> None:
         self._secret.subscribe(lambda _: self._changed.set())
-        self._tasks.keep(self._run, name="run")
-
-    async def stop(self) -> None:
-        await self._tasks.close()
+        await super().start()
 
     async def _run(self) -> None:
         is_wanted = self._layout.alerts.exists()

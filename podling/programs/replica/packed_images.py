@@ -5,7 +5,8 @@ import contextlib
 import logging
 from typing import Final
 
-from podling.aiokit.concurrency.tasks import TaskSet, contain
+from podling.aiokit.concurrency.loop_component import LoopComponent
+from podling.aiokit.concurrency.tasks import contain
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.identity import tls
 from podling.cluster.layout import ADMIN, Layout
@@ -20,20 +21,14 @@ ROUNDS_BEFORE_REMOVAL: Final = 5
 """Nothing is removed in the first fifty minutes, since the cluster may just have been restored."""
 
 
-class PackedImages:
+class PackedImages(LoopComponent):
     name = "packed-images"
 
     def __init__(self, layout: Layout, cluster: Cluster, interval: float = INTERVAL) -> None:
         self._layout = layout
         self._cluster = cluster
         self._interval = interval
-        self._tasks = TaskSet(self.name, contain)
-
-    async def start(self) -> None:
-        self._tasks.keep(self._run, name="run")
-
-    async def stop(self) -> None:
-        await self._tasks.close()
+        super().__init__(contain)
 
     async def _run(self) -> None:
         rounds = 0

@@ -12,7 +12,8 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
-from podling.aiokit.concurrency.tasks import TaskSet, contain
+from podling.aiokit.concurrency.loop_component import LoopComponent
+from podling.aiokit.concurrency.tasks import contain
 from podling.aiokit.timing.clock import WallClock
 from podling.cluster.layout import Layout
 from podling.cluster.machines.store_health import RepairNote
@@ -33,7 +34,7 @@ REASON: Final = "ReplicaRepaired"
 COMPONENT: Final = "podling-store"
 
 
-class RepairEvents:
+class RepairEvents(LoopComponent):
     name = "repair-events"
 
     def __init__(
@@ -49,13 +50,7 @@ class RepairEvents:
         self._status = status
         self._client = client
         self._clock = clock
-        self._tasks = TaskSet(self.name, contain)
-
-    async def start(self) -> None:
-        self._tasks.keep(self._run, name="run")
-
-    async def stop(self) -> None:
-        await self._tasks.close()
+        super().__init__(contain)
 
     async def _run(self) -> None:
         while True:

@@ -56,7 +56,7 @@ def arrive(layout: Layout, arrival: Arrival) -> Version:
             directories.set_aside(layout, path, name)
             WrittenVolumes(layout.volumes).replace(path, head.written_by)
             marks.write(folder, Mark(arrival.identity, version, expects_data=has_files))
-            directories.move(store.tree, path)
+            durable_files.move(store.tree, path)
         store.settle()
         return version
 

@@ -13,10 +13,10 @@ from typing import IO, Final
 
 import msgspec
 
+from podling.cluster.clients.agent_connection import AgentConnection
 from podling.cluster.identity import tls
 from podling.cluster.layout import Layout
 from podling.cluster.machines.roster import Machine
-from podling.cluster.network.addresses import AGENT_PORT
 from podling.cluster.state.cluster_file import AGENT
 from podling.controlplane.controllers.storage.copies.disks import HolderError
 from podling.operate.volumes import records, room
@@ -94,9 +94,7 @@ def connected(layout: Layout, holder: Machine, token: str) -> Iterator[Callable[
     When the block ends, that machine has received them all. Raises HolderError.
     """
     context = tls.client_context(layout, AGENT)
-    connection = http.client.HTTPSConnection(
-        holder.address, AGENT_PORT, timeout=SILENCE_SECONDS, context=context
-    )
+    connection = AgentConnection(holder.address, context, SILENCE_SECONDS, SILENCE_SECONDS)
 
     def send(data: bytes) -> None:
         with _blaming(holder):

@@ -8,7 +8,6 @@ import contextlib
 import errno
 import itertools
 import os
-import stat
 import time
 from collections.abc import Collection, Sequence
 from pathlib import Path
@@ -17,7 +16,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from podling.aiokit.files import durable_files
-from podling.aiokit.files.file_trees import is_mount_point, remove_tree
+from podling.aiokit.files.file_trees import remove_tree
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Disk, InUse, Owned, Source
 from podling.kube.objects import volume_state
@@ -153,7 +152,7 @@ def _discard(layout: Layout, path: Path, trash: Path) -> None:
     try:
         store.make_folder(layout)
         durable_files.make_folder(trash.parent, 0o700)
-        move(path, trash)
+        durable_files.move(path, trash)
     except OSError as error:
         if error.errno not in (errno.EXDEV, errno.ENOSPC) or not remove_tree(path):
             raise
@@ -168,22 +167,9 @@ def set_aside(layout: Layout, path: Path, name: str) -> None:
         durable_files.make_folder(folder := layout.volumes / ASIDE, 0o700)
         first = f"{name[:220]}-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}"
         names = itertools.chain([first], (f"{first}-{n}" for n in itertools.count(2)))
-        move(path, next(folder / each for each in names if not os.path.lexists(folder / each)))
-
-
-def move(source: Path, target: Path) -> None:
-    """Rename a directory, even one that its pod has closed. That is on disk on return."""
-    if is_mount_point(source):
-        raise OSError(errno.EBUSY, f"{source} is a mount point, so unmount it first")
-    mode = source.lstat().st_mode
-    is_closed = stat.S_ISDIR(mode) and not os.access(source, os.W_OK)
-    if is_closed:  # Its entry `..` changes.
-        source.chmod(mode | stat.S_IWUSR)
-    source.rename(target)
-    if is_closed:
-        target.chmod(mode)
-    durable_files.sync_folder(target.parent)
-    durable_files.sync_folder(source.parent)
+        durable_files.move(
+            path, next(folder / each for each in names if not os.path.lexists(folder / each))
+        )
 
 
 def _runs(layout: Layout, node: str) -> bool:

@@ -109,7 +109,7 @@ def names_in(order: Order) -> list[str]:
     sending node.
     """
     names = [name_of(each.folder) for each in order.sources]
-    nodes = {each.folder.split("/")[1] for each in order.sources}
+    nodes = {own_volumes.node_of(each.folder) for each in order.sources}
     if nodes != {order.owner} or order.owner == order.holder or len(set(names)) < len(names):
         raise ValueError(
             "a copy must be of distinct volumes on one node, and must go to another node"
