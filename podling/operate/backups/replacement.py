@@ -16,7 +16,7 @@ from podling.cluster.user_ids import user_namespace
 from podling.kube import kinds
 from podling.kube.objects import meta, own_volumes
 from podling.kube.objects.errors import NotFound
-from podling.kube.objects.volume_placement import Mark
+from podling.kube.objects.volume_state import Mark
 from podling.node.volume_marks import VolumeMarks
 from podling.operate.backups import backup_files, filling
 from podling.operate.backups.backup_files import BackupError
@@ -115,9 +115,8 @@ def _swap(layout: Layout, backup: Path, saved: str, folder: str, has_marks: bool
                 if has_marks:  # First, so that the older files never replace the volume's copy.
                     marks.write(folder, Mark(""))
                 if exists:
-                    target.rename(former)
-                    durable_files.sync_folder(aside)
-                filling.move(new, target)
+                    durable_files.move(target, former)
+                durable_files.move(new, target)
         finally:
             if not os.path.lexists(former):
                 remove_tree(aside)
