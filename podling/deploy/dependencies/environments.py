@@ -1,4 +1,4 @@
-"""Chooses the environments with which a directory is packed, and has the missing ones installed."""
+"""Chooses the `.venv` and `node_modules` to pack with a directory, and installs missing ones."""
 
 import contextlib
 import socket
@@ -20,7 +20,10 @@ from podling.launcher.mapping import mapping_checks
 
 
 class Environments:
-    """Those of one directory. Methods raise ValueError and OSError."""
+    """Finds or installs the Python and Node.js dependencies of one directory of a project.
+
+    Methods raise ValueError and OSError.
+    """
 
     def __init__(
         self,
@@ -52,20 +55,24 @@ class Environments:
             venv = None
         if venv and self._is_podlings(venv) and self._has_enough_without(venv):
             venv = None
-        why = self._misfit(venv) if venv else ""
+        why = self._why_incompatible(venv) if venv else ""
         if venv and not (why or self._install or self._is_incidental(venv)):
             return str(venv)
         if self._is_wanted(PYTHON, lambda: self._python.file):
             self._leave_out(venv, why)
             return self._installed_venv()
-        # Podling's own is active in many a shell, whatever the project needs.
+        # Podling's own environment is often active by chance, so it is no reason to fail.
         if venv and why and not self._is_podlings(venv) and self._may_run(PYTHON):
-            raise ValueError(_refusal(venv, why, "a uv.lock or a requirements.txt"))
+            raise ValueError(_error_message(venv, why, "a uv.lock or a requirements.txt"))
         self._leave_out(venv, why)
         return str(venv) if venv and not why else ""
 
     def modules(self) -> dict[str, str]:
-        """Return the installed directories that take the place of the folder's `node_modules`."""
+        """Install `node_modules` if needed, and return each installed directory with its path in
+        the project.
+
+        The result is empty if the folder's own `node_modules` is packed, or if none is needed.
+        """
         own = self._directory / MODULES
         why = foreign_environments.of_modules(own, self._platform)
         # Docker leaves an empty one where it has mounted a volume.
@@ -75,7 +82,7 @@ class Environments:
             self._leave_out(own, why)
             return self._installed_modules()
         if why and self._may_run(NODE):
-            raise ValueError(_refusal(own, why, "a package-lock.json"))
+            raise ValueError(_error_message(own, why, "a package-lock.json"))
         return {}
 
     @cached_property
@@ -83,18 +90,22 @@ class Environments:
         try:
             return PythonProject(self._directory)
         except AttributeError, TypeError:
-            raise ValueError("its pyproject.toml or uv.lock is malformed") from None
+            raise ValueError(
+                "its pyproject.toml or uv.lock is malformed; correct the file"
+            ) from None
 
     @cached_property
     def _node(self) -> NodeProject:
         try:
             return NodeProject(self._directory, self._usage.words)
         except AttributeError, TypeError:
-            raise ValueError("its package-lock.json is malformed") from None
+            raise ValueError(
+                "its package-lock.json is malformed; write it again with: npm install"
+            ) from None
 
     def _may_run(self, language: str) -> bool:
         programs = {}
-        with contextlib.suppress(ValueError):  # That matters only if it is installed from.
+        with contextlib.suppress(ValueError):  # A bad lock file is reported on installing.
             programs[NODE] = self._node.programs
         with contextlib.suppress(ValueError):
             names = {each.name.lower() for each in self._python.requirements}
@@ -110,7 +121,7 @@ class Environments:
             if name := file():
                 self._say(
                     f"note: nothing is installed from {name}, because no command seems to run "
-                    f"{language}; --install would do it"
+                    f"{language}; --install would do it anyway"
                 )
         return False
 
@@ -125,17 +136,20 @@ class Environments:
         return False
 
     def _is_incidental(self, venv: Path) -> bool:
-        """Whether an environment is conda's, or is active only to run Podling."""
+        """Return whether an environment is probably not meant for the project: it is conda's, or it
+        is Podling's own and lacks the project's requirements.
+        """
         if self._is_podlings(venv):
             with contextlib.suppress(ValueError):
                 return not self._python.is_satisfied_by(venv)
         return not (venv / "pyvenv.cfg").exists()
 
-    def _misfit(self, venv: Path) -> str:
+    def _why_incompatible(self, venv: Path) -> str:
+        """Return why a virtual environment cannot run on the cluster, or "" if it can."""
         if why := foreign_environments.of_venv(venv, self._platform):
             return why
         names = [each.parent.name for each in venv.glob("lib/*/site-packages")]
-        # A node also finds a Python at the path that the environment names.
+        # On this machine, a node can also use the interpreter that the environment links to.
         is_found = self._is_here and (venv / "bin/python").exists()
         if len(names) != 1 or names[0] in self._platform.pythons or is_found:
             return ""
@@ -188,7 +202,7 @@ class Environments:
         return self._cache.entry(key, make)
 
 
-def _refusal(environment: Path, why: str, files: str) -> str:
+def _error_message(environment: Path, why: str, files: str) -> str:
     return (
         f"{environment} does not fit the cluster: {why}. With {files}, and without --no-install, "
         "a deploy installs one that does. If the project needs none, remove or deactivate it"

@@ -1,8 +1,9 @@
-"""Turns the previous release, the cluster's objects and a new release into steps. Pure.
+"""Plans the steps that roll out a release, or that go back to the previous one. Pure.
 
-Until a release has succeeded, its plan changes nothing that the previous one needs, except for
-Deployments, whose labels say how to undo that (see `trials`). So the cluster can go back by itself
-from any step. What narrows or removes something comes afterwards.
+Until a release has succeeded, its plan removes nothing that the previous one needs. It changes only
+Deployments in ways that must be undone, and their labels say how (see `release_labels`). So the
+cluster can go back by itself after any step. Steps that restrict or delete something come after the
+success.
 """
 
 import copy
@@ -15,9 +16,9 @@ from podling.deploy import checks, manifests, model, own_objects
 from podling.deploy.live import CLAIM, Live, has_ended, key
 from podling.deploy.model import ProjectError
 from podling.deploy.releases.drafts import Draft
-from podling.deploy.releases.history import open_trial
+from podling.deploy.releases.history import pending_release
 from podling.deploy.releases.release import Release
-from podling.deploy.rollouts import refusals, transitions
+from podling.deploy.rollouts import preflight, transitions
 from podling.deploy.rollouts.steps import (
     Annotate,
     Await,
@@ -32,7 +33,7 @@ from podling.deploy.rollouts.steps import (
 from podling.diagnosis.workloads import ONE_OFF
 from podling.kube import kinds
 from podling.kube.deployments import release_labels, revisions
-from podling.kube.deployments.release_labels import Trial
+from podling.kube.deployments.release_labels import PendingRelease
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.compose_annotations import MAY_COMPLETE
 from podling.kube.objects.meta import Object
@@ -43,20 +44,22 @@ NAMING_SECRETS: Final = (
     *(kinds.CRON_JOB, kinds.STATEFUL_SET, kinds.DAEMON_SET),
 )
 SPREAD_SECONDS: Final = 1.0
-"""The time for a changed Ingress to reach the nodes, before its old port is closed."""
+"""How long to wait for a changed Ingress to reach all nodes, before its old port is closed."""
 
 
 class Plan(NamedTuple):
     attempt: Sequence[Step]
+    """The steps that start the new release, all of which can be undone."""
     conclusion: Sequence[Step]
-    """What follows once the release has succeeded."""
+    """The steps to run after the release has succeeded, which remove what only the old one needed.
+    """
     changes_pods: bool
 
 
 def forward(previous: Release | None, live: Live, draft: Draft) -> Plan:
-    """Raises ProjectError if the release must not begin."""
+    """Return the plan that rolls out `draft`. Raises ProjectError if a preflight check fails."""
     objects = [*draft.secrets, *map(manifests.as_applied, draft.release.objects)]
-    if problems := list(refusals.problems(live, draft.release, objects)):
+    if problems := list(preflight.problems(live, draft.release, objects)):
         raise ProjectError(*problems)
     planner = _Forward(previous, live, draft)
     attempt = list(planner.attempt())
@@ -64,38 +67,45 @@ def forward(previous: Release | None, live: Live, draft: Draft) -> Plan:
 
 
 def back(previous: Release, live: Live) -> list[Step]:
-    """Return the steps from a failed attempt to the previous release. They touch no data."""
+    """Return the steps that undo a failed rollout and restore `previous`. They delete no volume."""
     deployments, jobs = live.own(kinds.DEPLOYMENT), live.own(kinds.JOB)
     running = live.migrations()
     wanted = {key(each): each for each in previous.objects}
     steps: list[Step] = [
         Delete(it) for name, it in jobs.items() if name not in running and not has_ended(it)
     ]
-    held, afterwards = set(), list[Step]()
+    blocked, afterwards = set(), list[Step]()
     for name, deployment in deployments.items():
-        trial = open_trial(deployment, previous)
-        if trial and running and release_labels.is_complete(deployment):
-            held.add(name)
-            steps.append(Say(f"{name}: the cluster takes it back when the migration has ended"))
+        pending = pending_release(deployment, previous)
+        if pending and running and release_labels.is_complete(deployment):
+            blocked.add(name)
+            steps.append(
+                Say(
+                    f"{name}: the cluster restores its previous version when the migration has "
+                    "ended"
+                )
+            )
         elif key(deployment) not in wanted:
             steps.append(Delete(deployment))
-        elif trial:
+        elif pending:
             own = live.revisions(deployment)
-            steps.append(Patch(name, release_labels.undone(deployment, trial, own)))
-            if failed := release_labels.failed_revision(deployment, trial, own):
+            steps.append(Patch(name, release_labels.undone(deployment, pending, own)))
+            if failed := release_labels.failed_revision(deployment, pending, own):
                 afterwards += [Delete(failed), Patch(name, release_labels.ended(deployment))]
     for kind in ADDRESSES:
         for name, obj in live.own(kind).items():
+            if name in blocked:
+                continue
             if (kind, name) not in wanted:
-                steps += [Delete(obj)] * (name not in held)
-            elif kind in (kinds.SERVICE, kinds.NETWORK_POLICY) and name not in held:
+                steps.append(Delete(obj))
+            elif kind in (kinds.SERVICE, kinds.NETWORK_POLICY):
                 steps.append(Put(wanted[kind, name]))
     names = [name for name in deployments if (kinds.DEPLOYMENT, name) in wanted]
     return [*steps, Await(names, names, is_final=True), *afterwards]
 
 
 def without_volumes(live: Live) -> Iterator[Step]:
-    """Yield the steps that delete all that is left of a project that is down."""
+    """Yield the steps that delete the claims, ConfigMaps and Secrets of a project that is down."""
     for name, claim in live.own(CLAIM).items():
         yield from (Delete(claim), AwaitGone([key(claim)]), Say(f"the volume {name} is deleted"))
     yield from map(Delete, live.own(kinds.CONFIG_MAP).values())
@@ -111,7 +121,7 @@ class _Forward:
         self._wanted = {key(it): it for it in map(manifests.as_applied, draft.release.objects)}
         self._running = live.own(kinds.DEPLOYMENT)
         self.changed: list[str] = []
-        """The services that get other pods, or another number of them."""
+        """The services whose pods this plan replaces or scales."""
 
     def attempt(self) -> Iterator[Step]:
         for obj in [*self._draft.secrets, *self._wanted.values()]:
@@ -165,7 +175,9 @@ class _Forward:
                 yield Say(f"the volume {name} is kept, although no service uses it")
 
     def _labelled(self, deployment: Object) -> Object:
-        """Return it with the labels that others have given it."""
+        """Return a stub of the Deployment with both its running labels and those of the new
+        release.
+        """
         others = meta.labels(self._running.get(meta.name(deployment), {}))
         return {"metadata": {"labels": {**others, **meta.labels(deployment)}}}
 
@@ -178,7 +190,7 @@ class _Forward:
             for each in self._live.own(kind).values()
             if key(each) not in self._wanted
         ]
-        if not self._draft.runs_jobs:  # Their failures belong to the code that is being left.
+        if not self._draft.runs_jobs:  # A rollback removes the newer code's failed Jobs.
             left += filter(_has_failed, self._live.own(kinds.JOB).values())
         if is_down:
             left += [it for it in self._live.all(kinds.JOB) if ONE_OFF in meta.labels(it)]
@@ -190,14 +202,16 @@ class _Forward:
             yield AwaitGone([*map(key, left)])
 
     def _free_volumes(self, workload: Object) -> Iterator[Step]:
-        """Stop the services that write to this one's volumes, and will no longer do so."""
+        """Yield the steps that stop any other service whose volume this release hands to
+        `workload`.
+        """
         for name, other in self._running.items():
-            given_up = _written([other]) - _written(
-                filter(None, [self._release.workloads.get(name)])
-            )
+            given_up = own_objects.written(other)
+            if successor := self._release.workloads.get(name):
+                given_up -= own_objects.written(successor)
             is_in_the_way = given_up & own_objects.written(workload)
             if is_in_the_way and key(other) != key(workload) and name not in self.changed:
-                labels = {**meta.labels(other), **self._trial(name)}
+                labels = {**meta.labels(other), **self._pending_labels(name)}
                 changes = {"/metadata/labels": labels, "/spec/replicas": 0}
                 yield Say(f"{name}: stopping, as {meta.name(workload)} gets its volume")
                 yield Patch(name, [release_labels.setting(*each) for each in changes.items()])
@@ -211,38 +225,42 @@ class _Forward:
         if running and is_same:
             wanted["spec"]["template"] = running["spec"]["template"]
         if running and (ended := release_labels.completed_at(running)) and _may_complete(wanted):
-            is_due = not is_same or self._has_new_volume(name, ended)
-            wanted["spec"]["replicas"] *= is_due and self._draft.runs_jobs
+            must_run_again = not is_same or self._has_new_volume(name, ended)
+            if not (must_run_again and self._draft.runs_jobs):
+                wanted["spec"]["replicas"] = 0
         if running and not is_same and _excludes_successor(running):
             wanted["spec"]["strategy"] = release_labels.RECREATE
         is_resized = (
             running is not None and running["spec"]["replicas"] != wanted["spec"]["replicas"]
         )
         if not is_same or is_resized or release_labels.of(running or {}):
-            wanted["metadata"]["labels"] |= self._trial(name)
+            wanted["metadata"]["labels"] |= self._pending_labels(name)
             self.changed.append(name)
         if service := self._live.own(kinds.SERVICE).get(name):
             yield Put(transitions.service(service, self._wanted[key(service)], running, wanted))
         yield Put(wanted)
 
-    def _trial(self, name: str) -> Mapping[str, str]:
-        """Return the labels that lead back to what served. A first release has no way back."""
+    def _pending_labels(self, name: str) -> Mapping[str, str]:
+        """Return the labels that tell the cluster how to restore a Deployment if this release
+        fails.
+
+        A first release has nothing to restore, and gets none.
+        """
         previous, number = self._previous, self._release.number
         running = self._live.own(kinds.DEPLOYMENT).get(name)
         if previous is None:
             return {}
         if running is None or name not in previous.workloads:
-            return Trial(number).labels()
-        if earlier := open_trial(running, previous):
+            return PendingRelease(number).labels()
+        if earlier := pending_release(running, previous):
             return earlier._replace(release=number).labels()
         own, spec = self._live.revisions(running), running["spec"]
         goal = revisions.find_new(running, own)
-        if not release_labels.is_complete(
-            running
-        ):  # Otherwise a `kubectl rollout undo` is respected.
+        # A complete rollout is what to go back to, even if it came from `kubectl rollout undo`.
+        if not release_labels.is_complete(running):
             old = previous.workloads[name]
             goal = next((each for each in own if checks.have_same_pods(each, old)), goal)
-        return Trial(
+        return PendingRelease(
             number, release_labels.hash_of(goal or {}), spec["replicas"], spec["strategy"]["type"]
         ).labels()
 
@@ -257,7 +275,9 @@ class _Forward:
         yield Put(job)
 
     def _has_new_volume(self, name: str, last_run: str) -> bool:
-        """Whether a volume that the service may have migrated is younger than its last run."""
+        """Return whether a volume that a Job may have migrated was created after the Job's last
+        run.
+        """
         workloads, reached = self._release.workloads, [name]
         for each in reached:
             reached += {*self._release.summary.needs.get(each, ())} - {*reached}
@@ -267,7 +287,9 @@ class _Forward:
 
 
 def unused(live: Live, expired: Iterable[int], kept: Iterable[Release]) -> Iterator[Step]:
-    """Yield the steps that delete expired records, and the Secrets that nothing names."""
+    """Yield the steps that delete the records of expired releases, and the Secrets
+    that are unused.
+    """
     records = live.own(kinds.CONFIG_MAP)
     yield from (
         Delete(records.pop(it)) for it in map(release_labels.record_name, expired) if it in records
@@ -284,7 +306,11 @@ def _written(workloads: Iterable[Object]) -> set[str]:
 
 
 def _excludes_successor(deployment: Object) -> bool:
-    """Whether no new pod could be scheduled beside the running one, which shares a volume."""
+    """Return whether a Deployment's old pod must stop before a new one can be scheduled.
+
+    That is so if it has the Recreate strategy and writes to a volume that it shares with another
+    service.
+    """
     is_sharing = "shared" in meta.labels(deployment["spec"]["template"]).values()
     return is_sharing and deployment["spec"]["strategy"] == release_labels.RECREATE
 

@@ -1,4 +1,6 @@
-"""Sends the blobs of an image that a cluster lacks, until it has named the image."""
+"""Uploads an image to a cluster: offers its manifest, and sends the blobs that the
+cluster lacks.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterator, Sequence
@@ -15,18 +17,21 @@ from podling.kube.objects.errors import ApiError
 from podling.node.images.image_store import ImageStore
 
 PART_MAX, PART_MIN = 1 << 20, 32 << 10
-"""A part is halved after each failure, until it crosses a slow link within PART_SECONDS."""
+"""The largest and smallest size of one upload request.
+
+The size is halved after each failure, so that a request over a slow link ends within PART_SECONDS.
+"""
 PART_SECONDS: Final = 20.0
 AT_ONCE: Final = 4
-PATIENCE_SECONDS: Final = 60.0
-"""How long failures may follow each other without any progress."""
+RETRY_SECONDS: Final = 60.0
+"""How long failed requests are retried while the upload makes no progress."""
 PAUSE_SECONDS: Final = 0.5
 REPORT_SECONDS: Final = 5.0
-_PASSING: Final = frozenset({408, 409, 429, 500, 502, 503, 504})
+_TRANSIENT: Final = frozenset({408, 409, 429, 500, 502, 503, 504})
 
 
 class Upload:
-    """The upload of one image."""
+    """Uploads one image to a cluster in parts, and resumes after network errors."""
 
     def __init__(
         self,
@@ -47,28 +52,32 @@ class Upload:
         self._left = 0
 
     async def run(self) -> Sequence[str]:
-        """Return the cluster's warnings. Raises ProjectError, ApiError and TransportError."""
+        """Upload the image, and return the cluster's warnings about it.
+
+        Raises ProjectError, ApiError and TransportError.
+        """
         sent: list[Wanted] = []
         repeats = 0
         while True:
             try:
                 receipt = await self._offered()
                 if receipt.problem:
-                    raise ProjectError(f"the cluster does not take the code: {receipt.problem}")
+                    raise ProjectError(f"the cluster refuses the uploaded code: {receipt.problem}")
                 if not receipt.missing:
                     return receipt.warnings
-                # Another machine lacks the same blobs, so only many repeats mean a wrong digest.
+                # After a failover, the next server asks for the same blobs. So only several repeats
+                # mean that a blob does not match its digest.
                 repeats = repeats + 1 if receipt.missing == sent else 0
                 if repeats > 2:
                     raise self._damaged(sent)
                 await self._send(receipt.missing)
                 sent = receipt.missing
             except (ApiError, TransportError) as error:
-                await self._outlast(error)
+                await self._wait_to_retry(error)
 
-    async def _outlast(self, error: ApiError | TransportError) -> None:
-        is_final = isinstance(error, ApiError) and error.code not in _PASSING
-        if is_final or self._now() - self._progressed > PATIENCE_SECONDS:
+    async def _wait_to_retry(self, error: ApiError | TransportError) -> None:
+        is_final = isinstance(error, ApiError) and error.code not in _TRANSIENT
+        if is_final or self._now() - self._progressed > RETRY_SECONDS:
             raise error
         if self._part == PART_MAX:
             self._say("the upload was interrupted, and continues")

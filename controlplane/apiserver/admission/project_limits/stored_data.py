@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
-from podling.controlplane.apiserver.admission.project_limits import breaches
-from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.controlplane.apiserver.admission.project_limits import violations
+from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_users import WRITTEN_BY
@@ -13,24 +13,35 @@ _CLAIM_KEYS = tuple(f"podling.io/{each}" for each in ("failed-init", "of-image",
 _SECRET_TYPES = ("Opaque", "kubernetes.io/dockerconfigjson", "kubernetes.io/tls")
 
 
-def of_claim(claim: Object, default_class: str | None) -> Iterator[Breach]:
-    """A claim of another class, or of none, could be bound to a directory of a machine."""
+def of_claim(claim: Object, default_class: str | None) -> Iterator[Violation]:
+    """Yield the violations in a project user's claim.
+
+    Only the default StorageClass is allowed, since any other claim could be bound to a machine's
+    directory.
+    """
     spec = claim["spec"]
-    yield from breaches.of_metadata(claim, _CLAIM_KEYS)
+    yield from violations.of_metadata(claim, _CLAIM_KEYS)
     for field in sorted(spec.keys() - _CLAIM_FIELDS):
-        yield Breach(f"spec.{field}", f"choose a claim's volume or its content ({spec[field]})")
+        yield Violation(f"spec.{field}", f"choose a claim's volume or its content ({spec[field]})")
     if not default_class or spec.get("storageClassName") != default_class:
-        yield Breach("spec.storageClassName", "use any but the default StorageClass")
+        yield Violation("spec.storageClassName", "use any but the default StorageClass")
 
 
-def of_secret(secret: Object) -> Iterator[Breach]:
-    """The cluster would write a token that never expires into a Secret of one other type."""
+def of_secret(secret: Object) -> Iterator[Violation]:
+    """Yield a violation if a Secret's type is not allowed.
+
+    The cluster would write a token that never expires into a Secret of the type
+    `service-account-token`.
+    """
     if secret["type"] not in _SECRET_TYPES:
-        yield Breach("type", f"write a Secret of the type {secret['type']}")
+        yield Violation("type", f"write a Secret of the type {secret['type']}")
 
 
 def note_writer(obj: Object, old: Object | None, user: str) -> None:
-    """Name the user in an object whose data they change. They can neither remove nor forge it."""
+    """Record the user in the annotation WRITTEN_BY if they change an object's data.
+
+    The user can neither remove nor forge that annotation.
+    """
     is_same = old and all(old.get(it) == obj.get(it) for it in ("data", "binaryData", "stringData"))
     writer = meta.annotations(old or {}).get(WRITTEN_BY) if is_same else user
     notes = {key: it for key, it in meta.annotations(obj).items() if key != WRITTEN_BY}

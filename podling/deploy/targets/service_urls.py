@@ -1,4 +1,4 @@
-"""Says where a deployed project is reached."""
+"""Lists the URLs of a deployed project's services that have no domain."""
 
 from collections.abc import Callable
 from typing import Final
@@ -6,7 +6,7 @@ from typing import Final
 from podling.cluster.project_api import Entrance
 from podling.deploy import addresses
 from podling.deploy.model import Project, Service
-from podling.deploy.targets.way_in import LocalSite, WayIn
+from podling.deploy.targets.connection import Connection, LocalSite
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import annotation_values, meta
@@ -17,12 +17,16 @@ from podling.launcher import host_ports
 HOST_PORT_SECONDS: Final = 3.0
 
 
-class ReachedAt:
-    """Methods raise ApiError and TransportError."""
+class ServiceUrls:
+    """Finds the cluster IPs, host ports and `*.localhost` names at which a project's services
+    answer.
 
-    def __init__(self, client: Client, way: WayIn, say: Callable[[str], None]) -> None:
+    Methods raise ApiError and TransportError.
+    """
+
+    def __init__(self, client: Client, connection: Connection, say: Callable[[str], None]) -> None:
         self._client = client
-        self._way = way
+        self._connection = connection
         self._say = say
 
     async def lines(self, project: Project, entrance: Entrance) -> list[str]:
@@ -38,13 +42,17 @@ class ReachedAt:
     def _direct(self, service: Service, stored: Object) -> list[str]:
         lines = []
         for port in (each for each in service.ports if each.is_published):
-            if found := self._way.from_shell(stored["spec"]["clusterIP"], *port[:2]):
+            if found := self._connection.from_shell(stored["spec"]["clusterIP"], *port[:2]):
                 scheme = "http" if port == addresses.http_port(service) else port.protocol
                 lines.append(f"{service.name}: {scheme.lower()}://{found[0]}:{found[1]}")
         return lines
 
     async def _on_host(self, service: Service, stored: Object) -> list[str]:
-        """Only the nodes know whether they serve a port, and a project's user may not ask them."""
+        """Return the URLs of a service's host ports, and print a warning for each that is not
+        served.
+
+        A project user may not ask the nodes about that, and so gets only the warnings.
+        """
         if not service.host_ports:
             return []
         try:
@@ -52,7 +60,7 @@ class ReachedAt:
         except Forbidden:
             admitted = {each.port for each in annotation_values.host_ports(stored)}
             for number in sorted({each.number for each in service.host_ports} - admitted):
-                self._warn(service, number, "it is below 1024, or another project has it")
+                self._warn(service, number, "that port is below 1024, or another project has it")
             return []
         problems = await host_ports.host_port_problems(self._client, stored, HOST_PORT_SECONDS)
         for number, problem in problems.items():
@@ -61,8 +69,9 @@ class ReachedAt:
         for address, number, port, protocol in service.host_ports:
             scheme = "http" if http and http[:2] == (port, protocol) else protocol.lower()
             host = "localhost" if address in ("127.0.0.1", "0.0.0.0") else address
-            line = f"{service.name}: {scheme}://{host}:{number}{self._way.where}"
-            lines += [line] * (number not in problems)
+            line = f"{service.name}: {scheme}://{host}:{number}{self._connection.where}"
+            if number not in problems:
+                lines.append(line)
         return lines
 
     def _warn(self, service: Service, number: int, problem: str) -> None:
@@ -71,7 +80,7 @@ class ReachedAt:
     async def _named(self, project: Project) -> list[str]:
         try:
             ingresses = (await self._client.list(kinds.INGRESS)).items
-        except Forbidden:  # Admission refuses such a user the hosts of others.
+        except Forbidden:  # Admission has already checked a project user's hosts.
             ingresses = (await self._client.list(kinds.INGRESS, project.name)).items
         taken = {
             rule.get("host")
@@ -80,7 +89,7 @@ class ReachedAt:
             for rule in each["spec"].get("rules") or ()
         }
         hosts = {name: host for name, host in addresses.hosts(project).items() if host not in taken}
-        if hosts and self._way.where and not await self._may_forward(project.name):
+        if hosts and self._connection.where and not await self._may_forward(project.name):
             self._say(
                 "note: this kubeconfig may not forward ports. An administrator allows that by "
                 f"making it again, with: podling kubeconfig --project {project.name} --user NAME"
@@ -90,7 +99,7 @@ class ReachedAt:
             for each in project.services
             if each.name in hosts and (port := addresses.http_port(each))
         )
-        return [f"{each.service}: {self._way.site(each)}" for each in sites]
+        return [f"{each.service}: {self._connection.site(each)}" for each in sites]
 
     async def _may_forward(self, project: str) -> bool:
         wanted = {"verb": "create", "resource": "pods", "subresource": "portforward"}
