@@ -23,8 +23,10 @@ def install(machine: Machine, version: str) -> None:
     new = machine.home / "installing"
     new.mkdir()
     if version == THIS_VERSION:
-        copy = ["cp", "--archive", *release_sources.FOLDERS, new]
-        subprocess.run(copy, cwd=release_sources.ROOT, check=True)
+        unfinished = shutil.ignore_patterns("*.pyc.*")  # Other tests may be writing byte-code.
+        for name in release_sources.FOLDERS:
+            source = release_sources.ROOT / name
+            shutil.copytree(source, new / name, symlinks=True, ignore=unfinished)
         (new / "podling/VERSION").write_text(version)
     else:
         release_sources.unpack(version, new)

@@ -21,7 +21,7 @@ DUMP = f"restic dump {RESTIC} --path /podling.tar latest podling.tar >saved"
 
 @contextlib.contextmanager
 def prepared(lan: Lan) -> Iterator[Story]:
-    """Start three machines, with the database on vm3. vm2 stays cordoned, so a drain leads to vm1."""
+    """Start the database on vm3. vm2 stays cordoned, so that a drain leads to vm1."""
     vm1, vm2, _ = machines = lan.cluster("both", "both")
     start_database(vm1, vm1, vm2)
     # The story need not wait long for a copy, and a busy test machine needs a longer pause.
