@@ -2,7 +2,8 @@
 
 import pytest
 
-from podling.kube.objects import meta, own_volumes
+from podling.kube.objects import meta, own_volumes, volume_retention
+from podling.kube.objects.volume_retention import Retention
 from tests import manifests
 from tests.controlplane.bench import Bench, on_bench
 from tests.twin import objects as a
@@ -370,6 +371,18 @@ def test_only_the_folders_of_provisioned_volumes_of_the_own_drivers_are_removed(
     assert meta.finalizers(bench.get(f"{VOLUME}/*-held")) == a.HOLD
     bench.restart()
     assert not bench.writes
+
+
+def test_the_directory_of_a_project_s_released_volume_is_kept_for_its_week(provisioning):
+    bench = provisioning
+    bench.folders.handles |= {"kept", "discarded"}
+    for name in ("kept", "discarded"):
+        csi = {"driver": own_volumes.SHARED, "volumeHandle": name}
+        volume = a.volume(name, csi=csi, claimRef=GONE, persistentVolumeReclaimPolicy="Delete")
+        retention = Retention(format=1, is_discarded=name == "discarded")
+        bench.create(volume_retention.recorded(a.meta(volume, annotations=PROVISIONED), retention))
+    assert bench.folders.handles == {"kept"}
+    assert volume_retention.of(bench.get(f"{VOLUME}/*-kept")).until
 
 
 @on_bench("persistentvolume-binder")

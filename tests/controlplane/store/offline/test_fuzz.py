@@ -3,7 +3,7 @@
 import random
 from pathlib import Path
 
-from hypothesis import HealthCheck, given, settings
+from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
 from podling.controlplane.replica.members.membership import configuration_of
@@ -43,6 +43,7 @@ def written() -> dict[Path, bytes]:
 
 
 FILES = written()
+CHECKSUMMED = sorted(path for path in FILES if path.suffix in (".wal", ".snap"))
 
 
 def inspected(changed: dict[Path, bytes]) -> str:
@@ -59,19 +60,35 @@ def test_what_is_whole_is_reported_without_a_problem() -> None:
     assert inspected({}).endswith("problems: none")
 
 
+def assert_reported(path: Path, data: bytes) -> None:
+    """Assert that the report names a file with this content among its problems."""
+    problems = inspected({path: data}).rpartition("problems: ")[2]
+    assert f"{path}" in problems, problems
+
+
 @quick
-@given(st.sampled_from(sorted(FILES)), st.binary(max_size=200))
+@given(st.sampled_from([PATH / "member.json", *CHECKSUMMED]), st.binary(max_size=200))
 def test_a_file_of_any_bytes_is_reported(path: Path, data: bytes) -> None:
-    inspected({path: data})
+    assert_reported(path, data)
 
 
 @quick
-@given(st.sampled_from(sorted(FILES)), st.data())
-def test_a_changed_file_is_reported(path: Path, data: st.DataObject) -> None:
+@given(st.sampled_from(CHECKSUMMED), st.data())
+def test_a_file_with_one_changed_byte_is_reported(path: Path, data: st.DataObject) -> None:
+    changed = bytearray(FILES[path])
+    changed[data.draw(st.integers(0, len(changed) - 1))] ^= data.draw(st.integers(1, 255))
+    assert_reported(path, bytes(changed))
+
+
+@quick
+@given(st.sampled_from(CHECKSUMMED), st.data())
+def test_a_file_with_replaced_bytes_is_reported(path: Path, data: st.DataObject) -> None:
     whole = FILES[path]
     at = data.draw(st.integers(0, len(whole)))
     put_in = data.draw(st.binary(max_size=20))
-    inspected({path: whole[:at] + put_in + whole[at + data.draw(st.integers(0, 30)) :]})
+    changed = whole[:at] + put_in + whole[at + data.draw(st.integers(0, 30)) :]
+    assume(changed.rstrip(b"\0") != whole.rstrip(b"\0"))  # A log ends with unused zeros.
+    assert_reported(path, changed)
 
 
 @quick
@@ -81,9 +98,8 @@ def test_whole_records_without_sense_are_reported(several: list[tuple[RecordKind
     for kind, payload in several:
         record, checksum = records.encode(kind, payload, checksum)
         data += record
-    for path in sorted(FILES):
-        if path.suffix in (".wal", ".snap"):
-            inspected({path: data})
+    for path in CHECKSUMMED:
+        assert_reported(path, data)
 
 
 @quick

@@ -31,5 +31,10 @@ def test_an_unfinished_line_is_awaited_and_a_torn_one_skipped(tmp_path, reader):
     assert reader.read() == [Sighting(2, REFUSED)]
 
 
-def test_a_journal_that_cannot_be_written_fails_no_request(tmp_path):
-    append(tmp_path / "missing" / "journal", Sighting(0, REFUSED))
+def test_an_entry_that_cannot_be_written_is_dropped_and_later_ones_are_kept(tmp_path):
+    journal = tmp_path / "missing" / "journal"
+    append(journal, Sighting(0, REFUSED))
+    journal.parent.mkdir()
+    append(journal, Sighting(1, REFUSED))
+    with contextlib.closing(Reader(journal)) as reader:
+        assert reader.read() == [Sighting(1, REFUSED)]

@@ -29,7 +29,6 @@ async def may(client, verb, resource, namespace="shop", group=""):
     return orjson.loads(answer.body)["status"]["allowed"]
 
 
-@pytest.mark.ci
 async def test_a_project_user_has_only_deploy_rights_in_the_project_s_namespace():
     async with granted() as it:
         stored = await it.ci.get(kinds.NAMESPACE, "shop")
@@ -70,7 +69,6 @@ def test_the_node_and_the_deploy_code_use_the_same_isolation_label_and_annotatio
     assert container_notes.WHERE_POSSIBLE == project_users.WHERE_POSSIBLE
 
 
-@pytest.mark.ci
 async def test_each_token_expires_at_its_own_time():
     async with granted() as it:
         first = it.token
@@ -85,7 +83,6 @@ async def test_each_token_expires_at_its_own_time():
         await signed_in(it.server, longest)
 
 
-@pytest.mark.ci
 async def test_revoking_a_project_user_invalidates_their_tokens_even_if_the_user_is_created_again():
     async with granted() as it:
         jane = ProjectUser("shop", "jane")
@@ -104,7 +101,6 @@ async def test_revoking_a_project_user_invalidates_their_tokens_even_if_the_user
         await (await signed_in(it.server, kept)).list(kinds.POD, "shop")
 
 
-@pytest.mark.ci
 async def test_a_project_user_stored_in_format_1_is_still_listed_and_restricted():
     async with granted() as it:
         stored = orjson.loads((Path(__file__).parent / "user_version_1.json").read_bytes())
@@ -124,7 +120,6 @@ async def test_a_project_user_stored_in_format_1_is_still_listed_and_restricted(
         assert len((await it.admin.list(kinds.ROLE_BINDING, "shop")).items) == 1
 
 
-@pytest.mark.ci
 async def test_no_project_user_is_created_for_a_foreign_namespace_or_on_nodes_without_isolation():
     async with granted() as it:
         await it.admin.create(kinds.NAMESPACE, {"metadata": {"name": "vault"}})

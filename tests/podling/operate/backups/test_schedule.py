@@ -1,5 +1,6 @@
 """When scheduled backups are overdue."""
 
+import dataclasses
 from pathlib import Path
 
 import pytest
@@ -60,6 +61,18 @@ def test_the_last_backup_that_has_a_volume_is_never_pruned(tmp_path: Path) -> No
     back_up(2, ["a"], ["b"])
     assert back_up(3, ["a"], ["b"]) == [good, planned.next_file(3)]
     assert back_up(4, ["a", "b"], []) == [planned.next_file(4)]
+
+
+def test_backups_without_volumes_never_push_out_the_last_one_that_has_them(tmp_path: Path) -> None:
+    planned = Schedule(1, 1, str(tmp_path), "p", volumes=True).after(1, ["a"], [])
+    with_volumes = planned.next_file(1)
+    with_volumes.touch()
+    planned = dataclasses.replace(planned, volumes=False)
+    for now in (2, 3):
+        planned.next_file(now).touch()
+        planned = planned.after(now, [], [])
+        planned.prune()
+    assert planned.made() == [with_volumes, planned.next_file(3)]
 
 
 def test_a_schedule_of_an_earlier_release_is_said_to_lack_volumes(tmp_path: Path) -> None:

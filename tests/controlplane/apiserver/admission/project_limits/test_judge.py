@@ -23,8 +23,6 @@ from tests.controlplane.apiserver.admission.project_limits.made import (
 from tests.podling.deploy.reading.folders import Read
 from tests.podling.deploy.users.granted import granted
 
-pytestmark = pytest.mark.ci
-
 DIGEST = f"sha256:{'a' * 64}"
 OWN, OTHERS = packed_names.name("shop", DIGEST), packed_names.name("blog", DIGEST)
 TERM = {"topologyKey": "zone", "labelSelector": {}}
@@ -255,6 +253,21 @@ async def test_an_administrator_s_template_can_be_kept_and_restored_but_not_chan
     await it.server.core.access.catch_up()
     template_of(stored)["metadata"]["annotations"][LIMITED] = "true"
     assert template_of(await it.ci.update(kinds.DEPLOYMENT, own)) == template_of(stored)
+
+
+async def test_a_project_user_cannot_copy_a_privileged_template_from_another_workload(it):
+    privileged = deployment(hostPID=True)
+    privileged["metadata"]["name"] = "monitor"
+    stored = await it.admin.create(kinds.DEPLOYMENT, privileged)
+    owners = [meta.controller_reference(stored)]
+    revision = made.made(kinds.REPLICA_SET, privileged["spec"], ownerReferences=owners)
+    template_of(revision)["metadata"]["labels"]["pod-template-hash"] = "1"
+    await it.admin.create(kinds.REPLICA_SET, revision)
+    await it.ci.create(kinds.DEPLOYMENT, deployment())
+    await it.server.core.access.catch_up()
+
+    with pytest.raises(Invalid, match="hostPID"):
+        await it.ci.update(kinds.DEPLOYMENT, deployment(hostPID=True))
 
 
 async def test_a_project_user_can_keep_but_not_extend_the_ports_and_hosts_an_admin_has_opened(it):

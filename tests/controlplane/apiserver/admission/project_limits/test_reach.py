@@ -16,8 +16,6 @@ from tests.controlplane.apiserver.admission.project_limits import made
 from tests.controlplane.apiserver.admission.project_limits.made import deployment, template_of
 from tests.podling.deploy.users.granted import granted
 
-pytestmark = pytest.mark.ci
-
 OF_USER = {"metadata": {"annotations": {CONFINED: "always"}}}
 
 

@@ -250,6 +250,16 @@ def test_a_move_finishes_only_on_a_machine_with_complete_copies_of_all_volumes()
     assert plan.decide(group(ready, ready | {"holder": "c"}), disks).order.holder == "b"
 
 
+def test_no_volume_moves_until_the_copies_of_all_volumes_of_its_pod_are_complete():
+    asked = {"request": Request.MOVE, "destination": "b"}
+    half_done = group(COMPLETE | asked | {"target": "b"}, CLOSED | asked)
+    step = plan.decide(half_done, seen())
+    assert isinstance(step, Send) and [each.closed for each in step.order.sources] == [3, 3]
+    assert "a is not ready" in plan.decide(half_done, seen(off="a")).failure
+    not_begun = group(COMPLETE | asked, asked)
+    assert "a is not ready" in plan.decide(not_begun, seen(off="a")).failure
+
+
 def test_a_volume_can_leave_a_machine_that_is_down_only_if_its_copy_is_complete():
     asked = {"request": Request.MOVE, "destination": "b"}
     write = plan.decide(group(COMPLETE | asked), seen(off="a"))

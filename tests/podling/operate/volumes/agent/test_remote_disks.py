@@ -39,7 +39,6 @@ from tests.podling.operate.volumes.agent.disk_rig import MACHINES
 from tests.podling.operate.volumes.families import running
 from tests.waiting import until
 
-pytestmark = pytest.mark.ci
 HOLDER = f"https://{MACHINES[1].address}:{AGENT_PORT}/v1"
 
 
@@ -55,6 +54,7 @@ async def rig(prepared, tmp_path):
         yield rig
 
 
+@pytest.mark.ci
 class TestRemoteDisks(DisksContract):
     pass
 
@@ -93,6 +93,7 @@ async def status(rig, node, identity, method, url, data=b""):
         return response.status
 
 
+@pytest.mark.ci
 async def test_copies_of_a_volume_in_use_share_one_sender_process_that_ends_with_the_agent(rig):
     await adopted(rig)
     script = "import itertools, os\nfor n in itertools.count(): os.utime('file'); n or print()"
@@ -112,6 +113,7 @@ async def test_copies_of_a_volume_in_use_share_one_sender_process_that_ends_with
     assert not senders(rig)
 
 
+@pytest.mark.ci
 async def test_a_cancelled_copy_stops_on_both_machines(rig):
     await adopted(rig)
     with locks.acquired(rig.layouts[A], "directories", ["v"]):
@@ -133,6 +135,7 @@ async def test_only_the_administrator_may_order_a_copy_and_only_the_named_machin
         assert [await status(rig, A, AGENT, "PUT", url) for _ in range(2)] == [200, 403]
 
 
+@pytest.mark.ci
 async def test_an_interrupted_transfer_keeps_the_earlier_copy_and_leaves_no_staged_files(rig):
     await adopted(rig)
     version, staged = await copied(rig), rig.layouts[B].volumes / ".copies.1/v/next"
@@ -149,6 +152,7 @@ async def test_an_interrupted_transfer_keeps_the_earlier_copy_and_leaves_no_stag
     assert ((await copies(rig))["v"].version, staged.exists()) == (version, False)
 
 
+@pytest.mark.ci
 async def test_a_copy_to_an_unreachable_machine_fails_with_an_error_that_names_it(rig):
     await adopted(rig)
     a, b, c = MACHINES
@@ -158,6 +162,7 @@ async def test_a_copy_to_an_unreachable_machine_fails_with_an_error_that_names_i
         await copied(rig)
 
 
+@pytest.mark.ci
 async def test_a_machine_that_refuses_a_copy_in_the_middle_of_the_transfer_says_why(rig):
     await adopted(rig, "x" * (32 << 20))
     await copied(rig)
@@ -167,6 +172,7 @@ async def test_a_machine_that_refuses_a_copy_in_the_middle_of_the_transfer_says_
         await copied(rig)
 
 
+@pytest.mark.ci
 async def test_paths_outside_the_volumes_are_refused(rig):
     for folder in ("local.podling.io/../../pki", "local.podling.io/node-a/..", "/"):
         with pytest.raises(DiskError, match="not"):
@@ -175,11 +181,13 @@ async def test_paths_outside_the_volumes_are_refused(rig):
             await rig.disks.adopt(A, folder, "id")
 
 
+@pytest.mark.ci
 async def test_a_disk_report_can_cover_more_volumes_than_fit_into_one_request(rig):
     folders = [at(A, f"pvc-{number:036}") for number in range(1500)]
     assert list((await rig.disks.look(A, folders)).owned) == folders
 
 
+@pytest.mark.ci
 async def test_a_machine_that_hangs_does_not_block_new_volumes_on_other_machines(rig, monkeypatch):
     await rig.stop(B)
     with socket.create_server((MACHINES[1].address, AGENT_PORT)):
@@ -203,6 +211,7 @@ async def instead_of_holder(rig, *routes):
         await server.stop()
 
 
+@pytest.mark.ci
 async def test_a_copy_fails_once_the_receiving_machine_stops_answering(rig, monkeypatch):
     async def fall_silent(request):
         await (response := web.StreamResponse()).prepare(request)
@@ -215,6 +224,7 @@ async def test_a_copy_fails_once_the_receiving_machine_stops_answering(rig, monk
             await copied(rig)
 
 
+@pytest.mark.ci
 async def test_an_older_agent_that_cannot_check_images_does_not_block_a_move(rig):
     async with instead_of_holder(rig):
         assert await rig.disks.examine(B, Needs(host_paths=("/absent",))) == Fitness()
