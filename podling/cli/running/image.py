@@ -13,7 +13,6 @@ from pathlib import Path
 
 import click
 
-from podling.admin.images import sharing
 from podling.aiokit.files.file_trees import remove_tree
 from podling.aiokit.system import os_errors
 from podling.cli.running import image_mapping
@@ -35,6 +34,7 @@ from podling.node.images.pulling import Puller
 from podling.node.images.references import InvalidReference, Reference
 from podling.node.images.registry import RegistryError
 from podling.node.images.shared_store import COPY, SharedStore
+from podling.operate.images import sharing
 
 SCANNERS = {"trivy": ("rootfs", "{}"), "grype": ("dir:{}",)}
 """The supported scanners, with the arguments that make each scan the directory `{}`."""
@@ -222,8 +222,8 @@ def remove(layout: Layout, name: str, force: bool) -> None:
 
 def _refuse_running_code(layout: Layout, store: ImageStore, name: str, *, force: bool) -> None:
     from podling.cluster.clients.admin_client import AdminClient, Unreachable
+    from podling.deploy import running_code
     from podling.kube.objects.errors import ApiError
-    from podling.tools.deploy import running_code
 
     found = store.find(name)
     names = found.names if found and ("@" in name or found.id.endswith(name)) else [name]

@@ -6,15 +6,15 @@ import orjson
 import pytest
 
 from podling.controlplane.apiserver.admission.project_limits.reach import TRIAL_REVISION
-from podling.controlplane.controllers.apps.trials import Trial
 from podling.kube import kinds
+from podling.kube.deployments.release_labels import Trial
 from podling.kube.objects import meta
 from podling.kube.objects.errors import Invalid
 from podling.kube.objects.limited_reach import MACHINE_PORTS
 from podling.kube.objects.project_users import CONFINED, LIMITED
 from tests.controlplane.apiserver.admission.project_limits import made
 from tests.controlplane.apiserver.admission.project_limits.made import deployment, template_of
-from tests.podling.admin.project_users.granted import granted
+from tests.podling.deploy.users.granted import granted
 
 pytestmark = pytest.mark.ci
 

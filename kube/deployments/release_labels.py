@@ -1,0 +1,104 @@
+"""The labels that say how to take a Deployment back while `podling deploy` tries a release. Pure.
+
+A deploy writes them together with the new template, and removes them once the release has
+succeeded. They are labels because annotations would be copied to the ReplicaSets. This is format 1.
+
+Going back only restores a revision that the Deployment already has. So whoever can write the
+labels gains nothing that editing the Deployment would not give.
+"""
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from podling.kube.deployments import revisions
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+
+LEASE: Final = "podling-deploy"
+"""The Lease in the project's namespace, which a running deploy holds."""
+OUTCOME: Final = "podling.io/outcome"
+"""The label of a release's record. The moment at which it becomes SUCCEEDED ends the trial."""
+SUCCEEDED: Final = "succeeded"
+COMPLETED: Final = "podling.io/completed"
+"""The annotation with the time at which a Deployment's pods last ended their work."""
+RECREATE: Final[Object] = {"type": "Recreate"}
+ROLLING: Final[Object] = {
+    "type": "RollingUpdate",
+    "rollingUpdate": {"maxUnavailable": 0, "maxSurge": "100%"},
+}
+_PREFIX: Final = "trial.podling.io/"
+FAILED: Final = f"{_PREFIX}failed"
+"""After going back, the hash of the revision that failed. That is deleted once it has no pods, so
+that `kubectl rollout undo` does not lead to it."""
+
+
+class Trial(NamedTuple):
+    release: int
+    revision: str = ""
+    """The template's hash to go back to. A new Deployment has none, and is scaled to zero."""
+    replicas: int = 0
+    strategy: str = ""
+
+    def labels(self) -> dict[str, str]:
+        return {_PREFIX + name: str(value) for name, value in self._asdict().items()}
+
+
+def record_name(release: int) -> str:
+    return f"podling-release-{release}"
+
+
+def of(deployment: Object) -> Trial | None:
+    release, revision, replicas, strategy = (
+        meta.labels(deployment).get(_PREFIX + each, "") for each in Trial._fields
+    )
+    if not (release.isdecimal() and replicas.isdecimal()):
+        return None
+    return Trial(int(release), revision, int(replicas), strategy)
+
+
+def ended(deployment: Object, failed: str = "") -> list[Object]:
+    """Return the JSON patch that removes the labels."""
+    labels = meta.labels(deployment).items()
+    kept = {name: value for name, value in labels if not name.startswith(_PREFIX)}
+    return [setting("/metadata/labels", kept | ({FAILED: failed} if failed else {}))]
+
+
+def undone(deployment: Object, trial: Trial, own: Sequence[Object]) -> list[Object]:
+    """Return the JSON patch that restores what ran before. `own` are its own ReplicaSets."""
+    steps = [setting("/spec/replicas", trial.replicas)]
+    for each in own:
+        if hash_of(each) == trial.revision:
+            steps += [
+                setting("/spec/template", revisions.without_hash(each["spec"]["template"])),
+                setting("/spec/strategy", RECREATE if trial.strategy == "Recreate" else ROLLING),
+            ]
+    return [*ended(deployment, hash_of(failed_revision(deployment, trial, own) or {})), *steps]
+
+
+def failed_revision(deployment: Object, trial: Trial, own: Sequence[Object]) -> Object | None:
+    others = [each for each in own if hash_of(each) != trial.revision]
+    return revisions.find_new(deployment, others) if len(others) < len(own) else None
+
+
+def hash_of(replica_set: Object) -> str:
+    return meta.labels(replica_set).get(revisions.HASH_LABEL, "")
+
+
+def is_complete(deployment: Object) -> bool:
+    status, wanted = deployment.get("status", {}), deployment["spec"]["replicas"]
+    counts = (status.get(each, 0) for each in ("replicas", "updatedReplicas", "availableReplicas"))
+    return is_observed(deployment) and all(each == wanted for each in counts)
+
+
+def completed_at(deployment: Object) -> str:
+    """Return when its pods completed, if that is why it has none."""
+    return "" if deployment["spec"]["replicas"] else meta.annotations(deployment).get(COMPLETED, "")
+
+
+def is_observed(deployment: Object) -> bool:
+    seen: int = deployment.get("status", {}).get("observedGeneration", 0)
+    return seen >= meta.generation(deployment)
+
+
+def setting(path: str, value: object) -> Object:
+    return {"op": "add", "path": path, "value": value}
