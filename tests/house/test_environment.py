@@ -21,13 +21,18 @@ from tests.house.mirror import VERSION
 pytestmark = pytest.mark.ci
 
 SCRIPT = Path(__file__).parents[2] / "scripts/environment"
-TOOLS = "bash cat cksum dirname find grep mkdir rm sed tail touch".split()
+TOOLS = ["bash", "cat", "cksum", "dirname", "find", "grep", "mkdir", "rm", "sed", "tail", "touch"]
+PROJECT = """
+[project]
+name = "podling"
+dynamic = ["version", "dependencies", "optional-dependencies"]
+"""
 BACKEND = """
 import shutil
 
 def build_editable(directory, config_settings=None, metadata_directory=None):
-    shutil.copy("project-1-py3-none-any.whl", directory)
-    return "project-1-py3-none-any.whl"
+    shutil.copy("podling-1-py3-none-any.whl", directory)
+    return "podling-1-py3-none-any.whl"
 """
 LACKS = f"Error: Podling needs Python {VERSION}, which this machine lacks"
 
@@ -45,10 +50,10 @@ class Newcomer:
             (self.bin / tool).symlink_to(shutil.which(tool))
         mirror.fill(root / "mirror", self.compiled)
         (self.checkout / ".python-version").write_text(VERSION)
-        (self.checkout / "pyproject.toml").write_text(mirror.build_system("backend"))
+        (self.checkout / "pyproject.toml").write_text(mirror.build_system("backend") + PROJECT)
         (self.checkout / "backend.py").write_text(BACKEND)
         needs = "Provides-Extra: extra", "Requires-Dist: library"
-        mirror.write_wheel(self.checkout / "project-1-py3-none-any.whl", {}, needs)
+        mirror.write_wheel(self.checkout / "podling-1-py3-none-any.whl", {}, needs)
         self.pin("library==1")
         self.variables = {
             "PATH": str(self.bin),
@@ -128,9 +133,10 @@ def other_python():
     is_other = f"import ensurepip, sys; sys.exit(sys.version.startswith('{VERSION}.'))"
     for folder in os.get_exec_path():
         for program in Path(folder, "python3.15"), Path(folder, "python3"):
-            if program.exists() and not program.read_bytes().startswith(b"#!"):
-                if not subprocess.run([program, "-c", is_other], capture_output=True).returncode:
-                    return program
+            if not program.exists() or program.read_bytes().startswith(b"#!"):
+                continue  # A shim would not work with the newcomer's PATH.
+            if subprocess.run([program, "-c", is_other], capture_output=True).returncode == 0:
+                return program
     pytest.skip("needs a second version of Python")
 
 
