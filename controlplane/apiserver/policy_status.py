@@ -15,6 +15,7 @@ from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.controlplane.apiserver.users import User
+from podling.kube.cel.errors import CelUnavailable
 from podling.kube.kinds import VALIDATING_ADMISSION_POLICY
 from podling.kube.objects import errors, meta
 from podling.kube.objects.meta import Object
@@ -63,6 +64,8 @@ class PolicyStatus:
                 except StorageError:
                     self._unchecked.setdefault(name, policy)
                     await asyncio.sleep(RETRY_SECONDS)
+                except CelUnavailable as error:
+                    log.warning("cannot check the types of the policy %s: %s", name, error)
                 except Exception:
                     # One malformed policy must not end the server.
                     log.exception("cannot check the types of the policy %s", name)

@@ -13,7 +13,16 @@ from typing import Any
 
 from google.protobuf import message
 
-from podling.kube.cel import bindings, long_loops, metering, optionals, patience, syntax, wording
+from podling.kube.cel import (
+    availability,
+    bindings,
+    long_loops,
+    metering,
+    optionals,
+    patience,
+    syntax,
+    wording,
+)
 from podling.kube.cel.astpb.checked_pb2 import CheckedExpr
 from podling.kube.cel.descriptors import TypeNames
 from podling.kube.cel.errors import (
@@ -58,9 +67,8 @@ def load() -> Library:
         return Library(cel)
     except ImportError as error:
         raise CelUnavailable(
-            "CEL expressions, such as validation rules of custom resources, need the package "
-            f"cel-expr-python, which is not installed or has no build for this machine ({error}); "
-            "install Podling with Python 3.14, on x86-64 or 64-bit ARM"
+            "CEL is missing: expressions need the package cel-expr-python, which cannot be "
+            f"imported ({error}); {availability.REMEDY}"
         ) from error
 
 

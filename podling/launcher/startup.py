@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from podling.cluster.clients.api_client import ApiProbe, ProbeError
+from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSession
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
@@ -14,11 +14,13 @@ from podling.cluster.state.faults import ChaosError
 from podling.cluster.waiting import POLL_SECONDS, Deadline, WaitTimeout
 from podling.kube.objects import conditions, meta
 from podling.launcher import hollow_nodes, ingress_start
+from podling.launcher.checks import missing_cel
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.drill_traces import DrillTraces
 from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking import process_logs
 from podling.launcher.forking.fork_client import ForkClient
+from podling.launcher.status import STATE_PATH, lacks_cel
 
 PROBE_SECONDS = 10.0
 LOST_STORE = "because store-connection died"
@@ -45,6 +47,7 @@ class Startup:
         self._processes = ClusterProcesses(layout, say)
         self._drill = DrillTraces(layout)
         self._started: dict[str, StartedProcess] = {}
+        self._has_checked_cel = False
 
     def _start_missing(self) -> None:
         """Start the missing processes, and fail if one that was already started has exited."""
@@ -94,14 +97,15 @@ class Startup:
             # Looked at again each time: what was just killed may still have been there before.
             self._start_missing()
             self._check_not_paused()
-            if cluster.hollow_nodes and not hollow_nodes.are_ready(self._layout, cluster):
-                waiting_for = f"{cluster.hollow_nodes} hollow nodes to be Ready"
-                return False
             try:
                 if cluster.machine is not None:
                     membership.check_served(session, cluster)
                 for replica in map(cluster.reachable, cluster.replicas):
                     session.get(replica.address, replica.api_port, "/readyz")
+                self._warn_once_of_missing_cel(session)
+                if cluster.hollow_nodes and not hollow_nodes.are_ready(self._layout, cluster):
+                    waiting_for = f"{cluster.hollow_nodes} hollow nodes to be Ready"
+                    return False
                 nodes = session.get_json(cluster.api_address, cluster.api_port, hollow_nodes.REAL)
                 spared = self._drill.lost_nodes()
                 wanted = [node for node in cluster.nodes if node.name not in spared]
@@ -133,6 +137,20 @@ class Startup:
             self._check_alive()  # One may have ended during the last probe.
             remedy = "the processes keep starting: to wait longer, run `podling up` again"
             raise ClusterError(f"{error}\n{remedy}") from None
+
+    def _warn_once_of_missing_cel(self, session: ProbeSession) -> None:
+        """Do not wait for the nodes first, because a policy may keep them from becoming Ready."""
+        if self._has_checked_cel:
+            return
+        lacking = [
+            replica.name
+            for replica in map(self._cluster.reachable, self._cluster.replicas)
+            if lacks_cel(session.get_json(replica.address, replica.api_port, STATE_PATH))
+        ]
+        self._has_checked_cel = True
+        problems = missing_cel.problems(self._layout, self._cluster, lacking)
+        for line in (*missing_cel.notes(lacking), *problems):
+            self._say(f"warning: {line}")
 
     def _why_missing(self, node: str) -> str:
         return process_logs.refused_registration(self._layout, node) or "it has not registered"

@@ -47,6 +47,8 @@ class ReplicaState:
     """The reason why the replica is running but not serving."""
     store: StoreHealth = dataclasses.field(default_factory=StoreHealth, compare=False)
     """What its store has told about its health."""
+    lacks_cel: bool = False
+    """Whether its API server has said that it cannot evaluate CEL expressions."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,17 +153,24 @@ def _replica(processes: ClusterProcesses, probe: ApiProbe, replica: ReplicaEntry
         return dataclasses.replace(state, error="it is paused")
     try:
         with probe.session(ASK_SECONDS) as session:
-            raft = session.get_json(replica.address, replica.api_port, STATE_PATH).get("replica")
+            told = session.get_json(replica.address, replica.api_port, STATE_PATH)
+            raft = told.get("replica")
             if raft is None:
                 state = dataclasses.replace(state, role="on etcd")
             else:
                 numbers = (raft["term"], raft["commit_index"], raft["applied_index"])
                 state = ReplicaState(replica.name, raft["role"], *numbers, *pids)
                 state = dataclasses.replace(state, store=StoreHealth.of(raft))
+            state = dataclasses.replace(state, lacks_cel=lacks_cel(told))
             session.get(replica.address, replica.api_port, "/readyz")
     except ProbeError as error:
         return dataclasses.replace(state, error=error.failed_checks or error.message)
     return dataclasses.replace(state, serves=True)
+
+
+def lacks_cel(state: Object) -> bool:
+    """Read the response to STATE_PATH, in which the previous release says nothing about CEL."""
+    return state.get("has_cel") is False
 
 
 def list_nodes(cluster: Cluster, probe: ApiProbe, timeout: float) -> dict[str, Object] | None:

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+import platform
 import random
 import shutil
 import tempfile
@@ -22,6 +23,7 @@ from podling.cluster.network import pod_paths
 from podling.cluster.network.cluster_network import AUTO, ClusterNetwork
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import Cluster
+from podling.kube.cel import availability
 from podling.launcher import other_hosts
 from podling.launcher.checks import machine_limits
 from podling.launcher.checks.machine_limits import Abilities
@@ -81,6 +83,7 @@ def examine(layout: Layout, image: str, rng: random.Random) -> Iterator[Finding]
             Finding("isolation", False, real_nodes.SIMULATED, remedy),
             _disk(layout),
             _kubectl(),
+            _cel(),
         )
         return
     firewall: list[str] = []
@@ -98,6 +101,7 @@ def examine(layout: Layout, image: str, rng: random.Random) -> Iterator[Finding]
     yield _disk(layout)
     yield asyncio.run(_registry(image, cluster.registries if cluster else RegistrySettings()))
     yield _kubectl()
+    yield _cel()
     yield from found.values()
     if cluster and cluster.stand_ins == STAND_INS_FIRST and os.geteuid():
         yield Finding(
@@ -193,6 +197,13 @@ async def _registry(image: str, settings: RegistrySettings) -> Finding:
 def _host(endpoint: Endpoint) -> str:
     url = URL(endpoint.url)
     return f"{url.host}:{url.explicit_port}" if url.explicit_port else str(url.host)
+
+
+def _cel() -> Finding:
+    if availability.is_installed():
+        return Finding("CEL", True, "policies and the validation rules of CRDs are evaluated")
+    summary = f"it is missing for Python {platform.python_version()}, so {availability.EFFECT}"
+    return Finding("CEL", False, summary, availability.REMEDY)
 
 
 def _kubectl() -> Finding:

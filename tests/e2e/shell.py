@@ -21,8 +21,9 @@ SMALL = ("--replicas", "1", "--nodes", "1")
 class Shell:
     """Runs `podling --dir D ...`."""
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, program: Path = PODLING) -> None:
         self.root = root
+        self._program = program
 
     def __call__(self, *arguments: str, fails: bool = False) -> str:
         """Its output and its errors."""
@@ -37,7 +38,7 @@ class Shell:
     def _run(self, arguments: Sequence[str]) -> subprocess.CompletedProcess[str]:
         patient = arguments[0] == "up" and "--timeout" not in arguments
         return subprocess.run(
-            [PODLING, "--dir", self.root, *arguments, *(UP_PATIENTLY if patient else ())],
+            [self._program, "--dir", self.root, *arguments, *(UP_PATIENTLY if patient else ())],
             capture_output=True,
             text=True,
             timeout=180,

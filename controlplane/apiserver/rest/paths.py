@@ -23,6 +23,7 @@ from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.rest import health
 from podling.controlplane.apiserver.rest.documents import RestDocuments
 from podling.kube import component_metrics
+from podling.kube.cel import availability
 from podling.kube.objects import errors
 from podling.kube.versions import Version
 
@@ -82,7 +83,7 @@ class RestPaths:
             case "/version":
                 return ApiResponse(200, orjson.dumps(self._version, option=orjson.OPT_INDENT_2))
             case "/debug" if route.path.rstrip("/") == "/debug/state":
-                state = await self._store.state()
+                state = {**await self._store.state(), "has_cel": availability.is_installed()}
                 return ApiResponse(200, orjson.dumps(state, option=orjson.OPT_INDENT_2))
             case "/metrics" if check == "slis":
                 checks = await self._readiness.check()

@@ -36,8 +36,8 @@ def doctor(layout: Layout, output: str, image: str) -> None:
     """Show what works on this machine, and how to enable the rest.
 
     This checks the isolation level, cgroups, low ports, the pod network, disk space, registry
-    access, kubectl, user IDs, the pods' own ports, DNS, NetworkPolicies and network cuts. It needs
-    no cluster, and a cluster starts even if features are limited.
+    access, kubectl, CEL, user IDs, the pods' own ports, DNS, NetworkPolicies and network cuts. It
+    needs no cluster, and a cluster starts even if features are limited.
     """
     findings = examine(layout, image, ids.system_rng())
     if output == "json":

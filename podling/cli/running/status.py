@@ -38,6 +38,7 @@ from podling.launcher.checks import (
     expiring_certificates,
     health,
     machine_limits,
+    missing_cel,
     port_status,
     stored_images,
     stores,
@@ -83,6 +84,8 @@ class _Whole:
     concerns: Sequence[volume_safety.Concern] = ()
     warnings: Sequence[str] = ()
     """What alerts must know, although the text has it in another place or leaves it out."""
+    without_cel: Sequence[str] = ()
+    """The replicas or machines on which CEL is missing."""
 
 
 class Examined(NamedTuple):
@@ -189,9 +192,11 @@ def examine(layout: Layout, output: str = "json", *, shows_pids: bool = True) ->
     content["clock_offset_seconds"] = offset = _clock_offset(layout, cluster)
     lines += _modes(cluster, offset)
     whole = (_several if cluster.machine else _one)(layout, cluster, seen, host)
-    problems += whole.problems
+    direct = through_serving_replica(cluster, seen.replicas)
+    problems += (*whole.problems, *missing_cel.problems(layout, direct, whole.without_cel))
     lines += whole.lines
     notes = [*stores.notes(whole.stores), *whole.notes, *schedule.notes(layout)]
+    notes += missing_cel.notes(whole.without_cel)
     content |= whole.fields | {"notes": notes}
     content["stores"] = {name: dataclasses.asdict(each) for name, each in whole.stores.items()}
     full = {*FullPorts(layout.full_ports).recent(), *whole.full_ports}
@@ -203,7 +208,6 @@ def examine(layout: Layout, output: str = "json", *, shows_pids: bool = True) ->
         fields, notices = _notices(layout, cluster, system_wall_clock() + offset)
         content |= fields
         lines += notices
-        direct = through_serving_replica(cluster, seen.replicas)
         problems += stuck_objects.problems(layout, direct, system_wall_clock() + offset)
         lines += troubled_pods.notes(layout, direct) if output != "json" else []
         diagnosed = applications.examine(layout, direct, system_wall_clock() + offset)
@@ -288,7 +292,9 @@ def _one(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health.Hos
         *port_status.problems(layout, cluster),
         *_of_backups(layout),
     ]
-    return _Whole(problems, found, notes=[*early_warnings.low_disks({"": host.disk_free})])
+    notes = list(early_warnings.low_disks({"": host.disk_free}))
+    without_cel = [each.name for each in seen.replicas if each.lacks_cel]
+    return _Whole(problems, found, notes=notes, without_cel=without_cel)
 
 
 def _of_backups(layout: Layout) -> Iterator[Problem]:
@@ -330,6 +336,9 @@ def _several(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health
         warnings=[verdict, *(each.sentence for each in concerns)],
         full_ports=[port for each in machines if each.report for port in each.report.full_ports],
         resilience=_resilience(cluster, machines),
+        without_cel=[
+            each.machine.name for each in machines if each.report and each.report.lacks_cel
+        ],
     )
 
 

@@ -143,6 +143,8 @@ class Report:
     """Identifies the key with which its replica signs tokens."""
     has_low_ports: bool | None = None
     """Whether its node may listen on the ports of HTTP and HTTPS, or None if it has not said."""
+    lacks_cel: bool = False
+    """Whether it has a replica, and no CEL library for it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,6 +22,7 @@ from podling.cluster.machines.roster import Machine
 from podling.cluster.machines.store_health import StoreHealth
 from podling.cluster.network import addresses, pod_paths
 from podling.cluster.state.cluster_file import AGENT, Cluster
+from podling.kube.cel import availability
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
@@ -115,6 +116,7 @@ class Reporter:
             store_health=health,
             lost_keys=tuple(filter(None, lost_keys)),
             token_key_id=shared_keys.token_key_id(self.layout),
+            lacks_cel=bool(self.cluster.replicas) and not availability.is_installed(),
         )
 
     async def _firewall(self, is_wanted: bool) -> str:

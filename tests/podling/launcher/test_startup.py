@@ -50,7 +50,16 @@ def test_it_waits_for_every_replica_and_kubelet(served, up, name, path):
     server = served.servers[name]
     server.answers[f"GET {path}"] = in_turn((503, b"not yet"), (200, b"ok"))
     up()
-    assert server.asked("GET") == [path, path]
+    assert server.asked("GET").count(path) == 2
+
+
+def test_missing_cel_is_told_once_although_no_node_becomes_ready(served, stand_ins, up):
+    served.servers["replica-1"].answers["GET /debug/state"] = 200, {"has_cel": False}
+    served.front.answers[NODES] = listing(node("node-1", "False"))
+    with pytest.raises(ClusterError):
+        up(0.2)
+    (warning,) = (line for line in stand_ins.said if "CEL" in line)
+    assert warning.startswith("warning: CEL is missing on replica-1, so admission policies")
 
 
 def test_it_waits_for_a_node_to_become_ready(served, stand_ins, up):

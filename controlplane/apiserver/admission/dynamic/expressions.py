@@ -12,7 +12,7 @@ from podling.kube.cel.admission import (
     Inputs,
     OutOfBudget,
 )
-from podling.kube.cel.errors import CelCompileError, CelEvaluationError, CelUnavailable
+from podling.kube.cel.errors import CelCompileError, CelEvaluationError
 from podling.kube.objects.meta import Object
 
 
@@ -30,6 +30,7 @@ class Compiled:
     """One expression. If it does not compile, it fails when it is evaluated."""
 
     def __init__(self, environment: Environment, text: str) -> None:
+        """Raises CelUnavailable, which no failure policy may ignore."""
         check_patience()
         self.text = text
         self.reads: frozenset[str] = frozenset()
@@ -37,7 +38,7 @@ class Compiled:
         try:
             self._expression = environment.compile(text)
             self.reads = self._expression.reads
-        except (CelCompileError, CelUnavailable) as error:
+        except CelCompileError as error:
             self._error = f"compilation error: compilation failed: {error}"
 
     def value(self, inputs: Inputs, budget: Budget) -> Any:

@@ -35,7 +35,10 @@ class Policy:
     async def prepare(self, review: Review) -> frozenset[str]:
         """Compile the policy, once for all requests that wait for it, and return `reads`."""
         async with self._compiling:
-            return await review.compiled(self.compile) if self.reads is None else self.reads
+            if self.reads is not None:
+                return self.reads
+            kind = "MutatingAdmissionPolicy" if self.mutates else "ValidatingAdmissionPolicy"
+            return await review.compiled(self.compile, f"{kind} '{self.name}'")
 
     def compile(self) -> frozenset[str]:
         if self.reads is None:

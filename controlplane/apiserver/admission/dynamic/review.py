@@ -18,6 +18,7 @@ from podling.controlplane.apiserver.heavy_work import LIGHT, LONG, WAITS
 from podling.controlplane.apiserver.storage.encoded import Encoded
 from podling.controlplane.apiserver.users import User
 from podling.kube.cel.admission import Inputs, NeedsPatience
+from podling.kube.cel.errors import CelUnavailable
 from podling.kube.cel.functions.authorizers import AccessCheck, Decision
 from podling.kube.encoding import strict_json
 from podling.kube.kinds import NAMESPACE, Kind
@@ -121,12 +122,19 @@ class Review:
         except NeedsPatience:
             return await self._parts.heavy.evaluate(LONG, work, True)
 
-    async def compiled[T](self, work: Callable[[], T]) -> T:
-        """Call a function that compiles expressions, which takes milliseconds for each.
+    async def compiled[T](self, work: Callable[[], T], owner: str) -> T:
+        """Call a function that compiles the expressions of `owner`, in milliseconds for each.
 
         It must be safe to repeat, because it gives way to other heavy work if it takes long.
+
+        Without CEL, this raises Refusal whatever the failure policy is. Those who chose `Ignore`
+        accepted that an expression may fail, and not that none is ever evaluated.
         """
-        return await self._parts.heavy.evaluate(LIGHT + 1, work)
+        try:
+            return await self._parts.heavy.evaluate(LIGHT + 1, work)
+        except CelUnavailable as error:
+            text = f"this API server cannot enforce the {owner}, because {error}"
+            raise Refusal(self.admission, self.forbidden(text)) from None
 
     @property
     def weight(self) -> int:

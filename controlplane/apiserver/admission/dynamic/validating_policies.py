@@ -193,6 +193,8 @@ class ValidatingAdmissionPolicy:
                 subject = _subject(entry) if error.of_binding else f"'{policy.name}'"
                 outcome.deny(subject, Violation(str(error)))
             return
+        if not params:
+            return
         reads = await policy.prepare(review) if policy.reads is None else policy.reads
         # A simple expression takes half as long as checking a JSON value does.
         weight = len(policy.spec.get("validations") or ()) // 2

@@ -84,7 +84,8 @@ class _Webhooks:
             return None
         shown, conditions = await review.view(kind), hook.conditions
         if conditions is None:
-            conditions = await review.compiled(hook.compile)
+            owner = f"matchConditions of the {hook.kind} '{hook.configuration}'"
+            conditions = await review.compiled(hook.compile, owner)
         if not conditions:
             return shown
         try:

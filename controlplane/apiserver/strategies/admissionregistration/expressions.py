@@ -16,16 +16,13 @@ def expression(
     *,
     with_authorizer: bool = True,
 ) -> list[FieldError]:
-    """Validate that an expression compiles and, if there are `results`, has one of those types.
-
-    On platforms without a build of the CEL library, expressions are not checked in advance.
-    """
+    """Validate that an expression compiles and, if there are `results`, has one of those types."""
     try:
         compiled = environment.compile(written.strip(), with_authorizer=with_authorizer)
     except CelCompileError as error:
         return [FieldError.invalid(path, written, f"compilation failed: {error}")]
-    except CelUnavailable:
-        return []
+    except CelUnavailable as error:
+        return [FieldError.invalid(path, written, str(error))]
     found = compiled.result
     if not results or found in results or (found == "dyn" and compiled.reads & _LOOSELY_TYPED):
         return []
@@ -38,6 +35,6 @@ def variable(environment: Environment, name: str, written: str, path: str) -> li
     """Validate a policy's variable, and define it for the expressions after it."""
     try:
         error = environment.define(name, written.strip())
-    except CelUnavailable:
-        return []
+    except CelUnavailable as missing:
+        return [FieldError.invalid(path, written, str(missing))]
     return [FieldError.invalid(path, written, f"compilation failed: {error}")] if error else []

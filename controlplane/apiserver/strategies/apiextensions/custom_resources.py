@@ -11,6 +11,7 @@ from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
     finalizer_warnings,
 )
+from podling.kube.cel.errors import CelUnavailable
 from podling.kube.cel.rules import blocked_by
 from podling.kube.custom import pruning, subresources, validation
 from podling.kube.custom.version_schema import VersionSchema
@@ -99,5 +100,16 @@ class CustomResourceStrategy(BaseStrategy):
         if blocked := blocked_by(errors):
             return [*errors, blocked]
         tolerated: list[str] = []
-        errors += self._schema.rules.check(obj, old, tolerated.append)
+        try:
+            errors += self._schema.rules.check(obj, old, tolerated.append)
+        except CelUnavailable:
+            # Removing a finalizer must stay possible, or the object could never be deleted.
+            is_finalizing = old is not None and meta.is_deleting(old) and _same_content(obj, old)
+            if not is_finalizing:
+                raise
         return errors + [FieldError("", TOLERATED, text) for text in tolerated]
+
+
+def _same_content(new: Object, old: Object) -> bool:
+    """Return whether an update changes only metadata, of which rules see nothing but the name."""
+    return new | {"metadata": None} == old | {"metadata": None}

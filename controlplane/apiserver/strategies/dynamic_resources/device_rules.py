@@ -89,8 +89,8 @@ def device_expression(written: str, path: str) -> list[FieldError]:
         found = compile_new_selector(written).result
     except CelCompileError as error:
         return [FieldError.invalid(path, written, f"compilation failed: {error}")]
-    except CelUnavailable:
-        return []
+    except CelUnavailable as error:
+        return [FieldError.invalid(path, written, str(error))]
     if found in ("bool", "dyn"):
         return []
     detail = f"must evaluate to bool or the unknown type, not {found}"
