@@ -1,4 +1,6 @@
-"""Tells which projects run a packed image, so that it is not removed."""
+"""Finds the projects that are running a packed image, so that `podling image` does
+not remove it.
+"""
 
 from collections.abc import Collection, Sequence
 
@@ -48,5 +50,7 @@ def _running(
 
 
 def _digests(images: Collection[str]) -> set[str]:
-    """The same code has one digest under all of its names, and is removed with all of them."""
+    """Return the digests in these image names. Removing an image removes all names
+    with its digest.
+    """
     return {each.rpartition("@")[2] for each in images}

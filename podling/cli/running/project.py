@@ -1,4 +1,4 @@
-"""The command `podling project`, for what `podling deploy` has deployed."""
+"""The command `podling project`, which manages the projects that `podling deploy` has deployed."""
 
 import json
 import sys
@@ -19,7 +19,9 @@ def _checked(_: click.Context, __: click.Parameter, name: str) -> str:
     from podling.deploy import model
 
     if not model.is_name(name):
-        raise click.BadParameter(f"{name!r} is no project's name; see: podling project list")
+        raise click.BadParameter(
+            f"{name!r} is not a valid name of a project; see: podling project list"
+        )
     return name
 
 
@@ -64,9 +66,11 @@ def history(name: str, output: str) -> None:
         return
     rows = [("RELEASE", "ACTION", "TIME", "COMMIT", "BY", "OUTCOME")]
     for each in found:
-        outcome = (
-            each.outcome + ", current" * (each is current) + f": {each.reason}" * bool(each.reason)
-        )
+        outcome = each.outcome
+        if each is current:
+            outcome += ", current"
+        if each.reason:
+            outcome += f": {each.reason}"
         rows.append((str(each.number), each.summary.action, *_cells(each), outcome))
     _print(rows)
 
@@ -79,7 +83,7 @@ def history(name: str, output: str) -> None:
     "--downgrade",
     multiple=True,
     metavar="SERVICE",
-    help="Also take back this service's image, although it writes to a volume. Repeatable.",
+    help="Also roll back this service's image, although it writes to a volume. Repeatable.",
 )
 @releases.timeout
 @releases.reported()
@@ -116,7 +120,7 @@ def env(
 ) -> None:
     """Set variables in a new release, or list their names.
 
-    These variables beat those of .env and of the shell, also in later deploys.
+    These variables override those of .env and of the shell, also in later deploys.
     """
     from podling.deploy.releases.history import History
 
@@ -156,13 +160,15 @@ def run(context: click.Context, name: str, service: Sequence[str], timeout: floa
     podling project run shop worker -- ./import <orders.csv
     """
     if not (command := context.meta[releases.COMMAND]) or len(service) > 1:
-        raise click.UsageError("give the command after --")
+        raise click.UsageError("give at most one service, and the command after --")
     sys.exit(releases.runner(name, timeout).one_off(name, "".join(service), command))
 
 
 def _cells(entry: Entry) -> tuple[str, str, str]:
     summary = entry.summary
-    commit = summary.commit[:8] + " (modified)" * summary.is_modified
+    commit = summary.commit[:8]
+    if summary.is_modified:
+        commit += " (modified)"
     return summary.time, commit or "-", summary.author or "-"
 
 

@@ -1,4 +1,4 @@
-"""What the commands about projects share: their options, and how they report."""
+"""The options and the error reporting that `podling deploy` and `podling project` share."""
 
 import asyncio
 import contextlib
@@ -38,7 +38,10 @@ accept_new_answer = click.option(
 
 
 class WithCommand(click.Command):
-    """Keeps what follows `--` apart, because the argument before it is optional."""
+    """A click command that stores the arguments after `--` in `ctx.meta[COMMAND]`.
+
+    click would otherwise take the first of them for an optional argument that was left out.
+    """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         at = args.index("--") if "--" in args else len(args)
@@ -50,7 +53,9 @@ class WithCommand(click.Command):
 
 
 def cluster[Function: Callable[..., Any]](function: Function) -> Function:
-    """Accept the options that choose a cluster, which `runner` then finds in the context."""
+    """Add the options `--dir`, `--kubeconfig` and `--context` to a command, for
+    `runner` to read.
+    """
 
     @functools.wraps(function)
     def chosen(
@@ -81,22 +86,27 @@ def cluster[Function: Callable[..., Any]](function: Function) -> Function:
     return directory(with_file(with_context(cast(Function, chosen))))
 
 
-def is_elsewhere() -> bool:
+def is_remote() -> bool:
     options = click.get_current_context().params
     return bool(options["kubeconfig"] or options["kube_context"])
 
 
 def runner(project: str, seconds: float = 0.0) -> Runner:
-    """Return a runner for the cluster that the options choose. $KUBECONFIG alone chooses none."""
+    """Return a `Runner` for the cluster that the command's options name, or else the local one.
+
+    $KUBECONFIG alone does not select a remote cluster.
+    """
     from podling.deploy.runner import Runner
     from podling.deploy.targets.api_target import ApiTarget
-    from podling.deploy.targets.elsewhere import Elsewhere
-    from podling.deploy.targets.this_machine import ThisMachine
+    from podling.deploy.targets.local_connection import LocalConnection
+    from podling.deploy.targets.remote_connection import RemoteConnection
 
     context = click.get_current_context()
     file, name = context.params["kubeconfig"], context.params["kube_context"] or ""
-    way = Elsewhere(file, name, os.environ) if is_elsewhere() else ThisMachine(context.obj)
-    return Runner(ApiTarget(way, project, say), seconds, say)
+    connection = (
+        RemoteConnection(file, name, os.environ) if is_remote() else LocalConnection(context.obj)
+    )
+    return Runner(ApiTarget(connection, project, say), seconds, say)
 
 
 @contextlib.contextmanager
@@ -129,8 +139,9 @@ def _explain(failure: DeployFailed) -> None:
     for finding in failure.findings:
         for line in ("", *findings.paragraph(finding)):
             say(line)
-    for line in ("", "From the failed pod's log:") if failure.log else ():
-        say(line)
+    if failure.log:
+        say("")
+        say("From the failed pod's log:")
     for line in failure.log:
         say(f"  | {line}")
     for note in failure.notes:

@@ -1,4 +1,4 @@
-"""Takes the Job of a one-off command from its creation to its deletion."""
+"""Creates the Job of a one-off command, attaches to its pod, and deletes the Job afterwards."""
 
 import asyncio
 import contextlib
@@ -20,8 +20,10 @@ from podling.node.container_notes import OLD_SHIM
 
 SIGNALS: Final = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
 POLL_SECONDS: Final = 0.5
-OBSTACLE_SECONDS: Final = 8.0
-"""How long an obstacle must last, since a new volume or image may be one for a moment."""
+START_ERROR_SECONDS: Final = 8.0
+"""How long a pod's start error must last before it is reported, since a new volume or image can
+cause one for a moment.
+"""
 STATUS_SECONDS: Final = 60.0
 
 
@@ -55,7 +57,9 @@ async def run(
 
 @contextlib.contextmanager
 def _caught_signals() -> Iterator[asyncio.Queue[int]]:
-    """Catch the signals, but none that is ignored, as SIGHUP is under nohup."""
+    """Yield a queue of the SIGNALS that arrive. Ignored ones, as SIGHUP under
+    nohup, stay ignored.
+    """
     loop, caught = asyncio.get_running_loop(), asyncio.Queue[int]()
     numbers = [each for each in SIGNALS if signal.getsignal(each) != signal.SIG_IGN]
     for number in numbers:
@@ -77,12 +81,15 @@ class _Session:
         self._say = say
         self._is_terminal = is_terminal
         self._pod: Object = {}
-        """The last that was seen of the pod, also once it is gone."""
+        """The last known state of the pod, which is kept after the pod is deleted."""
         self._changed = asyncio.Event()
         self._is_attached = False
 
     async def run(self, signals: asyncio.Queue[int], timeout: float) -> int:
-        """Return the exit status. A signal stops the pod, and a second one ends the wait."""
+        """Run the command, and return its exit status.
+
+        The first signal stops the pod and waits for it to end. A second signal returns at once.
+        """
         async with TaskSet("one-off") as tasks:
             tasks.spawn(self._watch(), name="watch")
             work = tasks.spawn(self._attempt(timeout), name="command")
@@ -128,7 +135,11 @@ class _Session:
         self._changed.clear()
 
     async def _attempt(self, timeout: float) -> int | Exception:
-        """Return an expected error, which would be logged if it ended a task."""
+        """Run the command, and return its exit status or the error that has prevented that.
+
+        Expected errors are returned instead of raised, because a task that raises is logged as a
+        crash.
+        """
         try:
             await self._wait_for_start(timeout)
             if ended := job.state(self._pod).get("terminated"):
@@ -149,7 +160,7 @@ class _Session:
 
     async def _wait_for_start(self, timeout: float) -> None:
         clock = asyncio.get_running_loop().time
-        began = unhindered = clock()
+        began = last_without_error = clock()
         while not job.state(self._pod).keys() & {"running", "terminated"}:
             if pod_state.is_finished(self._pod) or (self._pod and meta.is_deleting(self._pod)):
                 why = self._pod["status"].get("message", "it was deleted")
@@ -157,9 +168,9 @@ class _Session:
             selector = f"involvedObject.uid={meta.uid(self._pod or self._job)}"
             events = await self._client.list(kinds.EVENT, self._namespace, field_selector=selector)
             is_late = clock() - began > timeout
-            if not (why := job.obstacle(self._pod, events.items)):
-                unhindered = clock()
-            elif is_late or OLD_SHIM in why or clock() - unhindered > OBSTACLE_SECONDS:
+            if not (why := job.start_error(self._pod, events.items)):
+                last_without_error = clock()
+            elif is_late or OLD_SHIM in why or clock() - last_without_error > START_ERROR_SECONDS:
                 raise ProjectError(f"the pod cannot start: {why}")
             if is_late:
                 raise ProjectError(f"the pod has not started within {timeout:g} s")

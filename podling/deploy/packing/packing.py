@@ -1,6 +1,7 @@
-"""Stores a project as it is now, as an image that is named by its content.
+"""Packs a project's current files into an image that is named by its digest.
 
-The image store is imported only when something is packed, so that `would_pack` is cheap.
+The module of the image store is imported only when something is packed, so that `would_pack` starts
+quickly.
 """
 
 import os
@@ -30,18 +31,19 @@ class Packed:
     name: str
     """The complete name, for a container's `image`."""
     notes: tuple[str, ...]
-    """What was left out, and what may keep it from running."""
+    """Notes for the user about files that were left out, or that may keep the image from running.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Destination:
-    """An image store that gets the blobs of an image, which is neither unpacked nor named there."""
+    """The image store that a deploy packs its code into, and the platform to pack for."""
 
     store: Path
     platform: Platform
-    """That of the cluster which is to run the image."""
+    """The platform of the cluster that will run the image."""
     layout: Layout | None = None
-    """The cluster of this machine whose store it is, unless it is only a cache for uploads."""
+    """The local cluster that owns the store, or None if the store is only a cache for uploads."""
 
 
 def pack(
@@ -79,20 +81,23 @@ def stage(
     top: str = "",
     modules: Mapping[str, str] | None = None,
 ) -> Packed:
-    """Like `pack`, but only write the blobs. The caller must keep the store from being swept.
+    """Pack a project like `pack`, but only write its blobs, without naming or unpacking the image.
 
-    `modules` has the place in the project of each `node_modules` that was installed elsewhere.
+    The caller must keep the store from being garbage-collected meanwhile. `modules` maps each
+    `node_modules` that was installed outside the project to its path in the project.
     """
     from podling.deploy.packing import packed_images
 
     files = _files(to.layout, name, image, include, secrets, ignore_file, top)
-    misfit = partial(foreign_environments.of_modules, platform=to.platform)
-    files.choose_modules(modules or {}, misfit)
+    why_incompatible = partial(foreign_environments.of_modules, platform=to.platform)
+    files.choose_modules(modules or {}, why_incompatible)
     return Packed(*packed_images.staged_project(to.store, to.platform, name, image, files))
 
 
 def stage_whole(to: Destination, name: str, directory: str) -> Packed:
-    """Like `stage`, for all of a folder of data, with its modes and times, for an image volume."""
+    """Write the blobs of an image with all files of a data folder, keeping their
+    modes and times.
+    """
     from podling.deploy.packing import packed_images
 
     _check_name(name)
@@ -101,7 +106,10 @@ def stage_whole(to: Destination, name: str, directory: str) -> Packed:
     if not os.path.isdir(folder):
         raise ValueError(f"{one_line(directory)} is not a directory")
     if own.is_relative_to(folder) or folder.is_relative_to(own):
-        raise ValueError(f"{one_line(directory)} cannot be copied: it has files of the cluster")
+        raise ValueError(
+            f"{one_line(directory)} cannot be copied into a volume, because it overlaps the "
+            "directory with the files of the cluster"
+        )
     return Packed(*packed_images.staged_data(to.store, to.platform, name, str(folder)))
 
 
@@ -120,7 +128,9 @@ def _files(
     if not image.project:
         raise ValueError("only a project can be packed; name it with --project")
     if image.venv and Path(image.project).is_relative_to(image.venv):
-        raise ValueError("the project cannot be packed, because it is in its virtual environment")
+        raise ValueError(
+            "the project cannot be packed, because it lies inside its own virtual environment"
+        )
     if layout:
         mapping_checks.check_directories(image, layout)
     included = [_included(image.project, path) for path in include]
@@ -135,9 +145,10 @@ def would_pack(
     top: str = "",
     include: Sequence[Path] = (),
 ) -> set[str]:
-    """Return those of the relative paths that would be in the image. Raises ValueError.
+    """Return those of the relative paths in `parts` that `pack` would put into the image.
 
-    A directory is there if anything in it is. The other arguments are those of `pack`.
+    A directory counts if anything in it does. The other arguments are as for `pack`. Raises
+    ValueError.
     """
     root = os.path.realpath(project)
     own = project_venv.find(Path(root))
@@ -153,7 +164,9 @@ def would_pack(
 
 
 def _resolved(path: Path, venv: str) -> str:
-    """Follow links, except that to the environment's Python, which the node provides."""
+    """Resolve a path's symbolic links, except for programs in `venv`, whose Python the node
+    provides.
+    """
     parent = os.path.realpath(path.parent)
     is_program = venv and parent == f"{venv}/bin"
     return os.path.normpath(f"{parent}/{path.name}") if is_program else os.path.realpath(path)

@@ -1,4 +1,4 @@
-"""Reports edits to mapped projects, and changes to the mappings themselves."""
+"""Detects edits to the projects of mapped images, and changes made with `podling image map`."""
 
 import asyncio
 import contextlib
@@ -17,12 +17,12 @@ from podling.node.images.mapped_images import MappedImage
 from podling.node.runtime import project_files
 
 QUIET_SECONDS = 0.025
-"""Changes are collected until there has been none for this long, since a save has several steps."""
+"""How long files must stay unchanged before an edit is reported, since a save has several steps."""
 BATCH_SECONDS = 0.3
 PAUSE_MIN = 0.1
 PAUSE_MAX = 5.0
 PAUSE_FACTOR = 10
-"""A pause lasts this many times as long as a scan, so that a large project takes no whole CPU."""
+"""The pause between scans as a multiple of a scan's duration, which limits the CPU usage."""
 
 #: Returns the directories and files of this machine that pods can write.
 Writable = Callable[[], Collection[Path]]
@@ -30,14 +30,16 @@ Writable = Callable[[], Collection[Path]]
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A reason to restart the pods of the mapping called `name`."""
+    """A change that restarts the pods of the mapped image `name`. `what` describes
+    it for the user.
+    """
 
     name: str
     what: str
 
 
 class ProjectChanges:
-    """Watches the projects of the named mappings, or of all if there are no names."""
+    """Watches the project folders of the named mapped images, or of all if `names` is empty."""
 
     def __init__(self, layout: Layout, names: Collection[str], say: Callable[[str], None]) -> None:
         self._table = ImageTable(layout)
@@ -53,7 +55,10 @@ class ProjectChanges:
         }
 
     async def follow(self, writable: Writable = tuple) -> AsyncGenerator[Change]:
-        """Yield the changes for as long as the caller asks. Raises OSError and ImageError."""
+        """Yield a `Change` for each edit to a project or its mapping, without end.
+
+        Raises OSError and ImageError.
+        """
         known: dict[str, object] | None = None
         watched: dict[str, _Project] = {}
         while True:
@@ -78,7 +83,9 @@ class ProjectChanges:
 
 
 class _Project:
-    """Tells the edits in one project from the changes that the watch and the pods cause."""
+    """Watches one project's files, and ignores changes made by pods or by this command's own
+    output.
+    """
 
     def __init__(
         self, name: str, image: MappedImage, cluster: Path, say: Callable[[str], None]
@@ -96,10 +103,10 @@ class _Project:
         self._tell(f"watching {self._root}")
 
     async def edited(self, writable: Writable) -> str:
-        """Name the files that have changed since the last call, or return an empty string."""
+        """Return a short description of the files that have changed since the last call, or ""."""
         before = self._stamps
         await self._scan_until_quiet()
-        paths = self._loops.released(self._now())
+        paths = self._loops.unblocked(self._now())
         if self._stamps != before:
             changed = self._without_output(before)
             paths |= self._without_those_of_pods(changed, before, writable())
@@ -110,7 +117,11 @@ class _Project:
         return f"{first} and {len(paths) - 1} more" if len(paths) > 1 else first
 
     async def _scan_until_quiet(self) -> None:
-        """A change is always looked at twice, so that a short-lived file does not count."""
+        """Scan the files until two scans agree or BATCH_SECONDS have passed.
+
+        A change is always scanned a second time, so that a short-lived temporary file does not
+        count.
+        """
         end = None
         while True:
             before = self._stamps
@@ -145,16 +156,20 @@ class _Project:
         # A pod may give its file another name each time, so new ones are judged together.
         lasting = before.keys() & self._stamps.keys()
         suspects = {path: path if str(path) in lasting else self._root for path in paths}
-        held = self._loops.held(set(suspects.values()), self._now())
-        for path in held:
+        blocked = self._loops.blocked(set(suspects.values()), self._now())
+        for path in blocked:
             self._tell(
                 f"warning: {self._relative(path)} keeps changing after restarts, and pods can "
-                f"write it; it causes no restart until it has rested for {SECONDS:g} s"
+                f"write it; it causes no restart until it has been unchanged for {SECONDS:g} s"
             )
-        return {path for path in paths if suspects[path] not in held}
+        return {path for path in paths if suspects[path] not in blocked}
 
     def _relative(self, path: Path) -> str:
-        return "the list of files" if path == self._root else os.path.relpath(path, self._root)
+        return (
+            "the project's list of files"
+            if path == self._root
+            else os.path.relpath(path, self._root)
+        )
 
     def _tell(self, text: str) -> None:
         if text not in self._said:
@@ -163,7 +178,10 @@ class _Project:
 
 
 def _state(image: MappedImage) -> object:
-    """Return what identifies a mapping and its directories; None if one of those is missing."""
+    """Return a value that changes when a mapping is changed or its project's directory is replaced.
+
+    It is None if one of the mapping's directories is missing.
+    """
     with contextlib.suppress(FileNotFoundError):
         if not project_files.missing(image):
             return tuple(image), vars(image), os.stat(image.project).st_ino

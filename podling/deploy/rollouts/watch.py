@@ -1,4 +1,6 @@
-"""Follows the services of one attempt, reports what happens to them, and ends a hopeless wait."""
+"""Waits for the services of a rollout, prints their progress, and fails early if
+one cannot start.
+"""
 
 import asyncio
 import contextlib
@@ -9,7 +11,7 @@ from podling.aiokit.timing.clock import WallClock
 from podling.deploy import checks, own_objects
 from podling.deploy.live import CLAIM, Live
 from podling.deploy.rollouts import front_pages, init_scripts, verdict
-from podling.deploy.rollouts.examination import Examination
+from podling.deploy.rollouts.diagnoser import Diagnoser
 from podling.deploy.rollouts.front_pages import FrontPages
 from podling.deploy.rollouts.project_objects import WATCHED, ProjectObjects
 from podling.deploy.rollouts.steps import Await
@@ -25,7 +27,7 @@ from podling.kube.objects.first_request import FirstRequest
 from podling.kube.objects.meta import Object
 
 POLL_SECONDS: Final = 0.2
-EXAMINE_SECONDS: Final = 3.0
+DIAGNOSE_SECONDS: Final = 3.0
 HANG_SECONDS: Final = 5.0
 _END: Final = {"tailLines": "200", "limitBytes": "262144"}
 
@@ -37,23 +39,23 @@ class DeployFailed(Exception):
         self.remedy = remedy
         self.findings: Sequence[Finding] = ()
         self.log: Sequence[str] = ()
-        """What one of these services has logged about its failure."""
+        """The last log lines of one of the failed services."""
         self.notes: Sequence[str] = ()
-        """What may matter too, and is shown after the log."""
+        """Further notes for the user, which are printed after the log."""
         self.outcome = ""
-        """What runs now."""
+        """A sentence for the user about which version is running after the failure."""
 
 
 class Watch:
     def __init__(
         self,
         objects: ProjectObjects,
-        examination: Examination,
+        diagnoser: Diagnoser,
         clock: WallClock,
         say: Callable[[str], None],
     ) -> None:
         self._objects = objects
-        self._examination = examination
+        self._diagnoser = diagnoser
         self._clock = clock
         self._say = say
         self._said: dict[str, str] = {}
@@ -69,28 +71,32 @@ class Watch:
         timeout: float,
         pages: FrontPages | None = None,
     ) -> None:
-        """Raises DeployFailed. Of the step's services, `jobs` are Jobs."""
+        """Poll until the services that `step` needs are ready. Raises DeployFailed if one fails.
+
+        `jobs` names the services that are Jobs, and `before` has the objects from before the
+        rollout.
+        """
         now = asyncio.get_running_loop().time
-        began = examined = now()
+        began = diagnosed = now()
         waiting = step.needed
         while True:
             with contextlib.suppress(ApiError, TransportError):  # A leader may be being elected.
                 live = await self._objects.look(WATCHED)
                 judge = Verdict(before, live, self._clock())
                 workloads = [_workload(live, name, name in jobs) for name in step.started]
-                open_ = [
+                unready = [
                     it for it in workloads if not await self._is_reached(it, step, live, judge)
                 ]
-                waiting = [*filter(step.needed.__contains__, map(meta.name, open_))]
-                # While a service is still starting, another may have good reason to refuse.
-                if pages and step.is_final and all(map(judge.is_answering, open_)):
-                    await _heed_pages(pages, live, is_last=not waiting)
+                waiting = [*filter(step.needed.__contains__, map(meta.name, unready))]
+                # While one service is still starting, another that calls it may answer with errors.
+                if pages and step.is_final and all(map(judge.is_answering, unready)):
+                    await _check_pages(pages, live, is_last=not waiting)
                     waiting = waiting or pages.in_doubt
                 if not waiting:
                     return
-                if now() - examined > EXAMINE_SECONDS:
-                    await self._heed_findings(open_, judge)
-                    examined = now()
+                if now() - diagnosed > DIAGNOSE_SECONDS:
+                    await self._check_findings(unready, judge)
+                    diagnosed = now()
             if now() - began > timeout:
                 reason = f"{', '.join(waiting)} did not become ready within the --timeout"
                 raise DeployFailed(reason, waiting)
@@ -100,12 +106,12 @@ class Watch:
         return await self._findings(Verdict(before, live, self._clock()))
 
     async def _findings(self, judge: Verdict) -> Sequence[Finding]:
-        return [*filter(judge.is_current, await self._examination.findings())]
+        return [*filter(judge.is_current, await self._diagnoser.findings())]
 
     async def failure_log(
         self, before: Live, live: Live, services: Sequence[str]
     ) -> tuple[str, list[str]]:
-        """Return one of the services, and what its newest failing pod has logged."""
+        """Return the name of one of the failed `services`, and the end of its failing pod's log."""
         judge = Verdict(before, live, self._clock())
         pods = [
             pod
@@ -166,7 +172,9 @@ class Watch:
                 await self._fail_initialization(workload)
 
     async def _may_hang(self, workload: Object, pod: Object) -> bool:
-        """Whether to wait for clients to give up, since a pod has stopped answering."""
+        """Return whether a new pod has just left `GET /` unanswered, so that the rollout should
+        wait HANG_SECONDS to see whether its clients' requests fail.
+        """
         request, now = FirstRequest.of(pod), asyncio.get_running_loop().time
         if request and request.is_http and meta.uid(pod) not in self._trusted_from:
             status = await self._objects.answer(pod, checks.probed_port(workload))
@@ -179,7 +187,7 @@ class Watch:
             return False
         start = await self._objects.log(pod, limitBytes="65536")
         end = await self._objects.log(pod, **_END)
-        if init_scripts.have_ended(end):  # Later lines will push that out of sight.
+        if init_scripts.have_ended(end):  # Later lines may push that out of the tail.
             self._initialized.add(meta.uid(pod))
         return init_scripts.are_unfinished(start, end)
 
@@ -188,10 +196,10 @@ class Watch:
         for claim in sorted(own_objects.written(workload)):
             mark = {"metadata": {"annotations": {init_scripts.FAILED: "true"}}}
             await self._objects.patch(CLAIM, claim, mark)
-            remedy = init_scripts.refusal(self._objects.name, name, claim)
+            remedy = init_scripts.failure_message(self._objects.name, name, claim)
         raise DeployFailed(f"an init script of {name} has failed", [name], remedy)
 
-    async def _heed_findings(self, workloads: Sequence[Object], judge: Verdict) -> None:
+    async def _check_findings(self, workloads: Sequence[Object], judge: Verdict) -> None:
         findings = await self._findings(judge)
         for workload in workloads:
             name = meta.name(workload)
@@ -201,10 +209,10 @@ class Watch:
                     failure.findings = findings
                     raise failure
                 if workload["kind"] != "Job":
-                    self.show(f"{name} is still awaited", each.summary)
+                    self.show(f"{name} is not ready yet", each.summary)
 
 
-async def _heed_pages(pages: FrontPages, live: Live, *, is_last: bool) -> None:
+async def _check_pages(pages: FrontPages, live: Live, *, is_last: bool) -> None:
     if broken := await pages.broken(live, is_last=is_last):
         name, reason = broken
         raise DeployFailed(reason, [name], front_pages.REMEDY)

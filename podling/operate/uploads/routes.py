@@ -29,13 +29,13 @@ from podling.node.images.shared_store import SharedStore
 from podling.operate.images import collection, settling
 from podling.operate.images.catalogue import CatalogueError
 from podling.operate.uploads import quota
-from podling.operate.uploads.depot import Depot
 from podling.operate.uploads.retained_volumes import RetainedVolumes
 from podling.operate.uploads.staging import NotWanted
+from podling.operate.uploads.upload_service import UploadService
 
 OFFERS_AT_ONCE: Final = 4
 _USER: Final = User("system:podling:projects", (MASTERS, AUTHENTICATED))
-"""The user as whom this server does what a project's user may ask for, but not do."""
+"""The privileged user as whom the API server acts for a project user who lacks the rights."""
 _NAMESPACE: Final = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
@@ -54,30 +54,32 @@ class ProjectRoutes:
         if rest[:1] == ["volumes"]:
             volumes = RetainedVolumes(self._client, project, sees_all=everything.allowed)
             return await _about_volumes(volumes, request, rest[1:])
-        depot = Depot(self._layout, project, self._core.clock, sees_all=everything.allowed)
+        service = UploadService(
+            self._layout, project, self._core.clock, sees_all=everything.allowed
+        )
         match request.method, rest:
             case "GET", []:
-                return await self._about(depot, request.user.name)
+                return await self._about(service, request.user.name)
             case "GET", ["image"]:
-                return await _answer(partial(depot.image, request.query.get("name", "")))
+                return await _answer(partial(service.image, request.query.get("name", "")))
             case "POST", ["images"]:
                 offer = controls.decode(request, Offer)
-                work = partial(depot.offer, offer, await self._quota(project))
+                work = partial(service.offer, offer, await self._quota(project))
                 return ApiResponse(200, stream=partial(self._receive, work))
             case "DELETE", ["images"]:
                 await self._remove_unused(project)
-                return await _answer(depot.drop_unfinished)
+                return await _answer(service.drop_unfinished)
             case "PUT", ["blobs", digest]:
                 size, offset = (_number(request, each) for each in ("size", "offset"))
                 blob = Descriptor("", digest, size)
-                return await _answer(partial(depot.write, blob, offset, request.body))
+                return await _answer(partial(service.write, blob, offset, request.body))
         raise controls.not_found(f"there is no {request.method} {request.path}")
 
-    async def _about(self, depot: Depot, username: str) -> ApiResponse:
+    async def _about(self, service: UploadService, username: str) -> ApiResponse:
         core = self._core
         stored = Existing(core.cache, core.storage, core.catalogue.of(kinds.CONFIG_MAP))
         has_acme = await stored.find(acme.SETTINGS, acme.NAMESPACE) is not None
-        return await _answer(lambda: replace(depot.about(), has_acme=has_acme, username=username))
+        return await _answer(lambda: replace(service.about(), has_acme=has_acme, username=username))
 
     async def _quota(self, project: str) -> str:
         try:
@@ -86,11 +88,8 @@ class ProjectRoutes:
             return quota.DEFAULT
 
     async def _remove_unused(self, project: str) -> None:
-        store, client, clock = (
-            SharedStore(self._layout.image_store),
-            self._client,
-            system_wall_clock,
-        )
+        store = SharedStore(self._layout.image_store)
+        client, clock = self._client, system_wall_clock
         # On several machines, each agent keeps its store in step with the catalogue.
         is_alone = not self._layout.roster.exists()
         try:
@@ -103,10 +102,14 @@ class ProjectRoutes:
             raise errors.InternalError(os_errors.describe(error)) from None
 
     async def _receive(self, work: Callable[[], object], sink: Sink) -> None:
-        """Unpacking may outlast any timeout. While a response streams, clients probe the server."""
+        """Process an offer in a thread, and stream the result as the response's body.
+
+        Unpacking can take longer than a request's timeout. Once a response has begun, the client
+        only checks that the server is alive.
+        """
         sink.write(b" ")
         await self._offers.acquire()
-        running = _in_thread(work)  # It goes on if the client leaves, and keeps its place.
+        running = _in_thread(work)  # It keeps running, and its slot, if the client disconnects.
         running.add_done_callback(lambda _: self._offers.release())
         sink.write(msgspec.json.encode(await asyncio.shield(running)))
 
@@ -130,7 +133,7 @@ async def _answer(work: Callable[[], object]) -> ApiResponse:
     try:
         return ApiResponse(200, msgspec.json.encode(await _in_thread(work)))
     except NotWanted:
-        text = "no offer has asked for these bytes; offer the image again"
+        text = "the server does not expect this part of a blob; start the image's upload again"
         raise errors.ApiError(text, code=errors.Conflict.CODE, reason="Conflict") from None
     except ValueError as error:
         raise errors.BadRequest(str(error)) from None
@@ -139,7 +142,10 @@ async def _answer(work: Callable[[], object]) -> ApiResponse:
 
 
 def _in_thread[T](work: Callable[[], T]) -> asyncio.Future[T]:
-    """No thread stays idle, since a fork of an in-memory cluster would wait for it in vain."""
+    """Run `work` in a new thread that ends with it.
+
+    No idle thread is kept, because a fork of an in-memory cluster would wait for it forever.
+    """
     pool = ThreadPoolExecutor(1)
     running = asyncio.get_running_loop().run_in_executor(pool, work)
     pool.shutdown(wait=False)

@@ -1,4 +1,4 @@
-"""Applies the limits to the requests of projects' users, with what is stored in the cluster."""
+"""Applies the limits to the requests of project users, looking up other objects where needed."""
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 
@@ -11,7 +11,7 @@ from podling.controlplane.apiserver.admission.project_limits import (
     services,
     stored_data,
 )
-from podling.controlplane.apiserver.admission.project_limits.breaches import Breach
+from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.controlplane.apiserver.strategies.validation.rules import value_at
 from podling.kube import kinds
 from podling.kube.kinds import Kind
@@ -37,7 +37,9 @@ class Judge:
         self._catch_up = catch_up
 
     async def prepare(self, admission: Admission) -> None:
-        """Mark what others must not trust, and take from a Service what is not free."""
+        """Mutate a project user's write: mark pod templates as confined, record the writer of a
+        ConfigMap or Secret, and remove a Service's host ports that are not available.
+        """
         obj = admission.obj or {}
         if admission.kind in (kinds.CONFIG_MAP, kinds.SECRET):
             stored_data.note_writer(obj, admission.old, admission.user.name)
@@ -50,7 +52,9 @@ class Judge:
             admission.warn([reach.advice(admission.namespace)])
 
     async def note_machine_ports(self, admission: Admission) -> None:
-        """Give the new pod of a project's user the ports that its Namespace allows it."""
+        """Copy the ports of the machine that a project user's pods may call from the Namespace's
+        annotation to a new pod.
+        """
         pod = admission.obj or {}
         notes = dict(meta.annotations(pod))
         notes.pop(limited_reach.MACHINE_PORTS, None)
@@ -59,15 +63,20 @@ class Judge:
         pod["metadata"]["annotations"] = notes
 
     async def check_write(self, admission: Admission) -> None:
-        """Raise errors.Invalid, which in a dry run stops a deploy before it changes anything."""
-        if found := await self._breaches(admission, admission.obj or {}):
+        """Raise errors.Invalid if a write violates the limits.
+
+        A deploy stops at that error in its dry run, before it has changed anything.
+        """
+        if found := await self._violations(admission, admission.obj or {}):
             causes = [
                 errors.FieldError.forbidden(it.field, f"{_MAY_NOT} {it.action}") for it in found
             ]
             raise errors.Invalid(kind=admission.kind, name=admission.name, errors=causes)
 
     async def check_connection(self, admission: Admission) -> None:
-        """Keep the user out of the pods to which an administrator may have given more."""
+        """Refuse exec, attach or proxy requests to pods that may have more privileges than the
+        user.
+        """
         # A proxy's name may be `SCHEME:POD:PORT` or `POD:PORT`.
         parts = admission.name.split(":")
         name = parts[1 if len(parts) == 3 else 0]
@@ -82,8 +91,8 @@ class Judge:
                 f"{_MAY_NOT} run commands in a pod that an administrator has deployed; "
                 "start one of your own with: podling project run"
             )
-        elif breach := next(pods.of_access(pod), None):
-            raise admission.forbidden(f"{_MAY_NOT} {breach.action}, as this pod does")
+        elif violation := next(pods.of_access(pod), None):
+            raise admission.forbidden(f"{_MAY_NOT} {violation.action}, as this pod does")
 
     async def _mark_template(self, admission: Admission) -> None:
         old, path = await self._old(admission), _TEMPLATES[admission.kind]
@@ -104,7 +113,7 @@ class Judge:
         namespace = await self._existing(kinds.NAMESPACE).find(admission.namespace) or {}
         return limited_reach.machine_ports(namespace)
 
-    async def _breaches(self, admission: Admission, obj: Object) -> list[Breach]:
+    async def _violations(self, admission: Admission, obj: Object) -> list[Violation]:
         kind, project, old = admission.kind, admission.namespace, await self._old(admission)
         if kind == kinds.CONFIG_MAP:
             return []
@@ -119,16 +128,23 @@ class Judge:
             classes = [*self._existing(kinds.STORAGE_CLASS).all()]
             default = volumes.default_of(classes, volumes.DEFAULT_MARKS)
             return _added(lambda it: stored_data.of_claim(it, default), obj, old)
-        of_trial = [*reach.of_trial(obj, old, self._revisions(old))]
+        of_pending_release = [*reach.of_pending_release(obj, old, self._revisions(old))]
         if not (template := self._new_template(admission, old)):
-            return of_trial
+            return of_pending_release
         path = _TEMPLATES[kind]
         found = _added(pods.of_metadata, template, value_at(old, path) or {})
         found += pods.of_spec(template, project)
-        return [*of_trial, *(Breach(f"{path}.{each.field}", each.action) for each in found)]
+        return [
+            *of_pending_release,
+            *(Violation(f"{path}.{each.field}", each.action) for each in found),
+        ]
 
     async def _old(self, admission: Admission) -> Object:
-        """A deploy tries each object out by creating it in a dry run, also if it exists."""
+        """Return the stored version of the object, or {} if there is none.
+
+        A deploy validates each object with a dry-run create, which must be judged as an update if
+        it exists.
+        """
         if admission.old is None and admission.dry_run:
             return (
                 await self._existing(admission.kind).find(admission.name, admission.namespace) or {}
@@ -159,6 +175,8 @@ class Judge:
         return [each for each in listed if meta.namespace(each) != admission.namespace]
 
 
-def _added(rule: Callable[[Object], Iterable[Breach]], new: Object, old: Object) -> list[Breach]:
+def _added(
+    rule: Callable[[Object], Iterable[Violation]], new: Object, old: Object
+) -> list[Violation]:
     had = set(rule(old)) if old else set()
     return [each for each in rule(new) if each not in had]

@@ -1,4 +1,6 @@
-"""Finds where a Dockerfile's `COPY`s put the files of its context."""
+"""Finds the path in the image to which a Dockerfile's `COPY`s put each file of its
+build context.
+"""
 
 import glob
 import os
@@ -11,17 +13,17 @@ from typing import Final, NamedTuple
 from podling.deploy.model import APP, is_within
 from podling.deploy.reading.dockerfile import Copy, Stage
 
-PLACEMENTS_MAX: Final = 2000
+TARGETS_MAX: Final = 2000
 OF_THE_SYSTEM: Final = frozenset(
     {"/", "/bin", "/etc", "/lib", "/run", "/sbin", "/tmp", "/usr", "/var"}
     | {"/usr/bin", "/usr/lib", "/usr/local", "/usr/local/bin", "/usr/local/lib"}
 )
-"""The directories that packed code needs from the machine, so that nothing may cover them."""
+"""The system directories that packed code takes from the node, which no mount may cover."""
 
 
-class Placement(NamedTuple):
+class CopyTarget(NamedTuple):
     source: str
-    """A path in the context, which itself is `.`."""
+    """A path relative to the build context, or `.` for the whole context."""
     target: str
 
 
@@ -29,28 +31,36 @@ def joined(folder: str, path: str) -> str:
     return posixpath.normpath(posixpath.join(folder, path))
 
 
-class Placements:
-    """Raises ValueError."""
+class CopyTargets:
+    """The source and target of everything that a Dockerfile's stage copies from its build context.
+
+    The constructor raises ValueError if there are too many.
+    """
 
     def __init__(self, context: Path, stage: Stage) -> None:
         self._context = context
-        self._of_stages: dict[int, list[Placement]] = {}
+        self._of_stages: dict[int, list[CopyTarget]] = {}
         self.all = self._of(stage)
 
     def code_at(self, workdir: str) -> str:
-        """Return where most of the context lies as it does in the folder."""
+        """Return the directory in the image to which the Dockerfile copies most of the build
+        context.
+        """
         votes = Counter[str]()
         for source, target in reversed(self.all):
             if source == ".":
-                votes[target] += PLACEMENTS_MAX
+                votes[target] += TARGETS_MAX
             elif target.endswith(f"/{source}"):
                 root = target.removesuffix(f"/{source}")
-                votes[root] += bool(root and workdir) and is_within(workdir, root)
+                is_likely = bool(root and workdir) and is_within(workdir, root)
+                votes[root] += 1 if is_likely else 0
         likely = [*(each for each, count in votes.most_common() if count), workdir or APP]
         return likely[0] if likely[0] not in OF_THE_SYSTEM else APP
 
     def made(self, stage: Stage) -> dict[str, str | None]:
-        """Return what the stage takes from others, each with the path for it in the folder."""
+        """Return each path that the stage copies from another stage or image, with its source in
+        the build context, or with None if it does not come from there.
+        """
         return {
             pattern: self._found(joined("/", pattern), self._of(each.origin))
             for each in stage.copies
@@ -59,14 +69,16 @@ class Placements:
         }
 
     def source_of(self, path: str) -> str | None:
-        """Return the file of the context that lies at this path of the image."""
+        """Return the file of the build context that is copied to this path of the
+        image, or None.
+        """
         return self._found(path, self.all)
 
-    def _found(self, path: str, placements: Sequence[Placement]) -> str | None:
-        sources = _sources(path, placements)
+    def _found(self, path: str, targets: Sequence[CopyTarget]) -> str | None:
+        sources = _sources(path, targets)
         return next((each for each in sources if os.path.exists(self._context / each)), None)
 
-    def _of(self, stage: Stage) -> list[Placement]:
+    def _of(self, stage: Stage) -> list[CopyTarget]:
         if id(stage) not in self._of_stages:
             found = [
                 it
@@ -74,21 +86,22 @@ class Placements:
                 for one in each.sources
                 for it in self._copied(each, one)
             ]
-            if len(found) > PLACEMENTS_MAX:
-                raise ValueError(f"it copies more than {PLACEMENTS_MAX} paths")
+            if len(found) > TARGETS_MAX:
+                raise ValueError(f"the Dockerfile copies more than {TARGETS_MAX} paths")
             self._of_stages[id(stage)] = found
         return self._of_stages[id(stage)]
 
-    def _copied(self, copy: Copy, pattern: str) -> Iterator[Placement]:
+    def _copied(self, copy: Copy, pattern: str) -> Iterator[CopyTarget]:
         if copy.origin is None:
             inside = joined("/", pattern).lstrip("/") or "."
             sources = sorted(glob.glob(inside, root_dir=self._context, include_hidden=True))
         else:
             inner, path = self._of(copy.origin), joined("/", pattern)
-            sources = [*filter(None, [self._found(path, inner)])]
+            found = self._found(path, inner)
+            sources = [found] if found else []
             for source, target in inner:
                 if target != path and is_within(target, path):
-                    yield Placement(source, joined(copy.target, posixpath.relpath(target, path)))
+                    yield CopyTarget(source, joined(copy.target, posixpath.relpath(target, path)))
         for source in sources:
             is_into = copy.target.endswith("/") or copy.target in OF_THE_SYSTEM
             name = (
@@ -96,10 +109,10 @@ class Placements:
                 if is_into and not os.path.isdir(self._context / source)
                 else ""
             )
-            yield Placement(source, joined(copy.target or "/", name))
+            yield CopyTarget(source, joined(copy.target or "/", name))
 
 
-def _sources(path: str, placements: Sequence[Placement]) -> Iterator[str]:
-    for source, target in reversed(placements):
+def _sources(path: str, targets: Sequence[CopyTarget]) -> Iterator[str]:
+    for source, target in reversed(targets):
         if is_within(path, target):
             yield joined(source, posixpath.relpath(path, target))

@@ -1,4 +1,4 @@
-"""Takes a project's Deployments back if the `podling deploy` that changed them is gone."""
+"""Restores a project's Deployments if the `podling deploy` that changed them has died."""
 
 import asyncio
 import contextlib
@@ -21,11 +21,15 @@ LOOK_SECONDS: Final = 2.0
 _OF_A_DEPLOY: Final = "app.kubernetes.io/managed-by=podling-deploy"
 
 
-class AbandonedTrialsController(Controller):
-    """It reads the Lease, the record and the Jobs directly, and only during a trial."""
+class AbandonedReleasesController(Controller):
+    """Undoes a pending release on a Deployment once the deploy's Lease is gone or has expired.
+
+    It reads the Lease, the release's ConfigMap and the Jobs without informers, since it needs them
+    only while a release is pending.
+    """
 
     def __init__(self, context: ControllerContext) -> None:
-        super().__init__(context, kinds.DEPLOYMENT, name="abandoned-trials")
+        super().__init__(context, kinds.DEPLOYMENT, name="abandoned-releases")
         self._replica_sets = context.informers.informer(kinds.REPLICA_SET)
         self._replica_sets.add_index(indexes.CONTROLLER_INDEX, indexes.by_controller)
         self._leases: dict[str, lease_record.Observed] = {}
@@ -35,14 +39,14 @@ class AbandonedTrialsController(Controller):
 
     async def reconcile(self, key: str) -> Result:
         deployment = self.owners.view(key)
-        if deployment is None or (trial := release_labels.of(deployment)) is None:
+        if deployment is None or (pending := release_labels.of(deployment)) is None:
             self._leases.pop(key, None)
             return await self._forget_failure(deployment) if deployment else DONE
         namespace, client = meta.namespace(deployment), self.context.client
         if not await self._is_abandoned(key, namespace):
             return RequeueAfter(LOOK_SECONDS)
         record = await self._get(
-            kinds.CONFIG_MAP, release_labels.record_name(trial.release), namespace
+            kinds.CONFIG_MAP, release_labels.record_name(pending.release), namespace
         )
         if (
             record is None
@@ -52,12 +56,12 @@ class AbandonedTrialsController(Controller):
             return DONE
         jobs = await client.list(kinds.JOB, namespace, label_selector=_OF_A_DEPLOY)
         is_migrating = any(each.get("status", {}).get("ready") for each in jobs.items)
-        if is_migrating and release_labels.is_complete(deployment):  # It may be the database.
+        if is_migrating and release_labels.is_complete(deployment):  # The Job may be using it.
             return RequeueAfter(LOOK_SECONDS)
         replica_sets = indexes.controlled_by(self._replica_sets, deployment)
-        await self._patch(deployment, release_labels.undone(deployment, trial, replica_sets))
+        await self._patch(deployment, release_labels.undone(deployment, pending, replica_sets))
         text = (
-            f"Went back to the previous version, because release {trial.release} was not finished"
+            f"Went back to the previous version, because release {pending.release} was not finished"
         )
         self.context.recorder.event(deployment, "Warning", "ReleaseAbandoned", text)
         return DONE
@@ -66,10 +70,9 @@ class AbandonedTrialsController(Controller):
         if not (failed := meta.labels(deployment).get(release_labels.FAILED)):
             return DONE
         own = indexes.controlled_by(self._replica_sets, deployment)
+        current = revisions.find_new(deployment, own)
         for each in own:
-            if release_labels.hash_of(each) == failed and each is not revisions.find_new(
-                deployment, own
-            ):
+            if release_labels.hash_of(each) == failed and each is not current:
                 if each["spec"].get("replicas") or not release_labels.is_observed(deployment):
                     return RequeueAfter(LOOK_SECONDS)
                 with contextlib.suppress(NotFound):
@@ -83,12 +86,12 @@ class AbandonedTrialsController(Controller):
         lease = await self._get(kinds.LEASE, release_labels.LEASE, namespace)
         if lease is None:
             return True
-        now = asyncio.get_running_loop().time()  # A jump of the cluster's time ends no deploy.
+        now = asyncio.get_running_loop().time()  # Monotonic, so a clock jump expires no Lease.
         seen = self._leases.setdefault(key, lease_record.Observed())
         seen.see(lease, now)
         if now <= seen.expires:
             return False
-        # A deploy that was only suspended can then no longer declare its release a success.
+        # Without its Lease, a deploy that was only suspended cannot mark the release as succeeded.
         version = meta.resource_version(lease)
         with contextlib.suppress(NotFound):
             await self.context.client.delete(
