@@ -1,5 +1,6 @@
 """An executor for calls that may never return, such as those to a network file system."""
 
+import asyncio
 import threading
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
@@ -24,3 +25,8 @@ class OwnThreads(Executor):
 
         threading.Thread(target=run, daemon=True).start()
         return future
+
+
+def in_own_thread[*A, T](function: Callable[[*A], T], *arguments: *A) -> asyncio.Future[T]:
+    """Call a function in a thread that ends with it, so that no idle thread is left behind."""
+    return asyncio.get_running_loop().run_in_executor(OwnThreads(), function, *arguments)

@@ -28,6 +28,8 @@ ROLLING: Final[Object] = {
     "rollingUpdate": {"maxUnavailable": 0, "maxSurge": "100%"},
 }
 _PREFIX: Final = "trial.podling.io/"
+PENDING_REVISION: Final = f"{_PREFIX}revision"
+"""The label of a Deployment with the hash of the revision to which a failed deploy goes back."""
 FAILED: Final = f"{_PREFIX}failed"
 """The label with the hash of the ReplicaSet that failed, after a Deployment has been restored.
 

@@ -1,4 +1,4 @@
-"""The labels that mark an object as made by `podling deploy` for a project. Pure."""
+"""The labels and annotations that `podling deploy` puts on a project's objects. Pure."""
 
 from typing import Final
 
@@ -8,6 +8,25 @@ from podling.kube.objects.meta import Object
 MANAGER: Final = "podling-deploy"
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"
 INSTANCE: Final = "app.kubernetes.io/instance"
+WRITES: Final = "writes.podling.io/"
+"""The prefix of the label `writes.podling.io/CLAIM` on a pod that writes to that claim.
+
+The value is `true` if no other pod may write to the claim at the same time, or else `shared`.
+"""
+TOGETHER: Final = "podling.io/volumes"
+"""The label shared by pods that must run on one node, because they share node-local volumes."""
+ONE_OFF: Final = "podling.io/one-off"
+"""The label of the Jobs and pods that `podling project run` starts."""
+AWAIT_ATTACH: Final = "podling.io/await-attach"
+"""The annotation of a pod whose output is kept for the first client that attaches."""
+VOLUME: Final = "podling.io/volume"
+"""The annotation of a claim that says which volume of the project's files it stands for."""
+SEED: Final = "podling.io/seed"
+"""The annotation of a claim with the image that has its initial data."""
+IMPLIED: Final = "podling.io/of-image"
+"""The annotation of a claim that exists only because an image declares a `VOLUME`."""
+FAILED_INIT: Final = "podling.io/failed-init"
+"""The annotation of a claim whose database is only partly initialized."""
 
 
 def of(project: str) -> dict[str, str]:

@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from podling.node.images import layers
+from podling.aiokit.files import room
 from podling.node.images.packed_format import ANY_PYTHON
 
 FOLDER: Final = b"__pycache__"
@@ -103,7 +103,7 @@ def _program(python: str) -> str | None:
 
 def _compile(program: str, files: Sequence[bytes]) -> None:
     # Twice the reserve, so that bytecode never takes the room that the next edit needs.
-    limits = MEMORY_MAX, 2 * layers.FREE_BYTES, 2 * layers.FREE_INODES
+    limits = MEMORY_MAX, 2 * room.FREE_BYTES, 2 * room.FREE_INODES
     with contextlib.suppress(OSError, subprocess.TimeoutExpired):
         subprocess.run(
             [program, "-ISB", "-Wignore", "-c", _COMPILER, *map(str, limits)],

@@ -21,6 +21,7 @@ from compression import zstd
 from pathlib import Path
 from typing import BinaryIO, Final, cast
 
+from podling.aiokit.files import room
 from podling.aiokit.files.file_trees import remove_tree
 from podling.aiokit.system import os_errors
 from podling.node import layer_deletions, rootless
@@ -45,8 +46,6 @@ ENTRY_SIZE: Final = 4096
 """The bytes that each archive entry counts against the size limit, besides its content."""
 HEADER_LIMIT: Final = 4 << 20
 """The most header bytes between the contents of two entries, which `tarfile` holds in memory."""
-FREE_BYTES, FREE_INODES = 256 << 20, 4000
-"""The disk space and inodes that images must leave free: above the default eviction thresholds."""
 
 _GZIP, _ZSTD = b"\x1f\x8b", b"\x28\xb5\x2f\xfd"
 DAMAGED = tarfile.TarError, EOFError, RecursionError, gzip.BadGzipFile, zlib.error, zstd.ZstdError
@@ -67,7 +66,7 @@ def unpack(archive: BinaryIO, folder: Path, below: Sequence[Path], diff_id: str)
             for entry in entries:
                 if (size := size + ENTRY_SIZE + abs(entry.size)) > limit:
                     raise InvalidImage(f"the layer {diff_id} unpacks to over {limit >> 20} MiB")
-                check_room(folder, entry.size)
+                room.check(folder, entry.size)
                 stream.allowed = entry.size + HEADER_LIMIT
                 with os_errors.naming("unpack", f"{folder}/{entry.name}"):
                     layer.add(entry, entries)
@@ -80,17 +79,6 @@ def unpack(archive: BinaryIO, folder: Path, below: Sequence[Path], diff_id: str)
         raise InvalidImage(f"the layer {diff_id} is damaged: {error}") from None
     if stream.digest() != diff_id:
         raise InvalidImage(f"the layer {diff_id} has the digest {stream.digest()}")
-
-
-def check_room(folder: Path, size: int) -> None:
-    """Raises OSError if a file of `size` bytes would leave too little of the disk."""
-    disk = os.statvfs(folder)
-    few_inodes = disk.f_files and disk.f_favail < FREE_INODES
-    if few_inodes or disk.f_bavail * disk.f_frsize - size < FREE_BYTES:
-        reserve = f"{FREE_BYTES >> 20} MiB and {FREE_INODES} inodes are kept free"
-        raise OSError(
-            errno.ENOSPC, f"no space left on device for the image ({reserve})", str(folder)
-        )
 
 
 def flatten(layers: Sequence[Path], folder: Path) -> None:

@@ -15,6 +15,7 @@ from compression import zstd
 from pathlib import Path
 from typing import Final
 
+from podling.aiokit.files import room
 from podling.node.images import bytecode, descriptors, layers, packed_format
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.packed_format import HEADER_BYTES, PIECE_BYTES, Bundle, Item, Layer
@@ -131,7 +132,7 @@ class _Tree:
         """Take a bundle from a layer that has it. Returns whether that was possible."""
         if items is None:
             return False
-        layers.check_room(self._folder, len(items) * layers.ENTRY_SIZE)
+        room.check(self._folder, len(items) * layers.ENTRY_SIZE)
         files: list[bytes] = []
         try:
             for item in items:
@@ -153,7 +154,7 @@ class _Tree:
 
     def extract(self, contents: _Contents) -> None:
         for item in contents.items():
-            layers.check_room(self._folder, item.size or 0)
+            room.check(self._folder, item.size or 0)
             if item.size is None:
                 self._add_other(item)
             else:
@@ -224,7 +225,7 @@ class _Tree:
                 break
             missing.append(name := parent)
         for directory in reversed(missing):
-            layers.check_room(self._folder, 0)
+            room.check(self._folder, 0)
             os.mkdir(self._top + directory)
             os.chmod(self._top + directory, 0o755)  # whatever the umask is
             self._directories[directory] = None

@@ -10,8 +10,9 @@ from typing import BinaryIO, Final
 
 import aiohttp
 
+from podling.aiokit.files import room
 from podling.aiokit.tls.third_parties import verifying_context
-from podling.node.images import descriptors, layers, references, unfinished_pulls, verification
+from podling.node.images import descriptors, references, unfinished_pulls, verification
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
@@ -218,6 +219,6 @@ class Puller:
                 await self._complete(registry, blob, file)
 
     async def _complete(self, registry: Registry, blob: Descriptor, file: BinaryIO) -> None:
-        layers.check_room(self._store.folder, blob.size - file.tell())
+        room.check(self._store.folder, blob.size - file.tell())
         await registry.download(blob, file)
         await unfinished_pulls.commit(self._store, blob.digest, file)

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from podling.deploy import checks, domains, model
 from podling.deploy.model import Port, Project, Service
 from podling.deploy.own_objects import INSTANCE, NAME, own, present
-from podling.diagnosis.workloads import ONE_OFF
 from podling.kube import kinds
 from podling.kube.objects import service_annotations as notes
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import ONE_OFF
 
 UNUSED_PORT = 9
 """A placeholder for a Service without declared ports, which needs one to get a cluster IP."""

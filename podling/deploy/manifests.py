@@ -10,11 +10,8 @@ import orjson
 from podling.deploy import addresses, checks, model
 from podling.deploy.model import Project, Service
 from podling.deploy.own_objects import (
-    IMPLIED,
     RUN,
     SCHEDULE,
-    SEED,
-    VOLUME,
     WORKLOADS,
     Secrets,
     container,
@@ -29,6 +26,7 @@ from podling.kube import kinds
 from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import IMPLIED, SEED, VOLUME
 
 _KEY = re.compile(r"[-.\w]+", re.ASCII)
 """The pattern of a valid key in a Secret's data."""

@@ -12,24 +12,16 @@ from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta, project_labels
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import WRITES
 
 MANAGER = project_labels.MANAGER
 MANAGED_BY = project_labels.MANAGED_BY
 INSTANCE = project_labels.INSTANCE
 NAME = "app.kubernetes.io/name"
-WRITES = "writes.podling.io/"
-"""The prefix of the label `writes.podling.io/CLAIM` on a pod that writes to that claim.
-
-The value is `true` if no other pod may write to the claim at the same time, or else `shared`.
-"""
 RUN = "podling.io/run"
 """The annotation with a hash of a Job's pod template, so that an unchanged Job is not run again."""
 SCHEDULE = "podling.io/schedule"
 """The annotation with a cron schedule on a Job in a release, which is applied as a CronJob."""
-VOLUME, SEED = "podling.io/volume", "podling.io/seed"
-"""A claim's annotations with its `Claim.identity`, and with the image of its initial data."""
-IMPLIED = "podling.io/of-image"
-"""The annotation of a claim that exists only because an image declares a `VOLUME`."""
 WORKLOADS = "Deployment", "Job"
 
 

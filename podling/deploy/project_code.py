@@ -9,10 +9,10 @@ from podling.deploy.dependencies.cache import Cache
 from podling.deploy.dependencies.environments import Environments
 from podling.deploy.live import CLAIM, Live, key
 from podling.deploy.model import Project, ProjectError
-from podling.deploy.own_objects import SEED
 from podling.deploy.packing import packing
 from podling.deploy.releases.history import History
 from podling.kube.objects import meta
+from podling.kube.objects.project_labels import SEED
 from podling.node.images import packed_names
 from podling.node.images.mapped_images import MappedImage
 

@@ -20,7 +20,6 @@ from podling.deploy import (
 from podling.deploy.live import CLAIM, Live
 from podling.deploy.model import Project, ProjectError, Tls
 from podling.deploy.overview import Overview
-from podling.deploy.own_objects import VOLUME
 from podling.deploy.packing.pod_logs import PodLogs
 from podling.deploy.project_code import Code
 from podling.deploy.reading.checkout import Checkout
@@ -38,6 +37,7 @@ from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.encoding import yaml_writer
 from podling.kube.objects import meta, project_labels
+from podling.kube.objects.project_labels import VOLUME
 
 EARLIER_LINES = 20
 

@@ -6,10 +6,10 @@ from collections.abc import Collection, Sequence
 
 from podling.cluster.clients.admin_client import AdminClient
 from podling.deploy.own_objects import INSTANCE, MANAGED_BY, MANAGER
-from podling.diagnosis.workloads import ONE_OFF
 from podling.kube import kinds
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import ONE_OFF
 from podling.operate.images import collection
 
 TIMEOUT = 10.0

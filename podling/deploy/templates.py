@@ -7,15 +7,14 @@ import orjson
 
 from podling.deploy import addresses, model, shell_commands
 from podling.deploy.model import APP, Project, Service
-from podling.deploy.own_objects import INSTANCE, NAME, WRITES, Secrets, literal, present
+from podling.deploy.own_objects import INSTANCE, NAME, Secrets, literal, present
 from podling.kube.objects import compose_annotations as notes
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import TOGETHER, WRITES
 from podling.kube.objects.project_users import LIMITED
 
 PRE_STOP_SECONDS = 5
 PROBE_SECONDS_MAX = 5
-TOGETHER = "podling.io/volumes"
-"""The label shared by pods that must run on one node, because they share node-local volumes."""
 _SEEDS = "/run/podling/seeds"
 
 

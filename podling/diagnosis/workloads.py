@@ -10,6 +10,7 @@ from podling.diagnosis.findings import Subject
 from podling.kube import kinds
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import ONE_OFF
 
 OWNERS: Final = (
     kinds.DEPLOYMENT,
@@ -19,8 +20,6 @@ OWNERS: Final = (
     kinds.JOB,
     kinds.REPLICA_SET,
 )
-ONE_OFF: Final = "podling.io/one-off"
-"""The label of what `podling project run` starts. Its user is told of its faults directly."""
 
 
 @dataclass(slots=True)

@@ -1,11 +1,10 @@
 """Takes one order to its end, and records each step so that another leader can go on with it."""
 
 import asyncio
-from collections.abc import Callable
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from podling.aiokit.concurrency.own_threads import OwnThreads
+from podling.aiokit.concurrency.own_threads import in_own_thread
 from podling.aiokit.timing import backoff
 from podling.aiokit.timing.clock import WallClock
 from podling.kube.objects.acme import Settings
@@ -35,7 +34,7 @@ class Ordering:
         self, settings: Settings, record: Record, order: Order, obstacle: str
     ) -> None:
         """Go on with the record's order, or else place `order`."""
-        authority = await _in_thread(self._authority, settings)
+        authority = await in_own_thread(self._authority, settings)
         try:
             if await self._log_in(authority, settings):
                 await self._order(authority, record, order, obstacle)
@@ -44,9 +43,9 @@ class Ordering:
 
     async def advice(self, settings: Settings, identifier: str) -> Advice:
         """Ask when a certificate is to be renewed. Raises Refusal."""
-        authority = await _in_thread(self._authority, settings)
+        authority = await in_own_thread(self._authority, settings)
         try:
-            return await _in_thread(authority.advice, identifier)
+            return await in_own_thread(authority.advice, identifier)
         finally:
             authority.close()
 
@@ -62,7 +61,7 @@ class Ordering:
             if shared.next_attempt() > self._clock():
                 return False
             try:
-                await _in_thread(authority.log_in)
+                await in_own_thread(authority.log_in)
             except Refusal as error:
                 await self._ledger.save(shared.interrupted(self._clock(), error))
                 return False
@@ -78,7 +77,7 @@ class Ordering:
                     return  # Others have used it up during the login.
                 record = await save(record.ordering(order, tls_files.new_key()))
                 replaced = tls_files.identifier(record.chain) if order.is_renewal else ""
-                url = await _in_thread(authority.order, record.hosts, replaced)
+                url = await in_own_thread(authority.order, record.hosts, replaced)
                 record = await save(replace(record, order_url=url))
             chain = await self._finish(authority, record)
         except Refusal as error:
@@ -97,13 +96,9 @@ class Ordering:
     async def _finish(self, authority: Authority, record: Record) -> str:
         order = record.order_url, record.hosts, record.next_key
         for step in range(1, STEPS_MAX):
-            if chain := await _in_thread(authority.advance, *order):
+            if chain := await in_own_thread(authority.advance, *order):
                 return chain
             if authority.pause > 60:
                 break
             await asyncio.sleep(max(authority.pause, backoff.delay(*POLL_SECONDS, step, 1.3)))
         raise Refusal("it is still working on the order", authority.pause)
-
-
-async def _in_thread[*A, T](function: Callable[[*A], T], *arguments: *A) -> T:
-    return await asyncio.get_running_loop().run_in_executor(OwnThreads(), function, *arguments)

@@ -7,7 +7,7 @@ from ipaddress import ip_address
 
 import aiohttp
 
-from podling.aiokit.concurrency.own_threads import OwnThreads
+from podling.aiokit.concurrency.own_threads import in_own_thread
 from podling.proxy.acme.obstacles import Answer, View
 from podling.proxy.ingress.names import HTTP
 from podling.proxy.ingress.reading import ACME_CHALLENGES
@@ -19,7 +19,7 @@ TOKEN = "podling-checks-this-host"
 
 
 async def look(host: str, own: Sequence[str], thumbprint: str) -> View:
-    named = await asyncio.get_running_loop().run_in_executor(OwnThreads(), _resolve, host)
+    named = await in_own_thread(_resolve, host)
     # Users choose the name, so it must not make the cluster call its machine or private network.
     called = list({*own, *(each for each in named if ip_address(each).is_global)})
     async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(SECONDS)) as session:

@@ -14,7 +14,6 @@ from pathlib import Path
 import pytest
 
 from podling.cluster.network.addresses import AGENT_PORT
-from podling.node.images import layers
 from tests import manifests
 from tests.e2e.powered_machine import COMMIT_JOURNAL, SHUTDOWN
 from tests.machines.lan import HOME, ROOTLESS, until
@@ -249,7 +248,7 @@ def test_a_deploy_from_a_full_disk_changes_nothing_and_can_be_repeated(alone):
     alone("cd shop && head -c 20000000 /dev/zero | split -b 40000 - node_modules/zeros")
     # Room for nothing, for only some of the pieces, and for the pieces but not for their files.
     for room in 0, 6_000_000, 22_000_000:
-        free = layers.FREE_BYTES + room
+        free = room.FREE_BYTES + room
         alone(f"sync -f .; fallocate -l $(($(df -B1 --output=avail . | tail -1) - {free})) filler")
         assert "no space left on device" in alone.refuses(DEPLOY)
         alone("rm filler")

@@ -4,7 +4,7 @@ import asyncio
 import threading
 from collections.abc import Callable
 
-from podling.aiokit.concurrency.own_threads import OwnThreads
+from podling.aiokit.concurrency.own_threads import in_own_thread
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers.references import VolumeError
 from podling.node.kubelet.planning import pod_spec
@@ -72,7 +72,7 @@ class PodThreads:
                 future.exception()  # Nobody may be waiting for it any more.
 
         self._afterward[uid] = []
-        future = asyncio.get_running_loop().run_in_executor(OwnThreads(), work)
+        future = in_own_thread(work)
         future.add_done_callback(forget)
         self._running[uid] = future  # type: ignore[assignment]
         return future

@@ -14,6 +14,7 @@ from collections.abc import Callable, Sequence
 from compression import zstd
 from pathlib import Path
 
+from podling.aiokit.files import room
 from podling.deploy import model
 from podling.deploy.building.builders import Builder
 from podling.deploy.model import ImageBuild, Project, ProjectError, Service
@@ -117,7 +118,7 @@ def _layer(path: Path, store: ImageStore) -> dict[str, object]:
         store.discard_if_damaged(digest)
         if not store.has_blob(digest):
             store.folder.mkdir(parents=True, exist_ok=True)
-            layers.check_room(store.folder, size)
+            room.check(store.folder, size)
             file.seek(0)
             with store.new_blob(digest) as blob:
                 shutil.copyfileobj(file, blob)

@@ -4,7 +4,6 @@
 to the pod's, and `session` creates the Job, waits for it and deletes it.
 """
 
-from podling.deploy.one_off.job import ONE_OFF
 from podling.deploy.one_off.session import run
 
-__all__ = ["ONE_OFF", "run"]
+__all__ = ["run"]

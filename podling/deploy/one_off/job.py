@@ -4,13 +4,12 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
-from podling.diagnosis.workloads import ONE_OFF as ONE_OFF
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta, project_users
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import AWAIT_ATTACH, ONE_OFF
 from podling.node.images import packed_names
 
-AWAIT_ATTACH: Final = "podling.io/await-attach"
 ATTACH_SECONDS: Final = 30
 KEPT_SECONDS: Final = 60
 """How long an ended Job stays if its client has not deleted it."""

@@ -19,10 +19,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from compression import zstd
 from typing import Final
 
-from podling.aiokit.files import durable_files
+from podling.aiokit.files import durable_files, room
 from podling.aiokit.text.terminal_text import one_line
 from podling.deploy.packing.packed_files import Entry
-from podling.node.images import descriptors, holders, layers, packed_format
+from podling.node.images import descriptors, holders, packed_format
 from podling.node.images.descriptors import Descriptor
 from podling.node.images.image_store import ImageStore
 from podling.node.images.packed_format import PIECE_BYTES, PIECES_MAX, Bundle, Item
@@ -234,7 +234,7 @@ def _piece(store: ImageStore, plain: bytearray) -> Descriptor:
     digest = descriptors.digest_of(compressed)
     store.discard_if_damaged(digest)
     if not store.has_blob(digest):
-        layers.check_room(store.folder, len(compressed))
+        room.check(store.folder, len(compressed))
         with store.new_blob(digest, durable=False) as file:
             file.write(compressed)
     return Descriptor("", digest, len(compressed))

@@ -11,7 +11,7 @@ from podling.deploy.releases.release import SUCCEEDED, Release, Summary
 from podling.deploy.settings import Recipe, Settings
 from podling.kube import kinds
 from podling.kube.deployments import release_labels
-from podling.kube.objects import meta, project_users
+from podling.kube.objects import meta, project_labels, project_users
 from podling.kube.objects.meta import Object
 from podling.node.images import packed_names
 
@@ -64,7 +64,7 @@ def _manifest(live: Live, stored: Object) -> Object:
         notes = meta.annotations(stored).items()
         made["metadata"]["annotations"] = {k: v for k, v in notes if k in domains.ANNOTATIONS}
     elif kind == kinds.JOB:
-        ours = own_objects.NAME, own_objects.INSTANCE, own_objects.WRITES
+        ours = own_objects.NAME, own_objects.INSTANCE, project_labels.WRITES
         labels = meta.labels(spec["template"]).items()
         marks = project_users.marks(spec["template"])
         spec["template"]["metadata"] = {"labels": {k: v for k, v in labels if k.startswith(ours)}}

@@ -7,12 +7,12 @@ import copy
 from collections.abc import Container, Mapping, Sequence
 
 from podling.deploy import own_objects
-from podling.deploy.own_objects import WRITES, claim_paths
+from podling.deploy.own_objects import claim_paths
 from podling.deploy.releases.release import Release
-from podling.deploy.templates import TOGETHER
 from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import TOGETHER, WRITES
 
 _CLAIM = "PersistentVolumeClaim"
 _TERMS = "requiredDuringSchedulingIgnoredDuringExecution"

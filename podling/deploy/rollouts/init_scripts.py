@@ -9,10 +9,9 @@ from typing import Final
 
 from podling.diagnosis.wording import kubectl
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import FAILED_INIT
 
 FOLDER: Final = "/docker-entrypoint-initdb.d"
-FAILED: Final = "podling.io/failed-init"
-"""The annotation of a claim whose database is only partly initialized."""
 _BEGUN: Final = re.compile(rf"(running|sourcing) {FOLDER}/")
 _ENDED: Final = re.compile("init process (complete|done)")
 
@@ -38,5 +37,5 @@ def failure_message(project: str, service: str, claim: str) -> str:
     return (
         f"an init script of {service} has failed, and is not run again on the volume {claim}. "
         f"Correct it, delete that volume with `{delete}`, and deploy again. To keep the volume as "
-        f"it is, run: {kubectl(project, 'annotate', f'pvc/{claim}', f'{FAILED}-')}"
+        f"it is, run: {kubectl(project, 'annotate', f'pvc/{claim}', f'{FAILED_INIT}-')}"
     )

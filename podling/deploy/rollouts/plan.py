@@ -30,13 +30,13 @@ from podling.deploy.rollouts.steps import (
     Say,
     Step,
 )
-from podling.diagnosis.workloads import ONE_OFF
 from podling.kube import kinds
 from podling.kube.deployments import release_labels, revisions
 from podling.kube.deployments.release_labels import PendingRelease
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.compose_annotations import MAY_COMPLETE
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import ONE_OFF
 
 ADDRESSES: Final = kinds.INGRESS, kinds.SERVICE, kinds.NETWORK_POLICY, kinds.POD_DISRUPTION_BUDGET
 NAMING_SECRETS: Final = (

@@ -9,11 +9,11 @@ from podling.deploy.model import is_within
 from podling.deploy.own_objects import claim_paths
 from podling.deploy.releases.release import Release
 from podling.deploy.rollouts import init_scripts
-from podling.deploy.templates import TOGETHER
 from podling.diagnosis.wording import kubectl
 from podling.kube import kinds
-from podling.kube.objects import meta, own_volumes
+from podling.kube.objects import meta, own_volumes, project_labels
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import TOGETHER
 from podling.kube.objects.volumes import SELECTED_NODE
 
 
@@ -34,12 +34,14 @@ def problems(live: Live, release: Release, objects: Sequence[Object]) -> Iterato
             "or end it yourself: " + kubectl(live.project, "delete", "job", name)
         )
     yield from _scattered(live, release)
-    implied = {meta.name(each) for each in objects if own_objects.IMPLIED in meta.annotations(each)}
+    implied = {
+        meta.name(each) for each in objects if project_labels.IMPLIED in meta.annotations(each)
+    }
     for name, workload in release.workloads.items():
         if release.settings.is_inferred:
             yield from _emptied(live, name, workload)
         for claim in sorted(own_objects.written(workload)):
-            if init_scripts.FAILED in meta.annotations(live.own(CLAIM).get(claim, {})):
+            if project_labels.FAILED_INIT in meta.annotations(live.own(CLAIM).get(claim, {})):
                 yield init_scripts.failure_message(live.project, name, claim)
             if claim in implied:
                 yield from _unsaved_data(live, workload, claim)

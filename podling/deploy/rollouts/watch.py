@@ -21,7 +21,7 @@ from podling.diagnosis.findings import Finding
 from podling.diagnosis.pods.log_excerpts import excerpt
 from podling.kube import kinds
 from podling.kube.client.transport import TransportError
-from podling.kube.objects import meta, pod_state
+from podling.kube.objects import meta, pod_state, project_labels
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.first_request import FirstRequest
 from podling.kube.objects.meta import Object
@@ -194,7 +194,7 @@ class Watch:
     async def _fail_initialization(self, workload: Object) -> None:
         name, remedy = meta.name(workload), ""
         for claim in sorted(own_objects.written(workload)):
-            mark = {"metadata": {"annotations": {init_scripts.FAILED: "true"}}}
+            mark = {"metadata": {"annotations": {project_labels.FAILED_INIT: "true"}}}
             await self._objects.patch(CLAIM, claim, mark)
             remedy = init_scripts.failure_message(self._objects.name, name, claim)
         raise DeployFailed(f"an init script of {name} has failed", [name], remedy)

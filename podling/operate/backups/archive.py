@@ -29,7 +29,7 @@ from urllib.parse import quote
 
 import grpc.aio
 
-from podling.aiokit.files import input_files, output_files
+from podling.aiokit.files import input_files, output_files, room
 from podling.aiokit.files.durable_files import sync_folder
 from podling.aiokit.files.file_trees import remove_tree
 from podling.aiokit.system import ids
@@ -92,7 +92,6 @@ from podling.operate.backups.restic import Repository
 from podling.operate.backups.saved_volumes import VOLUMES
 from podling.operate.backups.schedule import Schedule
 from podling.operate.machines.administration import check_administers
-from podling.operate.volumes import room
 
 SOURCE = "run/restored-from"
 """The file in a cluster's directory that identifies the restore which created it."""

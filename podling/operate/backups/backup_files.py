@@ -15,7 +15,7 @@ from pathlib import Path
 
 import msgspec
 
-from podling.aiokit.files import input_files
+from podling.aiokit.files import input_files, room
 from podling.aiokit.files.file_trees import remove_tree
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -25,7 +25,6 @@ from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal.disk import OsDisk
 from podling.operate.backups import contents, passphrases
 from podling.operate.backups.contents import Contents
-from podling.operate.volumes import room
 
 FORMAT, FORMAT_WITHOUT_DATA = 3, 2
 VERSION = "version"

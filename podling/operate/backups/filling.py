@@ -9,14 +9,14 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
-from podling.aiokit.files import durable_files
+from podling.aiokit.files import durable_files, room
 from podling.aiokit.files.file_trees import remove_tree
 from podling.aiokit.system import os_errors
 from podling.cluster.errors import LauncherError
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.shared_store import OFFERED, SharedStore
 from podling.operate.backups import backup_files, contents
-from podling.operate.volumes import room, unpacking
+from podling.operate.volumes import unpacking
 from podling.operate.volumes.records import Begin
 
 _STAGE: Final = ".restoring-"

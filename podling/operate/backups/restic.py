@@ -12,11 +12,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from podling.aiokit.files import room
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
 from podling.operate.backups import restic_guard
 from podling.operate.backups.backup_files import BackupError
-from podling.operate.volumes import room
 
 FILE: Final = "podling.tar"
 INCOMPLETE_FILE: Final = "podling-incomplete.tar"

@@ -8,10 +8,9 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Final
 
-from podling.aiokit.files import durable_files
+from podling.aiokit.files import durable_files, room
 from podling.cluster.clients.agent_connection import AgentConnection
 from podling.cluster.machines.roster import Machine
-from podling.node.images import layers
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.shared_store import SharedStore
 
@@ -53,7 +52,7 @@ class Transfer:
     ) -> None:
         missing = [*{blob.digest: blob for blob in blobs if not self._has(blob)}.values()]
         if missing:
-            layers.check_room(self.store.folder, sum(blob.size for blob in missing))
+            room.check(self.store.folder, sum(blob.size for blob in missing))
         reasons: list[str] = []
         while missing:
             if not sources:
@@ -87,7 +86,7 @@ class Transfer:
                 raise Unavailable("it does not have it")
             with self.store.new_blob(blob.digest, durable=False) as file:
                 while chunk := self._read(response):
-                    layers.check_room(self.store.folder, len(chunk))
+                    room.check(self.store.folder, len(chunk))
                     file.write(chunk)
                 if file.tell() != blob.size:
                     raise Unavailable("the transfer was cut")

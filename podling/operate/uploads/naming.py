@@ -11,12 +11,12 @@ from pathlib import Path
 
 import msgspec
 
-from podling.aiokit.files import durable_files
+from podling.aiokit.files import durable_files, room
 from podling.aiokit.system import os_errors
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.user_ids import user_namespace
-from podling.node.images import layers, references
+from podling.node.images import references
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import ImageStore
 from podling.operate.uploads.staging import Staging
@@ -79,7 +79,7 @@ def _take(store: ImageStore, path: Path, blob: Descriptor) -> bool:
 
     It is copied instead of moved, because the client could still write to the uploaded file.
     """
-    layers.check_room(store.folder, blob.size)
+    room.check(store.folder, blob.size)
     is_in_use = store.has_blob(blob.digest)  # A power cut must not damage another image.
     try:
         with path.open("rb") as file, store.new_blob(blob.digest, durable=is_in_use) as copy:

@@ -3,13 +3,13 @@
 import asyncio
 import re
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
 from typing import Final
 
 import msgspec
 
+from podling.aiokit.concurrency.own_threads import in_own_thread
 from podling.aiokit.system import os_errors
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.errors import LauncherError
@@ -109,7 +109,7 @@ class ProjectRoutes:
         """
         sink.write(b" ")
         await self._offers.acquire()
-        running = _in_thread(work)  # It keeps running, and its slot, if the client disconnects.
+        running = in_own_thread(work)  # It keeps running, and its slot, if the client disconnects.
         running.add_done_callback(lambda _: self._offers.release())
         sink.write(msgspec.json.encode(await asyncio.shield(running)))
 
@@ -131,7 +131,7 @@ async def _about_volumes(
 
 async def _answer(work: Callable[[], object]) -> ApiResponse:
     try:
-        return ApiResponse(200, msgspec.json.encode(await _in_thread(work)))
+        return ApiResponse(200, msgspec.json.encode(await in_own_thread(work)))
     except NotWanted:
         text = "the server does not expect this part of a blob; start the image's upload again"
         raise errors.ApiError(text, code=errors.Conflict.CODE, reason="Conflict") from None
@@ -139,17 +139,6 @@ async def _answer(work: Callable[[], object]) -> ApiResponse:
         raise errors.BadRequest(str(error)) from None
     except (OSError, LauncherError) as error:
         raise errors.ApiError(os_errors.describe(error), code=507) from None
-
-
-def _in_thread[T](work: Callable[[], T]) -> asyncio.Future[T]:
-    """Run `work` in a new thread that ends with it.
-
-    No idle thread is kept, because a fork of an in-memory cluster would wait for it forever.
-    """
-    pool = ThreadPoolExecutor(1)
-    running = asyncio.get_running_loop().run_in_executor(pool, work)
-    pool.shutdown(wait=False)
-    return running
 
 
 def _number(request: ApiRequest, name: str) -> int:

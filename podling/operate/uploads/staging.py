@@ -13,8 +13,8 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from podling.aiokit.files import room
 from podling.cluster.project_api import BLOBS_MAX, BYTES_MAX, Wanted
-from podling.node.images import layers
 from podling.node.images.descriptors import Descriptor
 from podling.node.images.image_store import INGEST, ImageStore
 
@@ -50,7 +50,7 @@ class Staging:
             file.touch(0o600)
             if (size := file.stat().st_size) < blob.size:
                 wanted.append(Wanted(blob, size))
-        layers.check_room(self._folder, sum(each.blob.size - each.offset for each in wanted))
+        room.check(self._folder, sum(each.blob.size - each.offset for each in wanted))
         return wanted
 
     def write(self, blob: Descriptor, offset: int, part: bytes) -> None:
@@ -59,7 +59,7 @@ class Staging:
             with self.file(blob).open("r+b") as file:
                 if not 0 <= offset <= min(os.fstat(file.fileno()).st_size, blob.size - len(part)):
                     raise NotWanted
-                layers.check_room(self._folder, len(part))
+                room.check(self._folder, len(part))
                 file.seek(offset)
                 file.write(part)
         except FileNotFoundError:

@@ -15,7 +15,6 @@ capture     brings these together; its docstring describes the interface
 records     the stream in which captures travel and are stored
 sending     the process that captures a machine's volumes, and writes that stream
 unpacking   makes directories from the stream
-room        keeps all of this from filling a disk
 """
 
 import sys

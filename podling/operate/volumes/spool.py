@@ -13,7 +13,7 @@ from typing import Final
 
 import xxhash
 
-from podling.operate.volumes import room
+from podling.aiokit.files import room
 from podling.operate.volumes.records import Block
 
 BLOCK: Final = 16 << 10

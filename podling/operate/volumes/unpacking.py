@@ -6,7 +6,7 @@ import stat
 from collections.abc import Iterator
 from pathlib import Path
 
-from podling.operate.volumes import room
+from podling.aiokit.files import room
 from podling.operate.volumes.records import Block, End, Entry, Record
 from podling.operate.volumes.trees import Tree
 

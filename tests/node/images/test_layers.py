@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from podling.aiokit.files import room
 from podling.node.images import descriptors, layers
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.overlay import Overlay
@@ -153,7 +154,7 @@ def test_a_bomb_fills_neither_disk_nor_memory(tmp_path: Path, kind: bytes, text:
 
 def test_what_would_fill_the_disk_is_refused(tmp_path: Path) -> None:
     with pytest.raises(OSError, match="no space left"):
-        layers.check_room(tmp_path, shutil.disk_usage(tmp_path).total)
+        room.check(tmp_path, shutil.disk_usage(tmp_path).total)
 
 
 def test_flattened_layers_look_like_their_overlay(tmp_path: Path) -> None:

@@ -2,7 +2,7 @@
 
 from podling.diagnosis import workloads
 from podling.diagnosis.facts import LISTED, Facts
-from podling.kube.objects import meta
+from podling.kube.objects import meta, project_labels
 from tests.podling.diagnosis.cluster_picture import NOW, made
 
 
@@ -37,7 +37,7 @@ def test_pods_belong_to_their_topmost_built_in_owner_newest_first():
 
 
 def test_a_one_off_command_is_not_judged_even_once_its_job_is_gone():
-    labels = {workloads.ONE_OFF: "web"}
+    labels = {project_labels.ONE_OFF: "web"}
     job, gone = made("Job", "run", labels=labels), made("Job", "gone")
     pods = (made("Pod", name, owner=it, labels=labels) for name, it in (("a", job), ("b", gone)))
     assert grouped(job, *pods) == {}

@@ -14,7 +14,7 @@ from podling.controlplane.apiserver.admission.project_limits import violations
 from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.kube import pod_templates
 from podling.kube.objects import compose_annotations as compose
-from podling.kube.objects import first_request, meta, project_users
+from podling.kube.objects import first_request, meta, project_labels, project_users
 from podling.kube.objects.meta import Object
 
 _FIELDS = frozenset({
@@ -33,8 +33,8 @@ _KEYS = (
     *(compose.CODE_AT, compose.CODE_READ_ONLY, compose.FILL_VOLUMES, compose.MAY_COMPLETE),
     *(compose.SIGNAL_ALL, compose.OWN_NAMES, compose.USER, compose.ULIMITS),
     *(first_request.ANNOTATION, project_users.CONFINED, project_users.LIMITED),
-    "podling.io/await-attach",
-    *("podling.io/one-off", "podling.io/volumes", "writes.podling.io/", "batch.kubernetes.io/"),
+    *(project_labels.AWAIT_ATTACH, project_labels.ONE_OFF),
+    *(project_labels.TOGETHER, project_labels.WRITES, "batch.kubernetes.io/"),
 )
 _IMAGE_ID = re.compile(r"(sha\d+:)?[0-9a-f]{64,}")
 _CODE = re.compile(r"(?:packed|built)\.podling\.internal/([^@]+)@[^@]+")

@@ -16,14 +16,13 @@ from podling.controlplane.apiserver.admission.project_limits import pods
 from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.controlplane.apiserver.strategies.validation.rules import value_at
 from podling.kube import kinds
+from podling.kube.deployments.release_labels import PENDING_REVISION
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.limited_reach import MACHINE_PORTS
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_users import LIMITED
 
-PENDING_REVISION: Final = "trial.podling.io/revision"
-"""The label of a Deployment with the hash of the revision to which a failed deploy goes back."""
 _MACHINE: Final = "host.podling.internal"
 
 

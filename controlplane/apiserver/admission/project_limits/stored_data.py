@@ -6,10 +6,11 @@ from podling.controlplane.apiserver.admission.project_limits import violations
 from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import FAILED_INIT, IMPLIED, SEED, VOLUME
 from podling.kube.objects.project_users import WRITTEN_BY
 
 _CLAIM_FIELDS = frozenset({"accessModes", "resources", "storageClassName", "volumeMode"})
-_CLAIM_KEYS = tuple(f"podling.io/{each}" for each in ("failed-init", "of-image", "seed", "volume"))
+_CLAIM_KEYS = FAILED_INIT, IMPLIED, SEED, VOLUME
 _SECRET_TYPES = ("Opaque", "kubernetes.io/dockerconfigjson", "kubernetes.io/tls")
 
 

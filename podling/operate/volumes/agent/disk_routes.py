@@ -15,7 +15,7 @@ from typing import Final
 import msgspec
 from aiohttp import web
 
-from podling.aiokit.concurrency.own_threads import OwnThreads
+from podling.aiokit.concurrency.own_threads import OwnThreads, in_own_thread
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.aiokit.system import ids
 from podling.cluster.errors import LauncherError
@@ -95,7 +95,7 @@ class DiskRoutes:
     async def _look(self, request: web.Request) -> web.Response:
         self._authorize(request, MASTERS)
         folders = msgspec.json.decode(await request.read() or b"null", type=list[str] | None)
-        disk = await _in_thread(partial(directories.look, self._layout, self._node, folders))
+        disk = await in_own_thread(partial(directories.look, self._layout, self._node, folders))
         return web.json_response(body=msgspec.json.encode(disk))
 
     async def _order(self, request: web.Request) -> web.StreamResponse:
@@ -142,20 +142,20 @@ class DiskRoutes:
             case "send":
                 return self._senders.send(decode(type=Dispatch))
             case "arrive":
-                return _in_thread(partial(arriving.arrive, layout, decode(type=Arrival)))
+                return in_own_thread(partial(arriving.arrive, layout, decode(type=Arrival)))
             case "adopt":
                 new = decode(type=Adoption)
-                return _in_thread(lambda: directories.adopt(layout, new.folder, new.identity))
+                return in_own_thread(lambda: directories.adopt(layout, new.folder, new.identity))
             case "drop-copy":
                 copy = decode(type=CopyDrop)
-                return _in_thread(
+                return in_own_thread(
                     lambda: arriving.drop(
                         layout, copy.name, copy.replica, sets_aside=copy.sets_aside
                     )
                 )
             case _:
                 old = decode(type=DirectoryDrop)
-                return _in_thread(
+                return in_own_thread(
                     lambda: directories.drop(
                         layout, old.folder, old.mark, sets_aside=old.sets_aside
                     )
@@ -184,7 +184,7 @@ class DiskRoutes:
             awaited = self._awaited[token] = _Awaited(MACHINE_UID + owner.uid, write_end)
             async with awaited.tasks:
                 try:
-                    return await _in_thread(receive)
+                    return await in_own_thread(receive)
                 finally:
                     self._awaited.pop(token, None)
 
@@ -210,7 +210,3 @@ async def _pass_on(request: web.Request, write_end: socket.socket) -> None:
                 await asyncio.get_running_loop().sock_sendall(write_end, data)
         finally:
             write_end.shutdown(socket.SHUT_WR)
-
-
-def _in_thread[T](work: Callable[[], T]) -> Awaitable[T]:
-    return asyncio.get_running_loop().run_in_executor(OwnThreads(), work)

@@ -8,7 +8,7 @@ import contextlib
 import os
 from typing import Final
 
-from podling.aiokit.concurrency.own_threads import OwnThreads
+from podling.aiokit.concurrency.own_threads import in_own_thread
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster import images
 from podling.cluster.layout import Layout
@@ -41,7 +41,7 @@ async def examine(layout: Layout, node: str, needs: Needs) -> Fitness:
 
 
 async def _lack_of_path(path: str) -> str:
-    look = asyncio.get_running_loop().run_in_executor(OwnThreads(), os.path.exists, path)
+    look = in_own_thread(os.path.exists, path)
     with contextlib.suppress(TimeoutError):  # It may be on a file server that hangs.
         if await asyncio.wait_for(look, PATH_SECONDS):
             return ""

@@ -11,14 +11,14 @@ import os
 
 from msgspec.structs import replace
 
-from podling.aiokit.files import durable_files
+from podling.aiokit.files import durable_files, room
 from podling.aiokit.files.file_trees import remove_tree
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Arrival, InUse, Replica
 from podling.kube.objects.volume_state import Mark, Version
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from podling.node.volume_marks import VolumeMarks
-from podling.operate.volumes import room, unpacking
+from podling.operate.volumes import unpacking
 from podling.operate.volumes.replication import attributes, directories, index, locks, messages
 from podling.operate.volumes.replication.store import Store
 from podling.operate.volumes.trees import Tree

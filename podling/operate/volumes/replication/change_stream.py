@@ -13,13 +13,14 @@ from typing import IO, Final
 
 import msgspec
 
+from podling.aiokit.files import room
 from podling.cluster.clients.agent_connection import AgentConnection
 from podling.cluster.identity import tls
 from podling.cluster.layout import Layout
 from podling.cluster.machines.roster import Machine
 from podling.cluster.state.cluster_file import AGENT
 from podling.controlplane.controllers.storage.copies.disks import HolderError
-from podling.operate.volumes import records, room
+from podling.operate.volumes import records
 from podling.operate.volumes.capture import Writers
 from podling.operate.volumes.replication.changes import Change
 from podling.operate.volumes.replication.messages import SILENCE_SECONDS, Reply

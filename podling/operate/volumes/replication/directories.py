@@ -15,7 +15,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from podling.aiokit.files import durable_files
+from podling.aiokit.files import durable_files, room
 from podling.aiokit.files.file_trees import remove_tree
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Disk, InUse, Owned, Source
@@ -23,7 +23,7 @@ from podling.kube.objects import volume_state
 from podling.kube.objects.volume_state import Mark, State, Version, VolumeRecord
 from podling.launcher.forking import process_lock
 from podling.node.volume_marks import VolumeMarks
-from podling.operate.volumes import room, writers
+from podling.operate.volumes import writers
 from podling.operate.volumes.replication import index, locks, messages, store
 
 ASIDE: Final = "set-aside"

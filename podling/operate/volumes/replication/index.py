@@ -12,9 +12,8 @@ from typing import Final
 
 import msgspec
 
-from podling.aiokit.files import durable_files
+from podling.aiokit.files import durable_files, room
 from podling.cluster.layout import Layout
-from podling.operate.volumes import room
 from podling.operate.volumes.replication.changes import Item, WrittenBy
 
 FOLDER: Final = ".indexes.1"

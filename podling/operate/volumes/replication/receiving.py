@@ -13,12 +13,12 @@ from typing import Final
 
 import msgspec
 
-from podling.aiokit.files import durable_files
+from podling.aiokit.files import durable_files, room
 from podling.aiokit.system import portable
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Order, Replica, Source
 from podling.kube.objects.volume_state import Version
-from podling.operate.volumes import records, room, unpacking
+from podling.operate.volumes import records, unpacking
 from podling.operate.volumes.replication import arriving, attributes, locks, messages, store
 from podling.operate.volumes.replication.changes import (
     Change,

@@ -23,12 +23,11 @@ from typing import Final
 
 import msgspec
 
-from podling.aiokit.files import durable_files
+from podling.aiokit.files import durable_files, room
 from podling.aiokit.files.file_trees import remove_tree
 from podling.aiokit.system import os_errors, portable
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Replica
-from podling.operate.volumes import room
 from podling.operate.volumes.replication import changes, locks
 from podling.operate.volumes.replication.changes import Data, Item, Resize, WrittenBy
 

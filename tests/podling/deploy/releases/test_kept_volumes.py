@@ -6,7 +6,7 @@ import pytest
 
 from podling.deploy import checks, own_objects
 from podling.deploy.model import Claim
-from podling.kube.objects import meta
+from podling.kube.objects import meta, project_labels
 from podling.node.images import packed_names
 from tests.podling.deploy.simulated_projects import DATA, service
 from tests.podling.deploy.stored_projects import Stored
@@ -103,4 +103,4 @@ def test_a_rolled_back_service_is_the_only_writer_of_both_its_old_and_its_new_vo
     spec = shop.drafts.rollback(1, ()).release.workloads["web"]["spec"]["template"]["spec"]
     (terms,) = spec["affinity"]["podAntiAffinity"].values()
     labels = {label for term in terms for label in term["labelSelector"]["matchLabels"]}
-    assert labels == {own_objects.WRITES + "data", own_objects.WRITES + "uploads"}
+    assert labels == {project_labels.WRITES + "data", project_labels.WRITES + "uploads"}

@@ -11,10 +11,10 @@ from podling.deploy.releases.history import KEPT, pending_release
 from podling.deploy.releases.release import FAILED, SUCCEEDED
 from podling.deploy.rollouts import plan
 from podling.deploy.rollouts.steps import Annotate, Await, Delete, Patch, Put
-from podling.diagnosis.workloads import ONE_OFF
 from podling.kube import kinds
 from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
+from podling.kube.objects.project_labels import ONE_OFF
 from tests.podling.deploy import made_projects
 from tests.podling.deploy.simulated_projects import DATA, job, service
 from tests.podling.deploy.stored_projects import Stored

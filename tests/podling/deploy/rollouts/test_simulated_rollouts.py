@@ -11,7 +11,7 @@ from podling.deploy.rollouts.watch import DeployFailed
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.deployments import release_labels
-from podling.kube.objects import meta
+from podling.kube.objects import meta, project_labels
 from podling.kube.objects.errors import Forbidden
 from tests.controlplane.controllers.simulated import simulated
 from tests.podling.deploy.simulated_projects import DATA, TOO_BIG, Shop, broken, job, service
@@ -354,5 +354,5 @@ async def test_a_release_that_only_changes_a_claim_s_annotation_is_recorded_with
     await shop.deploy(service("db", claims=DATA))
     pods = shop.pods()
     assert await shop.deploy(service("db", claims=[DATA[0]._replace(identity="new")])) == 2
-    assert meta.annotations((await shop.listed(CLAIM))["data"])[own_objects.VOLUME] == "new"
+    assert meta.annotations((await shop.listed(CLAIM))["data"])[project_labels.VOLUME] == "new"
     assert shop.pods() == pods

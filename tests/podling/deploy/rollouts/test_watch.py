@@ -13,7 +13,7 @@ from podling.deploy.rollouts.project_objects import ProjectObjects
 from podling.deploy.rollouts.steps import Await
 from podling.deploy.rollouts.watch import HANG_SECONDS, DeployFailed, Watch
 from podling.kube import kinds
-from podling.kube.objects import meta
+from podling.kube.objects import meta, project_labels
 from podling.kube.objects.first_request import ANNOTATION, FirstRequest
 from tests.podling.deploy.rollouts.running_services import deployment, running, served_shop
 from tests.podling.deploy.simulated_projects import DATA
@@ -122,7 +122,7 @@ async def test_a_database_restart_during_its_init_scripts_fails_the_deploy_and_m
         found = await outcome(shop, before=None if is_new else database())
         assert found == ("an init script of web has failed" if has_failed else "")
         claim = (await shop.listed(CLAIM))["data"]
-        assert (init_scripts.FAILED in meta.annotations(claim)) == has_failed
+        assert (project_labels.FAILED_INIT in meta.annotations(claim)) == has_failed
 
 
 @in_virtual_time

@@ -11,6 +11,7 @@ from ipaddress import IPv4Address
 
 import pytest
 
+from podling.aiokit.files import room
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.config.settings import STAND_INS_FIRST
 from podling.cluster.errors import LauncherError
@@ -22,7 +23,7 @@ from podling.cluster.machines.roster import Machine, Roster
 from podling.cluster.network.addresses import AGENT_PORT
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import AGENT, MachineEntry
-from podling.node.images import layers, packed_names, references
+from podling.node.images import packed_names, references
 from podling.node.images.image_policy import ImagePolicy, Rule, key_id
 from podling.node.images.origins import Origin
 from podling.node.images.shared_store import SharedStore
@@ -242,7 +243,7 @@ async def test_a_full_disk_is_reported_and_the_next_attempt_succeeds(both, monke
     a, b = both
     put(a.store, WEB, b"code")
     with monkeypatch.context() as full:
-        full.setattr(layers, "FREE_BYTES", 2**62)
+        full.setattr(room, "FREE_BYTES", 2**62)
         assert "no space left" in await a.publish(WEB)
     assert not b.store.held()
     assert await a.publish(WEB) == ""

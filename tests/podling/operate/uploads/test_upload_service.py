@@ -5,10 +5,11 @@ import json
 
 import pytest
 
+from podling.aiokit.files import room
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.layout import Layout
 from podling.cluster.project_api import BLOBS_MAX, BYTES_MAX, MANIFEST_MAX, Offer, Receipt
-from podling.node.images import descriptors, holders, layers, packed_names
+from podling.node.images import descriptors, holders, packed_names
 from podling.node.images.descriptors import Descriptor
 from podling.node.images.image_store import ImageStore
 from podling.node.images.shared_store import SharedStore
@@ -161,7 +162,7 @@ def test_an_image_beyond_the_limits_is_refused_before_its_blobs_are_sent(layout,
 def test_a_new_upload_evicts_the_project_s_unfinished_ones_if_together_they_are_too_large(
     layout, monkeypatch
 ):
-    monkeypatch.setattr(layers, "FREE_BYTES", -BYTES_MAX)
+    monkeypatch.setattr(room, "FREE_BYTES", -BYTES_MAX)
     (small,) = crafted(service(layout), 5).missing
     (first,) = crafted(service(layout), BYTES_MAX // 2).missing
     service(layout).write(small.blob, 0, b"a")
@@ -175,7 +176,7 @@ def test_an_upload_is_refused_if_it_would_use_the_disk_s_reserved_free_space(
 ):
     offer = laptop.offer()
     (wanted,) = service(layout).offer(offer).missing
-    monkeypatch.setattr(layers, "FREE_BYTES", 1 << 60)
+    monkeypatch.setattr(room, "FREE_BYTES", 1 << 60)
     with pytest.raises(OSError, match="no space left"):
         service(layout).write(wanted.blob, 0, b"a")
     assert not staged(layout)

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from podling.aiokit.files import room
 from podling.kube.objects.volume_state import Version
-from podling.operate.volumes import room
 from podling.operate.volumes.records import Entry
 from podling.operate.volumes.replication import attributes, directories, messages
 from podling.operate.volumes.replication.changes import Data, Finish, Gone, Item, Put, Resize, Start
