@@ -172,7 +172,7 @@ def why_not_mountable(record: VolumeRecord, found: Directory) -> str:
         return why
     mark = found.mark
     is_closed = mark and mark.identity == record.identity and mark.closed >= record.generation
-    return why_closed(record) or ("it has just been closed" if is_closed else "")
+    return why_closed(record) or ("it has just been closed to new pods" if is_closed else "")
 
 
 def why_closed(record: VolumeRecord) -> str:
@@ -183,7 +183,7 @@ def why_closed(record: VolumeRecord) -> str:
         return f"{record.problem}; see `podling status`"
     if record.target:
         return f"it is moving to {record.target}"
-    return "it is closed until its node runs again"
+    return "it cannot be mounted until its node runs again after a shutdown"
 
 
 def owner(volume: Object) -> str:

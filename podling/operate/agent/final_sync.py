@@ -24,7 +24,7 @@ from podling.operate.agent.reporter import Reporter
 async def answer(reporter: Reporter, groups: Set[str], body: bytes) -> FinalSync:
     """Request a final sync of the caller's own volumes. `groups` are from its certificate."""
     if reporter.client is None:
-        raise MachineError("this machine is only a node: ask one with a replica")
+        raise MachineError("this machine has no control-plane replica: ask one that has")
     for machine in reporter.monitor.roster.machines:
         if MACHINE_UID + machine.uid in groups:
             asked = msgspec.json.decode(body, type=FinalSync).asked

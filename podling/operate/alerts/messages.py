@@ -34,7 +34,7 @@ def of(news: Notification, sender: str) -> dict[str, object]:
 
 def for_test(sender: str) -> dict[str, object]:
     """Return the JSON that `podling alert test` sends."""
-    return _message(["This is a test of its alerts."], Notification(), sender, is_test=True)
+    return _message(["This is a test alert."], Notification(), sender, is_test=True)
 
 
 def _message(

@@ -187,6 +187,6 @@ class Watcher:
             if record != self._stored[0]:
                 self._stored = record, self._api.save_shared(record, self._stored[1])
         except (LauncherError, ApiError, OSError) as error:
-            log.warning("cannot store what was sent: %s", error)
+            log.warning("cannot record which alerts were sent: %s", error)
             return not (isinstance(error, ApiError) and error.code == HTTPStatus.CONFLICT)
         return True

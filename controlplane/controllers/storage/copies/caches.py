@@ -162,7 +162,7 @@ class Caches:
         labels = meta.labels(self.nodes.view(node) or {})
         for name in {name for pod in moving for name in self.volumes_of(pod)} - {*names}:
             if not volumes.is_reachable(self.volumes.view(name) or {"spec": {}}, node, labels):
-                return f"they also use the volume {name}, which cannot follow"
+                return f"the pods also use the volume {name}, which is not available there"
         coming = [
             pod
             for first, (target, promised) in self.promised.items()

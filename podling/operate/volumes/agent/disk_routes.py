@@ -191,7 +191,9 @@ class DiskRoutes:
     async def _changes(self, request: web.Request) -> web.Response:
         groups, token = self._authorize(request, MACHINES), request.match_info["token"]
         if token not in self._awaited or self._awaited[token].owner not in groups:
-            raise PermissionError("no such copy was announced for this machine")
+            raise PermissionError(
+                "the controller has not ordered the calling machine to send this copy"
+            )
         awaited = self._awaited.pop(token)
         request[DEADLINE].reschedule(None)
         await asyncio.wait(

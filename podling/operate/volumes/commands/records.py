@@ -89,7 +89,7 @@ class Records:
         if self.cluster.strict:
             return "a strict cluster keeps each volume on its node, as Kubernetes does"
         if len(self.members()) < 2:
-            return "volumes are copied and moved only between machines, and only one has a node"
+            return "volumes are copied and moved only between machines, and just one machine has a node"
         return ""
 
     def find(self, name: str) -> Volume:
@@ -124,7 +124,7 @@ class Records:
             return volume
         if why := self.why_none():
             raise VolumeError(why)
-        self.step = f"the cluster has yet to record {volume}"
+        self.step = f"waiting for the controller to register {volume}"
         try:
             return self.wait(
                 lambda now: found if (found := now.get(volume.name)) and found.record else None,
