@@ -89,7 +89,7 @@ class Records:
         if self.cluster.strict:
             return "a strict cluster keeps each volume on its node, as Kubernetes does"
         if len(self.members()) < 2:
-            return "volumes are copied and moved only between machines, and just one machine has a node"
+            return "volumes are copied and moved only between machines, and just one runs pods"
         return ""
 
     def find(self, name: str) -> Volume:
