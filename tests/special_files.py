@@ -14,17 +14,17 @@ every_kind = pytest.mark.parametrize("kind", KINDS)
 
 
 @contextlib.contextmanager
-def special(kind, folder, expected):
+def special(kind, folder, expected, beginning=b""):
     """Yield such a path. Then check that it is what it was, and that `expected` arrived behind it.
 
-    The pipe holds 64 KiB. The device is a null device of the test's own.
+    The old content has that `beginning`. The pipe holds 64 KiB. The device is a null device of the test's own.
     """
     with contextlib.ExitStack() as stack:
         if kind in ("bind mount", "device"):
             folder = stack.enter_context(private_directory(folder / "mounted"))
         path = folder / "named"
         behind = folder / "behind"
-        behind.write_text("# old\n" * 20_000)
+        behind.write_bytes(beginning + b"# old\n" * 20_000)
         read = behind.read_bytes
         match kind:
             case "symlink":

@@ -7,6 +7,7 @@ import pytest
 
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
+from podling.operate.backups import passphrases
 from tests.e2e.shell import PODLING, Shell
 from tests.special_files import every_kind, special
 
@@ -23,7 +24,7 @@ def podling(tmp_path_factory):
 
 @every_kind
 def test_a_backup(podling, tmp_path, kind):
-    with special(kind, tmp_path, gzip.compress(b"")[:3]) as path:
+    with special(kind, tmp_path, gzip.compress(b"")[:3], beginning=passphrases.MAGIC) as path:
         assert "saved" in podling("backup", path)
 
 

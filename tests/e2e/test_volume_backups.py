@@ -67,7 +67,7 @@ def test_an_application_comes_back_with_its_code_and_one_moment_of_its_data(podl
     scale(1)
     assert run("cat page; echo newer > /data/b") == "code"
     restore = ("volume", "restore", "default/data", f"--from={saved}", secret)
-    assert "Stop it first" in podling(*restore, fails=True)
+    assert "Scale its workload to zero" in podling(*restore, fails=True)
     scale(0)
     eventually(lambda: not any(podling.root.glob("data/*/kubelet/pods/*/volumes/data")), 60, str)
     podling("kubectl", "wait", "--for=delete", "pods", "--all")

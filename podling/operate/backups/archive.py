@@ -165,7 +165,7 @@ def _check_overwrite(path: Path | Repository, held: Contents) -> None:
     if isinstance(path, Repository):
         if path.file == WHOLE_IN_RESTIC:
             raise Incomplete("the repository", held)
-    elif not output_files.is_replaceable(path) and destinations.has_backup(path):
+    elif not output_files.is_replaceable(path) and destinations.has_content(path):
         raise Incomplete(path, held)
 
 

@@ -94,6 +94,18 @@ def check_beginning(path: Path) -> None:
                 raise BackupError(f"{path} is not from `podling backup`: it has no {SNAPSHOT}")
 
 
+def is_backup(path: Path) -> bool:
+    """Return whether a file begins as every release of `podling backup` has begun its files."""
+    if passphrases.is_encrypted(path):
+        return True
+    try:
+        with _reading(path, path) as (_, archive):
+            first = archive.next()
+    except BackupError:
+        return False
+    return first is not None and first.name in (VERSION, SNAPSHOT)
+
+
 @contextlib.contextmanager
 def _reading(path: Path, plain: Path) -> Iterator[tuple[io.BufferedIOBase, tarfile.TarFile]]:
     """Open `plain`, which is the backup at `path` without encryption. Raises BackupError."""

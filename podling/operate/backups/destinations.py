@@ -1,4 +1,7 @@
-"""Guards the file to which a backup goes: a worse backup never replaces it. Raises OSError."""
+"""Guards the file to which a backup goes. It is replaced only if it is a backup, and no better one.
+
+These functions raise OSError and BackupError.
+"""
 
 import contextlib
 import fcntl
@@ -9,6 +12,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from podling.aiokit.files import durable_files, output_files
+from podling.operate.backups.backup_files import BackupError, is_backup
 from podling.operate.backups.contents import Contents
 
 _DATED: Final = r".+-\d{8}T\d{6}Z\.tar\.gz(\.enc)?"
@@ -17,7 +21,13 @@ _DATED: Final = r".+-\d{8}T\d{6}Z\.tar\.gz(\.enc)?"
 
 def save(path: Path, write: Callable[[Path], Contents]) -> tuple[Path, Contents]:
     """Have `write` make a backup, and return where it is: beside an old one if it is incomplete."""
-    if not (has_backup(path) and output_files.is_replaceable(path)):
+    is_in_the_way = has_content(path) and not output_files.is_standard_output(path)
+    if is_in_the_way and not is_backup(path):
+        raise BackupError(
+            f"{path} exists and is not a backup, so it was left as it is; "
+            "choose another name, or delete that file first"
+        )
+    if not (has_content(path) and output_files.is_replaceable(path)):
         return path, write(path)
     target = path.resolve()
     held = write(draft := target.with_name(f"{target.name}.incomplete"))
@@ -28,7 +38,7 @@ def save(path: Path, write: Callable[[Path], Contents]) -> tuple[Path, Contents]
     return path, held
 
 
-def has_backup(path: Path) -> bool:
+def has_content(path: Path) -> bool:
     return path.is_file() and path.stat().st_size > 0
 
 

@@ -82,8 +82,9 @@ def _check_unused(layout: Layout, claim: str) -> None:
         has_ended = (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
         if not has_ended and any(each and each["claimName"] == name for each in sources):
             raise BackupError(
-                f"the pod {meta.name(pod)} uses {claim}. Stop it first, for example with: "
-                f"podling kubectl -n {namespace} scale KIND/NAME --replicas 0"
+                f"the pod {meta.name(pod)} uses {claim}. Scale its workload to zero for "
+                "the restore, and up again afterward, for example with: "
+                f"podling kubectl -n {namespace} scale deployment/NAME --replicas 0"
             )
 
 
