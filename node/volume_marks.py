@@ -1,9 +1,10 @@
-"""Stores each local volume's `Mark`: the file that says which data its directory holds.
+"""Stores a metadata file, called a `Mark`, for each local volume, which says what data its
+directory holds.
 
 The mark of DRIVER/NODE/NAME is VOLUMES/.marks.1/DRIVER/NODE/NAME, so it is kept and lost with the
-volumes. The kubelet mounts a volume while it holds the marks' lock. The machine agent holds the
-same lock while it closes a volume and looks for its pods. So either the agent sees the pod, or the
-kubelet sees that the volume is closed.
+volumes. The kubelet mounts a volume while it holds the lock of these files. Before a move, the
+machine agent holds the same lock while it bars new pods from the volume and looks for existing
+ones. So either the agent sees the pod, or the kubelet sees that it may not mount the volume.
 """
 
 import contextlib
@@ -22,9 +23,10 @@ FOLDER: Final = ".marks.1"
 
 
 class VolumeMarks:
-    """Reads and writes the marks of this machine's volume directories.
+    """Reads and writes the metadata files (`Mark`s) of this machine's volume directories.
 
-    Directories are named as by `own_volumes.folder`. The methods block, and raise OSError.
+    Each directory is identified by its relative path DRIVER/NODE/NAME. The methods block, and raise
+    OSError.
     """
 
     def __init__(self, volumes: Path) -> None:
@@ -33,25 +35,31 @@ class VolumeMarks:
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[None]:
-        """Lock all marks, to check or change one and act on it. Keep the block short."""
+        """Hold the lock of all volumes' metadata files, so that one can be read or changed and
+        acted on atomically.
+
+        Keep the block short, because no volume can be mounted meanwhile.
+        """
         durable_files.make_folder(self._marks, 0o700)
         with (self._marks / "lock").open("a") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             yield
 
     def folders(self) -> list[str]:
-        """Return the directories that have a mark."""
+        """Return the relative paths of the volume directories that have a metadata file."""
         return sorted(str(each.relative_to(self._marks)) for each in self._marks.glob("*/*/[!.]*"))
 
     def read(self, folder: str) -> Mark | None:
-        """Return a directory's mark, or None if it has no readable one."""
+        """Return the metadata of a volume's directory, or None if its file is missing
+        or malformed.
+        """
         try:
             return msgspec.json.decode((self._marks / folder).read_bytes(), type=Mark)
         except FileNotFoundError, msgspec.DecodeError:
             return None
 
     def write(self, folder: str, mark: Mark) -> None:
-        """Replace a directory's mark durably."""
+        """Replace the metadata file of a volume's directory, and sync it to disk."""
         if mark != self.read(folder):
             durable_files.make_folder((self._marks / folder).parent, 0o700)
             durable_files.write(self._marks / folder, msgspec.json.encode(mark))

@@ -1,4 +1,5 @@
-"""The labels that say how to restore a Deployment if a pending release fails. Pure.
+"""The labels that say how to restore a Deployment if the release that is being rolled out fails.
+Pure.
 
 `podling deploy` writes them together with the new template, and removes them once the release has
 succeeded. They are labels because annotations would be copied to the ReplicaSets. This is format 1.
@@ -17,7 +18,9 @@ from podling.kube.objects.meta import Object
 LEASE: Final = "podling-deploy"
 """The Lease in the project's namespace, which a running deploy holds."""
 OUTCOME: Final = "podling.io/outcome"
-"""The label with the outcome on a release's ConfigMap. Setting it to SUCCEEDED commits the release.
+"""The label of a release's ConfigMap that says whether its rollout has succeeded.
+
+Once it is set to SUCCEEDED, the cluster no longer undoes the release.
 """
 SUCCEEDED: Final = "succeeded"
 COMPLETED: Final = "podling.io/completed"
@@ -29,7 +32,7 @@ ROLLING: Final[Object] = {
 }
 _PREFIX: Final = "trial.podling.io/"
 PENDING_REVISION: Final = f"{_PREFIX}revision"
-"""The label of a Deployment with the hash of the revision to which a failed deploy goes back."""
+"""The label of a Deployment with the pod-template-hash to restore if the current deploy fails."""
 FAILED: Final = f"{_PREFIX}failed"
 """The label with the hash of the ReplicaSet that failed, after a Deployment has been restored.
 
@@ -69,7 +72,9 @@ def of(deployment: Object) -> PendingRelease | None:
 
 
 def ended(deployment: Object, failed: str = "") -> list[Object]:
-    """Return the JSON patch that removes the labels of a pending release from a Deployment."""
+    """Return the JSON patch that removes a Deployment's rollback labels once its release has
+    succeeded or been undone.
+    """
     labels = meta.labels(deployment).items()
     kept = {name: value for name, value in labels if not name.startswith(_PREFIX)}
     return [setting("/metadata/labels", kept | ({FAILED: failed} if failed else {}))]

@@ -1,14 +1,16 @@
 """The record of where a local volume and its copy are, in a cluster of several machines. Pure.
 
-It is an annotation of the PersistentVolume, whose handle names the *owner*: the one node that may
-mount it. The controller in `controllers.storage.copies` writes it, and commands add a `Request`.
+It is an annotation of the PersistentVolume. That object's `volumeHandle` names the only node that
+may mount the volume, which is called its *owner*. The controller in `controllers.storage.copies`
+writes the record, and commands add a `Request` to it. A volume goes through these states:
 
     NEW -> OPEN -> CLOSED -> COMPLETE -> ARRIVING -> OPEN, at the new owner and in the next epoch
             |  ^______|_________|___________|        a move that fails, or an owner that is back
            UNFIT ---------------------------^        a recovery
 
-Only an open volume is mounted, so a complete copy has all that was ever written. The stored names
-of the annotation and of some fields differ from those in the code, and must not change.
+Pods can mount a volume only while it is NEW or OPEN, so the copy of a COMPLETE volume has all that
+was ever written. The stored names of the annotation and of some fields differ from those in the
+code, and must not change.
 """
 
 import enum
@@ -32,8 +34,10 @@ OUTDATED: Final = "its directory is older than its copy"
 
 class State(enum.StrEnum):
     NEW = "new"
-    """The volume was just recorded, and its node has not marked its directory yet. It may be
-    mounted.
+    """The controller has just begun to track the volume, and its node has not stored a `Mark` for
+    the directory yet.
+
+    Pods may already mount the volume.
     """
     OPEN = "open"
     UNFIT = "unfit"
@@ -43,13 +47,18 @@ class State(enum.StrEnum):
     CLOSED = "closed"
     """No new pod may mount the volume, and the pods that have it are stopping."""
     COMPLETE = "complete"
-    """The volume is closed, and its copy was made after its last pod had stopped."""
+    """No pod may mount the volume, and its copy has all writes, because it was made after the last
+    pod had stopped.
+    """
     ARRIVING = "arriving"
     """The target of a move or recovery is turning its copy into the volume's directory."""
 
 
 class Request(enum.StrEnum):
-    """What a command asks the controller to do with a volume, until it has succeeded or failed."""
+    """An operation that a command asks the controller to perform on a volume.
+
+    It stays in the volume's record until it has succeeded or failed.
+    """
 
     NONE = ""
     MOVE = "move"
@@ -57,8 +66,8 @@ class Request(enum.StrEnum):
     EVACUATE = "evacuate"
     """Move the volume off a machine that is being removed, even if its pods have no controller."""
     FINAL_SYNC = "rest"
-    """Make a complete copy as the machine shuts down, and keep the volume closed
-    until it is back.
+    """Copy the volume's last writes as its machine shuts down, and let no pod mount it until that
+    machine runs again.
     """
     RECOVER = "recover"
     """Start the volume from its copy, because its machine was removed or has lost the data."""
@@ -68,9 +77,13 @@ class Version(NamedTuple):
     """The version of a volume's content. Of two versions of one volume, the greater is newer."""
 
     epoch: int
-    """Counts the nodes that have owned the volume. It rises with each move or recovery."""
+    """The major part of a volume's version, which rises each time that the volume is moved to or
+    recovered on another node.
+    """
     serial: int
-    """Counts the copies of the volume that were begun."""
+    """The minor part of a volume's version, which rises each time that a transfer to its copy
+    begins.
+    """
 
 
 class VolumeRecord(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
@@ -80,32 +93,44 @@ class VolumeRecord(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True
     cluster: int
     """The ID of the cluster that wrote the record. A restored cluster has a new ID."""
     identity: str
-    """A random ID of the volume's data. Data with another ID is unrelated, and is never deleted."""
+    """A random ID that tells this volume's data from other data under the same name.
+
+    A directory or copy with another ID is unrelated to the volume, and is never deleted on its
+    behalf.
+    """
     version: Version = Version(1, 0)
-    """The current epoch, and the serial number of the recorded copy."""
+    """The volume's current epoch, and the serial number of its last successful copy."""
     state: State = State.NEW
     generation: int = msgspec.field(default=1, name="turn")
-    """Rises each time the volume is reopened. A kubelet mounts the volume only if this is greater
-    than `Mark.closed`, so an outdated record cannot reopen it.
+    """A counter that rises each time that pods may mount the volume again after a move or shutdown.
+
+    A kubelet mounts the volume only if this is greater than `Mark.closed` on its own disk. So a
+    kubelet with an outdated record cannot mount a volume that has begun to move.
     """
     since: float = 0.0
-    """The Unix time at which the volume was closed."""
+    """The Unix time from which new pods were barred from mounting the volume, for a move or
+    shutdown.
+    """
     together: tuple[str, ...] = ()
     """The other volumes that the same pods use, or last used. They are copied and moved with it."""
     is_copied: bool = True
     """Whether copying is turned on for the volume."""
     holder: str = ""
-    """The node that has the copy, if there is one."""
+    """The node that stores the volume's copy, or "" if there is no copy."""
     moment: float = 0.0
-    """The Unix time at which the volume had the content that its copy has."""
+    """The Unix time as of which the copy has the volume's content. Later writes are not in the
+    copy.
+    """
     size: int = 0
-    """The bytes that the volume took on its owner's disk when it was last copied."""
+    """The bytes that the volume took on its node's disk when it was last copied."""
     tried: float = 0.0
     """The Unix time at which the last attempt to copy the volume began."""
     took: float = 0.0
     """The seconds that the last attempt to copy the volume took."""
     refused: str = ""
-    """The node that was to receive the last copy, if the attempt failed through its fault."""
+    """The receiving node of the last attempt to copy the volume if that node caused it to fail, or
+    else "".
+    """
     problem: str = ""
     """Why the volume has no recent copy, or why its directory cannot be used."""
     request: Request = Request.NONE
@@ -114,12 +139,13 @@ class VolumeRecord(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True
     target: str = ""
     """The node to which the volume is being moved now."""
     failure: str = ""
-    """Why the last move or request failed."""
+    """Why the last move, recovery or final copy of the volume failed, or ""."""
     arrived: float = 0.0
     """The Unix time at which the volume last moved to another node."""
     handed_over: Version | None = None
-    """The version that the former owner passed on in a lossless move. It may delete
-    that version.
+    """The version that the volume had on its former node, if it was moved without losing writes.
+
+    That node may delete its old directory if the directory still has this version.
     """
 
     @property
@@ -128,19 +154,33 @@ class VolumeRecord(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True
 
 
 class Mark(msgspec.Struct, frozen=True):
-    """What a machine records about a volume's directory, in a file outside that directory."""
+    """The metadata that a machine keeps about a volume's directory: which data it holds, in which
+    version.
+
+    It is stored in a file outside that directory.
+    """
 
     identity: str
-    """The volume's `VolumeRecord.identity`, or "" for restored files, which get a new one."""
+    """The ID of the data in the directory, as in `VolumeRecord.identity`.
+
+    It is "" for files that were restored from a backup, until the controller gives them a new ID.
+    """
     version: Version = Version(1, 0)
-    """The version of the directory. It is raised before a copy is sent, so it is older than a
-    copy's only if the disk was rolled back.
+    """The version of the data in the directory.
+
+    It is raised before each transfer, so a copy can have a higher version only if this disk has
+    gone back to an older state.
     """
     closed: int = 0
-    """The last generation in which the volume was closed. Mounting it needs a greater one."""
+    """The last `VolumeRecord.generation` in which new pods were barred from the volume for a move
+    or shutdown.
+
+    The kubelet mounts the volume only if its record has a greater generation.
+    """
     expects_data: bool = msgspec.field(default=False, name="is_resting")
-    """Whether an empty directory would mean that data was lost. That is so if it had files while no
-    pod used it, or if it was seen to be missing.
+    """Whether the directory should have files, so that finding it empty means that data was lost.
+
+    That is so if it had files while no pod used it, or if it was once found to be missing.
     """
 
 
@@ -153,7 +193,9 @@ class Directory(msgspec.Struct, frozen=True):
 
 
 def mismatch(record: VolumeRecord, found: Directory) -> str:
-    """Return why a directory does not hold the recorded volume's data, or "" if it does."""
+    """Return why a directory does not hold the data that the volume's record describes, or "" if it
+    does.
+    """
     mark = found.mark
     if not found.exists:
         return "its directory is missing"
@@ -176,7 +218,9 @@ def why_not_mountable(record: VolumeRecord, found: Directory) -> str:
 
 
 def why_closed(record: VolumeRecord) -> str:
-    """Return why no new pod may mount a volume, or "" if it is open."""
+    """Return why no new pod may mount a volume, such as that it is moving, or "" if pods may mount
+    it.
+    """
     if record.is_mountable:
         return ""
     if record.state is State.UNFIT:
@@ -187,7 +231,7 @@ def why_closed(record: VolumeRecord) -> str:
 
 
 def owner(volume: Object) -> str:
-    """Return the node of a local volume, or "" for any other kind."""
+    """Return the node that stores a local PersistentVolume, or "" for any other kind of volume."""
     try:
         return own_volumes.node_of(own_volumes.folder(volume["spec"]["csi"]))
     except KeyError, TypeError, ValueError:
@@ -197,8 +241,8 @@ def owner(volume: Object) -> str:
 def is_managed(volume: Object) -> bool:
     """Return whether a PersistentVolume is copied and moved: it is local, and not due for deletion.
 
-    Copies are named after the volume's directory. So that must have the PersistentVolume's name,
-    which is unique.
+    Its directory must also have the PersistentVolume's name. Copies are named after the directory,
+    and that name makes them unique.
     """
     if not owner(volume) or not volume["spec"]["csi"]["volumeHandle"].endswith(
         f"/{meta.name(volume)}"
@@ -213,7 +257,9 @@ def is_ephemeral(claim: Object) -> bool:
 
 
 def arrives(new: Object, old: Object) -> bool:
-    """Return whether an update of a PersistentVolume ends its move, and so may name a new node."""
+    """Return whether an update of a PersistentVolume is the last step of a move, in which its node
+    may change.
+    """
     record = of(old)
     if record is None or record.state is not State.ARRIVING or owner(new) != record.target:
         return False
@@ -222,7 +268,9 @@ def arrives(new: Object, old: Object) -> bool:
 
 
 def of(volume: Object) -> VolumeRecord | None:
-    """Return a PersistentVolume's record, or None if it has no readable one."""
+    """Return the `VolumeRecord` in a PersistentVolume's annotation, or None if that is missing or
+    malformed.
+    """
     if (text := meta.annotations(volume).get(ANNOTATION)) is None or not owner(volume):
         return None
     try:
@@ -232,8 +280,8 @@ def of(volume: Object) -> VolumeRecord | None:
 
 
 def recorded(volume: Object, record: VolumeRecord | None) -> Object:
-    """Return the PersistentVolume annotated with this record, or with its record
-    removed for None.
+    """Return the PersistentVolume with `record` stored in its annotation, or without that
+    annotation if `record` is None.
     """
     annotations = {k: v for k, v in meta.annotations(volume).items() if k != ANNOTATION}
     if record is not None:
@@ -242,9 +290,11 @@ def recorded(volume: Object, record: VolumeRecord | None) -> Object:
 
 
 def requested(volume: Object, request: Request, destination: str = "") -> Object:
-    """Return a PersistentVolume whose record has this request.
+    """Return the PersistentVolume with a request for the controller, such as a move, added to its
+    annotation.
 
-    The request also applies to the volumes that its pods use. Raises ValueError without a record.
+    The request also applies to the other volumes that its pods use. Raises ValueError if the
+    controller has not annotated the volume yet.
     """
     if (record := of(volume)) is None:
         raise ValueError(f"the cluster has not recorded the volume {meta.name(volume)} yet")

@@ -42,7 +42,9 @@ def main_port(service: Service) -> Port | None:
 
 
 def awaited_port(project: Project, service: Service) -> int:
-    """Return the port that must be open before a pod without a healthcheck is ready, or 0."""
+    """Return the port for the TCP readiness probe of a service without a healthcheck, or 0 if none
+    is known.
+    """
     if port := main_port(service):
         return port.number
     # Compose files rarely name a database's port. This one opens only after the initialization.

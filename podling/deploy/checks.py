@@ -1,7 +1,8 @@
 """Adds and removes the startup checks that a Deployment's new pods must pass. Pure.
 
-The checks are a minimum ready time, a TCP probe and a first `GET /`. They matter only while a pod
-starts, so a deploy replaces no pod if nothing but the checks has changed.
+The checks are `minReadySeconds`, a TCP readiness probe, and one `GET /` that a new pod must answer.
+They matter only while a pod starts, so a deploy replaces no pod if nothing but the checks has
+changed.
 """
 
 import copy
@@ -18,13 +19,17 @@ from podling.kube.objects.project_users import LIMITED
 LASTING_SECONDS: Final = 4
 """How long a new pod must be ready before an old one stops."""
 MAIN_PORT: Final = "main"
-"""The name of a container's main port. By it, a Service reaches both old and new pods while a
-release changes the port's number.
+"""The name that is given to a container's main port.
+
+A Service targets the port by this name, so it reaches both old and new pods while a release changes
+the port's number.
 """
 IDLE_SECONDS: Final = 3
 WEB_PORTS: Final = frozenset({80, 3000, 4000, 5000, 8000, 8080, 8888})
-"""The usual HTTP ports. If one accepts a request but does not answer, the program is still loading.
-On any other port, it may speak another protocol.
+"""The port numbers that are assumed to speak HTTP.
+
+If such a port accepts a `GET /` but does not answer, the program counts as still loading. On any
+other port, silence may just mean that the program speaks another protocol.
 """
 NOT_HTTP: Final = frozenset(
     {22, 25, 53, 443, 1025, 1433, 1521, 1883, 2181, 3306, 4222, 5432, 5672, 6379, 8443}
@@ -37,9 +42,11 @@ pods.
 
 
 def added(deployment: Object, port: int, host: str) -> Object:
-    """Return a copy of the Deployment with its startup checks.
+    """Return a copy of the Deployment with the checks that its new pods must pass to become
+    available.
 
-    `port` is the container's main port, and `host` is the Host header for its first request.
+    `port` is the container's main port. `host` is the Host header of the `GET /` that a new pod
+    must answer.
     """
     result = copy.deepcopy(deployment)
     result["spec"]["minReadySeconds"] = LASTING_SECONDS
@@ -52,16 +59,18 @@ def added(deployment: Object, port: int, host: str) -> Object:
 
 
 def asks(deployment: Object) -> bool:
-    """Return whether the Deployment's new pods must answer a first `GET /` before
-    they are ready.
+    """Return whether the Deployment's new pods must answer one `GET /` before they
+    count as ready.
     """
     return ANNOTATION in meta.annotations(deployment["spec"]["template"])
 
 
 def after_answer(deployment: Object, status: int) -> Object:
-    """Return the Deployment with its first request adjusted to the old pods' status for `GET /`.
+    """Return the Deployment with its startup check adapted to `status`, the old pods' HTTP status
+    for `GET /`.
 
-    The new pods must then speak HTTP too. If the old status was a 5xx, they may return the same.
+    Since the old pods speak HTTP, the new ones must do so too. If the old status was a 5xx, the new
+    pods may return the same.
     """
     request = FirstRequest.of(deployment["spec"]["template"]) or FirstRequest()
     statuses = tuple(each for each in sorted({*request.statuses, status}) if each >= 500)
@@ -85,8 +94,8 @@ def have_same_pods(running: Object, wanted: Object) -> bool:
     """Return whether two Deployments or ReplicaSets run the same pods.
 
     Differences in startup checks and from `kubectl rollout restart` do not count. Adding the
-    annotation LIMITED, which restricts the pods' network access, counts as a change, but removing
-    it does not.
+    annotation LIMITED, which restricts the pods' network access, counts as a change. Removing that
+    annotation does not.
     """
     was, will_be = (LIMITED in meta.annotations(it["spec"]["template"]) for it in (running, wanted))
     if will_be and not was:

@@ -32,9 +32,10 @@ class DeletedVolumes:
         self._say = say
 
     async def undelete(self, claim: str, volume: str, seconds: float) -> None:
-        """Bind a claim to its deleted volume again.
+        """Give a claim back the volume that it had before the claim was deleted.
 
-        If the claim has got a new volume since, that one is retained as a deleted volume instead.
+        If a new volume has been bound to that name since, the new one is detached, and is retained
+        for a while like any deleted volume.
         """
         retained = await self._retained()
         chosen = self._choose(retained, claim, volume)
@@ -74,8 +75,8 @@ class DeletedVolumes:
                 )
 
     async def notes(self, live: Live, release: Release) -> list[str]:
-        """Return a note for each claim that the release creates empty, although a deleted volume of
-        that name still has data.
+        """Return a warning for each claim that the release will create empty, although the volume
+        of a deleted claim of that name is still retained.
         """
         new = {name for kind, name in map(key, release.objects) if kind == CLAIM}
         new -= live.own(CLAIM).keys()
@@ -134,7 +135,9 @@ class DeletedVolumes:
                     await self._client.delete(kinds.POD, meta.name(pod), self._project)
 
     async def _retained(self) -> list[RetainedVolume]:
-        """Return the project's retained volumes, ordered by when they will be erased."""
+        """Return the project's volumes that outlive their claims, ordered by when they will be
+        erased.
+        """
         try:
             answer = await self._client.raw("GET", project_api.path(self._project, "volumes"))
         except NotFound:  # An older API server retains no volumes.

@@ -25,7 +25,11 @@ NO_TRUSTED_PROXY: Final = (
     "address. On each machine, run: podling up --trusted-proxy ADDRESS"
 )
 _PREFIX: Final = "domain."
-"""The start of the name of a domain's Ingress. No service's name has a dot, so none collides."""
+"""The prefix of the name of each domain's Ingress.
+
+It contains a dot, which no service's name does, so these names cannot collide with those of
+services.
+"""
 _NAME: Final = re.compile(
     r"(?=.{1,240}\Z)([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\.)+[a-z][-a-z0-9]{0,61}[a-z0-9]"
 )
@@ -81,8 +85,8 @@ def _name(text: str) -> str:
 
 
 def secured(project: str, names: Mapping[str, str], certificates: Certificates) -> list[Domain]:
-    """Return the domains with their TLS settings. Raises ProjectError if one can get no
-    certificate.
+    """Return the domains with their TLS settings. Raises ProjectError if no certificate is
+    available for one of them.
     """
     found = [Domain(name, service, certificates(name)) for name, service in names.items()]
     if bare := [each.name for each in found if not each.tls]:

@@ -1,4 +1,6 @@
-"""A snapshot of the objects in a project's namespace, and queries about it. Pure."""
+"""A snapshot of the Kubernetes objects in a project's namespace, with methods to
+query them. Pure.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -50,7 +52,8 @@ class Live:
         return [each for each in about if each["involvedObject"].get("uid") == meta.uid(pod)]
 
     def migrations(self) -> list[str]:
-        """Return the names of the project's Jobs that may still be running.
+        """Return the names of the project's Jobs, such as database migrations, that may still be
+        running.
 
         The snapshot must include both Jobs and pods.
         """

@@ -35,8 +35,8 @@ _KEY = re.compile(r"[-.\w]+", re.ASCII)
 def objects(project: Project, images: Mapping[str, str], secrets: Secrets) -> list[Object]:
     """Return the project's objects in dependency order, without its Namespace and its Secrets.
 
-    The Secrets are added to `secrets`. `images` has the image of each packed directory, each build,
-    and each folder that a volume is first filled from.
+    The Secrets are added to `secrets`. `images` has the image names for the packed directories, for
+    the builds, and for the folders that provide the initial content of volumes.
     """
     found = list(_claims(project, images))
     services = {each.name: each for each in project.services}
@@ -90,7 +90,9 @@ def as_applied(obj: Object) -> Object:
 
 
 def with_variables(made: Iterable[Object], settings: Settings, secrets: Secrets) -> list[Object]:
-    """Return the objects with the variables that the settings give their containers."""
+    """Return a copy of the objects in which each workload's container has its environment variables
+    from `settings`.
+    """
     found = copy.deepcopy(list(made))
     for workload in (each for each in found if each["kind"] in WORKLOADS):
         name, given = meta.name(workload), container(workload)

@@ -72,9 +72,10 @@ class File(NamedTuple):
 
 
 class Mount(NamedTuple):
-    """Read-only files that are mounted at `target`, by their relative paths.
+    """Local files to mount read-only at `target` in a container, by their paths relative to
+    `target`.
 
-    A single file that is mounted at `target` itself has the empty path.
+    If `target` is itself a single file, that file's relative path is "".
     """
 
     target: str
@@ -82,7 +83,9 @@ class Mount(NamedTuple):
 
 
 class PackedMount(NamedTuple):
-    """A read-only mount at `target` of the path `part` from the image of a packed directory."""
+    """A read-only mount, at `target`, of one file or subdirectory (`part`) of a directory that is
+    packed into an image.
+    """
 
     target: str
     directory: str
@@ -102,7 +105,9 @@ class ImageBuild(NamedTuple):
 
     @property
     def key(self) -> str:
-        """The key of this build in the mapping from directories and builds to their images."""
+        """The key under which this build's image is found in the dictionary of a project's image
+        names.
+        """
         return f"build of {tuple(self)!a}"
 
 
@@ -142,7 +147,9 @@ class Service:
     command: Sequence[str] = ()
     recipe: Recipe = field(default_factory=Recipe)
     secret_files: list[str] = field(default_factory=list)
-    """The local files that its secret values were read from, which must never be packed."""
+    """The local files from which the service's secret values were read. They must never be packed
+    into an image.
+    """
     ports: list[Port] = field(default_factory=list)
     host_ports: list[HostPort] = field(default_factory=list)
     domains: Sequence[str] = ()
@@ -150,7 +157,9 @@ class Service:
     """The host names that the compose file gives the service, including its own name."""
     networks: Collection[str] = ("default",)
     is_internal: bool = False
-    """Whether all of its Compose networks are `internal`, so that it may call nothing outside."""
+    """Whether all of the service's Compose networks are `internal`, so that it may not connect to
+    anything outside them.
+    """
     claims: list[Claim] = field(default_factory=list)
     mounts: list[Mount] = field(default_factory=list)
     packed_mounts: list[PackedMount] = field(default_factory=list)
@@ -176,7 +185,10 @@ class Service:
     """Further fields of the container's spec."""
     working_dir: str = ""
     init: bool | None = None
-    """Whether an init process runs as PID 1. If this is None, only packed code gets one."""
+    """Whether an init process runs as PID 1 in the container.
+
+    None means yes for code that Podling packs, and no for any other image.
+    """
     stop_signal: str = ""
     grace_seconds: int = 10
     is_job: bool = False
@@ -240,19 +252,21 @@ def is_within(path: str, folder: str) -> bool:
 
 
 def seed_key(claim: Claim) -> str:
-    """Return the key under which the mapping of images has the initial data of this claim."""
+    """Return the key under which the image with a claim's initial data is found in the dictionary
+    of a project's image names.
+    """
     return f"seed of {claim.identity}"
 
 
 def directories(services: Sequence[Service]) -> list[str]:
-    """Return the directories that must be packed."""
+    """Return the local directories that must be packed into images for these services."""
     mounted = {mount.directory for each in services for mount in each.packed_mounts}
     return sorted(mounted | {each.build for each in services if each.build})
 
 
 def image_keys(services: Sequence[Service]) -> set[str]:
-    """Return the keys of the packed directories and of the builds that the services need images
-    for.
+    """Return a key for each image that must be made for the services: one for each directory to
+    pack, and one for each Dockerfile build.
     """
     return {*directories(services), *(each.built.key for each in services if each.built)}
 
@@ -267,7 +281,9 @@ def is_database_path(path: str) -> bool:
 
 
 def lacks_volume(service: Service, path: str) -> bool:
-    """Whether a path that the service's image declares as a volume needs a claim of its own."""
+    """Return whether the service needs a new PersistentVolumeClaim for a path that its image
+    declares as a `VOLUME`.
+    """
     # Replicas cannot share what Compose would give each of them for itself.
     is_single = (service.replicas or 1) == 1 and service.order != START_FIRST
     is_covered = any(is_within(path, each) for each in service.targets)

@@ -67,7 +67,9 @@ def container(workload: Object) -> Object:
 
 
 def written(workload: Object) -> set[str]:
-    """Return the claims that a Deployment or a Job writes to."""
+    """Return the names of the PersistentVolumeClaims that a Deployment or a Job mounts
+    for writing.
+    """
     labels = meta.labels(workload["spec"]["template"])
     return {each.removeprefix(WRITES) for each in labels if each.startswith(WRITES)}
 
@@ -81,7 +83,9 @@ def claim_paths(workload: Object) -> dict[str, str]:
 
 
 def own(kind: Kind, project: str, name: str, **fields: object) -> Object:
-    """Return an object with the labels that mark it as the project's."""
+    """Return a new Kubernetes object with these fields, and with the labels that identify it as
+    part of the project.
+    """
     metadata: Object = {"name": name, "labels": project_labels.of(project)}
     if kind.namespaced:
         metadata["namespace"] = project
@@ -96,5 +100,7 @@ def literal(text: str) -> str:
 
 
 def present(**fields: object) -> Object:
-    """Return a dictionary of the arguments that are not empty or false."""
+    """Return the keyword arguments as a dictionary, without those whose values are
+    empty or false.
+    """
     return {name: value for name, value in fields.items() if value}

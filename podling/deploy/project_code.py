@@ -28,7 +28,8 @@ class Code:
         self._say = say
 
     def stage(self, project: Project, include: Sequence[Path], live: Live) -> dict[str, str]:
-        """Return the image of each packed directory, each build, and each volume's initial data.
+        """Pack or build all images that the project needs, and return their names: one for each
+        packed directory, each build, and each volume's initial data.
 
         A volume that already exists keeps the image of initial data that it was created with, if
         any, even if the local folder has changed.

@@ -54,8 +54,8 @@ class Releaser:
                 await self._client.create(kinds.NAMESPACE, namespace)
 
     async def release(self, choose: Callable[[Drafts], Draft]) -> Release:
-        """Take the deploy lock, and roll out the release that `choose` drafts from the current
-        state.
+        """Take the project's deploy lock, call `choose` to prepare the next release, and roll that
+        release out.
         """
         if not await self._exists():
             raise ProjectError(f"nothing is deployed as {self._name}; see: podling project list")
@@ -77,7 +77,8 @@ class Releaser:
     async def take_down(self, check: Callable[[History], None], *, with_volumes: bool) -> bool:
         """Remove the project's services, and return whether it had any services or volumes.
 
-        `check` is called with the release history first, and may raise to prevent that.
+        `check` is first called with the release history, and may raise an error to prevent the
+        removal.
         """
         if not await self._exists():
             return False

@@ -43,7 +43,9 @@ EARLIER_LINES = 20
 
 
 class Request(NamedTuple):
-    """The folder to deploy, with the options of `podling deploy` that do not affect reading it."""
+    """The folder to deploy, and those options of `podling deploy` that apply after the folder has
+    been read.
+    """
 
     folder: Folder
     name: str = ""

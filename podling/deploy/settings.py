@@ -1,6 +1,6 @@
-"""A project's variables, and how each service gets its own from them. Pure.
+"""A project's variables, and the rules that derive each service's environment from them. Pure.
 
-A release stores all of this, so that a variable can be changed without the folder.
+Each release stores these settings, so that a variable can be changed without the project's folder.
 """
 
 from collections import ChainMap
@@ -20,17 +20,20 @@ class Recipe(msgspec.Struct, omit_defaults=True):
     """
     literals: dict[str, str] = {}
     templates: dict[str, str | None] = {}
-    """The values that refer to the project's variables, such as `${HOST}:80`, before interpolation.
+    """The service's `environment` values that refer to the project's variables, such as
+    `${HOST}:80`, before interpolation.
 
-    None passes on the project's variable of the same name.
+    A value of None means that the service gets the project's variable of the same name.
     """
     is_own_code: bool = False
     """Whether the service runs the project's own code, and so gets every variable that `podling
     project env` sets, even those that it does not list.
     """
     ignored: list[str] = []
-    """The variables of `podling project env` that this service does not get, because a rollback
-    restored them but left the service as it was.
+    """The variables set with `podling project env` that do not apply to this service.
+
+    A rollback has restored them for the project, but has left this service, such as a database,
+    unchanged.
     """
 
     @property
@@ -58,8 +61,8 @@ class Settings(msgspec.Struct, omit_defaults=True):
     `podling project env` cannot change these, because that needs the compose file.
     """
     is_inferred: bool = False
-    """Whether these settings were reconstructed from running services, so that `file` may be
-    incomplete.
+    """Whether these settings were reconstructed from running services, so that some variables of
+    the `.env` file may be missing.
     """
     builds: bool = False
     """Whether the project's images are built with Docker, Podman or buildah, as set by `--build`.
@@ -156,8 +159,8 @@ def differences(old: Settings, new: Settings) -> list[str]:
 
 
 def lost(old: Settings, new: Settings) -> list[str]:
-    """Return the variables whose running values would be lost, because the new settings lack the
-    `.env` entries that they came from.
+    """Return the names of the variables whose current values a deploy would lose, because they came
+    from `.env` entries that the new settings lack.
     """
     found = set()
     for service in old.recipes.keys() & new.recipes.keys():

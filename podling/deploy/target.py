@@ -42,8 +42,8 @@ class Target(Protocol):
         """
 
     def upload(self, to: Destination, images: Sequence[str], seconds: float) -> None:
-        """Upload images from `to`, and wait up to `seconds` for the cluster's other machines to get
-        them.
+        """Upload images from the local store `to`, and wait up to `seconds` for the cluster's other
+        machines to get them.
         """
 
     def username(self) -> str:
@@ -69,13 +69,13 @@ class Target(Protocol):
         """Return the machine of each node, by the node's name, for the diagnosis."""
 
     def aimed(self, diagnosis: Diagnosis) -> Diagnosis:
-        """Return the diagnosis with the commands in its remedies rewritten to
-        address this cluster.
+        """Return the diagnosis with its suggested commands changed so that they act on this
+        cluster.
         """
 
     def is_stand_in(self, image: str, image_id: str) -> bool:
-        """Return whether a container runs a built-in stand-in: a program of the node that replaces
-        its image, without the user having mapped it.
+        """Return whether a container runs a program of the node that Podling has substituted for
+        its image by default, without a `podling image map` entry from the user.
         """
 
     async def addresses(self, client: Client, project: Project) -> list[str]:

@@ -90,10 +90,11 @@ class Template:
         return "true" if len(writers) == 1 and self._service.stops_first else "shared"
 
     def _group(self) -> str:
-        """Return the value of the pod's TOGETHER label, or "" if it needs none.
+        """Return the label value that keeps pods with shared volumes on one node, or "" if this pod
+        needs none.
 
-        It needs one if several services are connected through several volumes, which the scheduler
-        could otherwise create on different nodes.
+        The label is needed if several services are linked through several volumes, which the
+        scheduler could otherwise create on different nodes.
         """
         mounted = [{claim.name for claim in each.claims} for each in self._project.services]
         claims = {each.name for each in self._service.claims}

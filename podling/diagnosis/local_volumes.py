@@ -22,7 +22,9 @@ class Volume:
     deleted_claim: str = ""
     """The volume's former claim as NAMESPACE/NAME, if that was deleted."""
     set_aside_until: float | None = None
-    """When a project's deleted volume is erased, in Unix time."""
+    """The Unix time at which the volume will be erased, if its claim in a project was deleted, or
+    else None.
+    """
 
     @classmethod
     def of(cls, volume: Object) -> Self | None:
@@ -66,8 +68,8 @@ class Volume:
         return self.record.target if self.record else ""
 
     def copy_age(self, now: float) -> float | None:
-        """Return the age in seconds of the volume's copy: 0 if it is complete, None if there is
-        none.
+        """Return the age in seconds of the volume's copy. It is 0 if the copy is known to have all
+        writes, and None if there is no copy.
         """
         if self.record is None or not self.holder:
             return None
@@ -75,8 +77,8 @@ class Volume:
 
 
 def among(persistent_volumes: Iterable[Object], claims: Iterable[Object] = ()) -> list[Volume]:
-    """Describe Podling's own volumes among these, except the ephemeral ones, which `claims`
-    reveals.
+    """Return a `Volume` for each PersistentVolume that Podling has provisioned, except for those
+    whose claim in `claims` is ephemeral.
     """
     ephemeral = {meta.key(each) for each in claims if volume_state.is_ephemeral(each)}
     found = filter(None, map(Volume.of, persistent_volumes))
@@ -84,7 +86,7 @@ def among(persistent_volumes: Iterable[Object], claims: Iterable[Object] = ()) -
 
 
 def machine_of(node: str) -> str:
-    """Return the name of a node's machine, in a cluster of several."""
+    """Return the name of the machine that runs a node, in a cluster of several machines."""
     return node.removeprefix("node-")
 
 

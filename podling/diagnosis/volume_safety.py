@@ -1,4 +1,6 @@
-"""Says whether the volumes of several machines would survive the loss of one, and why not."""
+"""Reports whether a cluster's local volumes would survive the loss of a machine, and
+if not, why.
+"""
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
@@ -14,12 +16,16 @@ from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import DEFAULT_INTERVAL, State, VolumeRecord
 
 SLACK = 60.0
-"""The least number of seconds by which a copy may be overdue before it is called late."""
+"""The seconds by which a volume's copy may always be overdue before `podling status` reports it as
+late.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Situation:
-    """What is known about a cluster's volumes and machines."""
+    """The facts about a cluster's volumes and machines from which `podling status` judges whether
+    the data is safe.
+    """
 
     volumes: Sequence[Volume]
     members: Set[str]
@@ -30,10 +36,14 @@ class Situation:
     silent: Set[str] = frozenset()
     """The nodes whose machines are down: no other machine can reach them."""
     unreached: Set[str] = frozenset()
-    """The nodes whose agents did not answer this command, even if they have only just stopped."""
+    """The nodes whose machine agents did not answer this command. Unlike `silent`, this includes
+    machines that have only just stopped.
+    """
     cordoned: Set[str] = frozenset()
     aside: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    """The paths of the directories that were set aside, by node."""
+    """For each node, the directories of obsolete volume data that were kept for the user instead of
+    being deleted.
+    """
 
 
 class Concern(NamedTuple):
@@ -42,7 +52,9 @@ class Concern(NamedTuple):
     cause: str
     """The name of the rule, such as `late-copy`. Programs may rely on it."""
     subject: str
-    """The claim, or the path of a directory that was set aside."""
+    """What the report is about: a volume's claim, or the path of obsolete data that was kept for
+    the user.
+    """
     text: str
     """The message for the user, which says what is wrong and what to do."""
     is_problem: bool = False
@@ -56,13 +68,17 @@ class Concern(NamedTuple):
 
     @property
     def sentence(self) -> str:
-        """The message, marked as a `Problem` if it should fail a check or raise an alert."""
+        """The message for the user. It has the type `Problem` if it should fail a check or raise an
+        alert.
+        """
         is_urgent = self.is_problem or self.cause == "no-copy"
         return Problem.of(self.trouble, self.text) if is_urgent else self.text
 
 
 def concerns(situation: Situation) -> list[Concern]:
-    """Return all that a user should know about the local volumes, problems first."""
+    """Return the problems and notes that `podling status` prints about local volumes, with the
+    problems first.
+    """
     found = [
         concern
         for volume in situation.volumes
@@ -107,7 +123,9 @@ def seconds(age: float) -> str:
 
 
 def after_removal(volume: Volume) -> str:
-    """Return advice on how to get a volume back whose machine has left the cluster."""
+    """Return advice on how to recover a volume after its machine has been removed from
+    the cluster.
+    """
     rejoin = f"join again as {machine_of(volume.owner)} after `podling down --purge --keep-volumes`"
     if volume.holder:
         return (
@@ -122,7 +140,7 @@ def after_removal(volume: Volume) -> str:
 
 
 def without_data(volume: Volume) -> str:
-    """Return what to do about a recorded volume whose directory does not have its data."""
+    """Return advice on how to repair a volume whose directory is missing, emptied or outdated."""
     if volume.holder:
         return (
             f"Start from its copy on {machine_of(volume.holder)}: podling volume recover {volume}"
@@ -189,7 +207,9 @@ def _setting_interval(volume: Volume, interval: str) -> str:
 
 
 def _lack(situation: Situation, volume: Volume, record: VolumeRecord) -> tuple[str, str] | None:
-    """Return the cause's name and a phrase that says why a volume has no recent copy, or None."""
+    """Return why a volume has no recent copy, as a cause such as `late-copy` and a phrase for the
+    user. Return None if it has one.
+    """
     if not record.is_copied:
         command = _setting_interval(volume, seconds(DEFAULT_INTERVAL))
         return "copies-off", f"gets no copies; unless its application replicates it, run: {command}"

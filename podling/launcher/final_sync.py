@@ -1,4 +1,5 @@
-"""The final sync of `podling down`, which completes the copies of the machine's volumes.
+"""The final sync of `podling down`, which sends the last writes of this machine's volumes to their
+copies on other machines.
 
 If the machine is then removed, its volumes start from those copies and lose nothing.
 """
@@ -48,9 +49,10 @@ def is_needed(layout: Layout) -> bool:
 
 
 def leave_copies(layout: Layout, say: Callable[[str], None], seconds: float = SECONDS) -> None:
-    """Request the final sync and wait for it. A failure gives only a warning.
+    """Have the last writes of this machine's volumes sent to their copies, and wait until that is
+    done.
 
-    The node and its pods must have stopped.
+    The node and its pods must already have stopped. A failure gives only a warning.
     """
     seconds = min(seconds, shutdown_time.left() * shutdown_time.STEP_SHARE)
     try:
@@ -70,7 +72,11 @@ def leave_copies(layout: Layout, say: Callable[[str], None], seconds: float = SE
 
 @contextlib.contextmanager
 def relayed(layout: Layout, say: Callable[[str], None]) -> Iterator[None]:
-    """Show the user the final sync's warning if systemd runs `podling down` during this block."""
+    """After the block, print any warning about uncopied volumes from a `podling down` that systemd
+    ran during it.
+
+    The user would not see that command's own output.
+    """
     with contextlib.suppress(OSError):
         layout.final_sync_warning.unlink()
     yield
@@ -87,8 +93,8 @@ class _Request:
         self._failures = 0
 
     def follow(self, deadline: Deadline) -> str:
-        """Wait for the final sync. Return why a volume has no complete copy, or "" if
-        all have one.
+        """Wait until the last writes of the machine's volumes have been copied. Return why that
+        failed for some of them, or "".
         """
 
         def what() -> str:

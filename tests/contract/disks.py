@@ -77,7 +77,9 @@ async def aside(rig, node):
 
 
 class DisksContract:
-    async def test_a_disk_report_lists_all_marked_directories_or_only_the_requested_ones(self, rig):
+    async def test_a_disk_report_lists_all_registered_volume_directories_or_only_the_requested_ones(
+        self, rig
+    ):
         await adopted(rig)
         rig.write(at(A, "new"), "")
         assert sorted(rig.disks.members()) == list(NODES)
@@ -89,7 +91,9 @@ class DisksContract:
             assert (await rig.disks.look(A)).owned[at(A)].is_used
         assert not (await rig.disks.look(A)).owned[at(A)].is_used
 
-    async def test_adopting_a_directory_again_resets_its_version_only_for_a_new_identity(self, rig):
+    async def test_registering_a_directory_again_resets_its_version_only_if_the_volume_id_differs(
+        self, rig
+    ):
         await adopted(rig)
         version = await copied(rig)
         await rig.disks.adopt(A, at(A), "id")
@@ -105,7 +109,7 @@ class DisksContract:
         assert (second := await copied(rig, version=first)) > first
         assert await copies(rig) == {"v": Replica(CLUSTER, "id", second)}
 
-    async def test_a_copy_records_the_time_at_which_it_was_ordered(self, rig):
+    async def test_a_copy_stores_the_time_at_which_it_was_requested(self, rig):
         await adopted(rig)
         await rig.disks.copy(replace(order(), began=12.5))
         assert (await rig.disks.look(B)).moments == {"v": 12.5}
@@ -143,7 +147,7 @@ class DisksContract:
         await rig.disks.arrive(B, Arrival(at(B), "id", version))
         assert rig.read(at(B)) == "one"
 
-    async def test_a_volume_directory_that_was_seen_missing_is_marked_as_expecting_data(self, rig):
+    async def test_a_volume_directory_that_was_once_missing_must_not_come_back_empty(self, rig):
         await adopted(rig)
         with rig.pod(at(A)):
             await copied(rig)
@@ -158,7 +162,7 @@ class DisksContract:
             rig.write(at(A), "")
             assert await copied(rig, version=first) > first
 
-    async def test_a_directory_with_another_identity_or_version_than_ordered_is_not_copied(
+    async def test_a_directory_with_another_volume_id_or_version_than_expected_is_not_copied(
         self, rig
     ):
         await adopted(rig)
@@ -192,7 +196,9 @@ class DisksContract:
             await rig.disks.copy(order("v", "w"))
         assert await copies(rig) == before
 
-    async def test_a_copy_of_unrelated_data_is_set_aside_instead_of_overwritten(self, rig):
+    async def test_a_copy_of_unrelated_data_is_kept_in_a_separate_folder_instead_of_overwritten(
+        self, rig
+    ):
         await adopted(rig)
         await copied(rig)
         rig.write(at(A), "two")
@@ -200,7 +206,7 @@ class DisksContract:
         await copied(rig, identity="other")
         assert ((await copies(rig))["v"].identity, await aside(rig, B)) == ("other", ["one"])
 
-    async def test_a_move_needs_the_expected_copy_and_sets_aside_files_at_the_destination(
+    async def test_a_move_needs_the_expected_copy_and_preserves_files_that_were_at_the_destination(
         self, rig
     ):
         await adopted(rig)

@@ -22,10 +22,12 @@ _OF_A_DEPLOY: Final = "app.kubernetes.io/managed-by=podling-deploy"
 
 
 class AbandonedReleasesController(Controller):
-    """Undoes a pending release on a Deployment once the deploy's Lease is gone or has expired.
+    """Restores a Deployment's previous template if the `podling deploy` that was updating it has
+    died.
 
-    It reads the Lease, the release's ConfigMap and the Jobs without informers, since it needs them
-    only while a release is pending.
+    A deploy counts as dead once its Lease is gone or has expired. The controller reads the Lease,
+    the release's ConfigMap and the Jobs without informers, since it needs them only while a release
+    is unfinished.
     """
 
     def __init__(self, context: ControllerContext) -> None:

@@ -77,7 +77,8 @@ def check_left_out(project: Project, files: Sequence[str]) -> None:
 def _check_volumes(service: Service, config: ImageConfig) -> None:
     """Raise ProjectError if the built image declares a `VOLUME` for which the service has no claim.
 
-    The claims are chosen before the build, when the volumes of the base image may be unknown.
+    A service's PersistentVolumeClaims are chosen before its image is built, when the `VOLUME`s of
+    the base image may still be unknown.
     """
     for path in (posixpath.normpath(f"/{each.lstrip('/')}") for each in config.volumes):
         if model.lacks_volume(service, path) and not path.endswith(model.INSTALLED):

@@ -35,7 +35,9 @@ class Cache:
 
     @property
     def used(self) -> list[str]:
-        """A list with the cache's directory if `entry` has been called, or else an empty list."""
+        """The cache's directory as a list of one path if this deploy has used the cache, or else an
+        empty list.
+        """
         return [str(self.folder)] if self._lock else []
 
     def entry(self, key: str, make: Callable[[Path, Path], None]) -> Path:
@@ -61,8 +63,8 @@ class Cache:
         return path
 
     def close(self) -> None:
-        """Release the cache's lock, and remove all but the KEPT newest entries if nobody else has
-        it.
+        """Release the cache's lock. If no other deploy is using the cache, delete all but its KEPT
+        newest environments.
         """
         if self._lock is None:
             return

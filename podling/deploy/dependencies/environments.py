@@ -136,8 +136,10 @@ class Environments:
         return False
 
     def _is_incidental(self, venv: Path) -> bool:
-        """Return whether an environment is probably not meant for the project: it is conda's, or it
-        is Podling's own and lacks the project's requirements.
+        """Return whether an active environment is probably not meant for the project.
+
+        That is so for a conda environment, and for the one that Podling is installed in if it lacks
+        the project's requirements.
         """
         if self._is_podlings(venv):
             with contextlib.suppress(ValueError):

@@ -66,8 +66,8 @@ class NodeProject:
         return [at for at, it in found if it.get("hasInstallScript") and not it.get("optional")]
 
     def places(self, entry: Path) -> dict[str, str]:
-        """Return each `node_modules` that `install` has put into `entry`, with its path in the
-        project.
+        """Return the `node_modules` directories that were installed into the cache directory
+        `entry`, each with its relative path in the project.
         """
         return {str(entry / each): each for each in self._places() if (entry / each).is_dir()}
 

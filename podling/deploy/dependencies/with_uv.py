@@ -38,7 +38,8 @@ def target(platform: Platform) -> str:
 def install(
     project: PythonProject, python: str, platform: Platform, entry: Path, scratch: Path
 ) -> None:
-    """Install the project's requirements into a new `.venv` in `entry`.
+    """Install the project's requirements into a new `.venv` in the cache directory `entry`. Raises
+    ValueError and OSError.
 
     Raises ValueError and OSError.
     """

@@ -12,7 +12,9 @@ from podling.node.images import packed_names
 
 ATTACH_SECONDS: Final = 30
 KEPT_SECONDS: Final = 60
-"""How long an ended Job stays if its client has not deleted it."""
+"""The seconds for which a finished one-off Job is kept, if the command that created it has not
+deleted it.
+"""
 NOT_FOUND, NOT_STARTED = 127, 126
 _OF_A_SERVER: Final = frozenset(
     {"args", "ports", "lifecycle", "readinessProbe", "livenessProbe", "startupProbe"}
@@ -20,7 +22,7 @@ _OF_A_SERVER: Final = frozenset(
 )
 """The fields of a service's pod and container that a one-off pod does not inherit.
 
-It needs no affinity, because the scheduler already puts a pod on the node of its volumes.
+Affinity rules are among them, because the scheduler already puts a pod on the node of its volumes.
 """
 _STARTING: Final = (None, "ContainerCreating", "PodInitializing")
 

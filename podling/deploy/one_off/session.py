@@ -21,8 +21,9 @@ from podling.node.container_notes import OLD_SHIM
 SIGNALS: Final = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
 POLL_SECONDS: Final = 0.5
 START_ERROR_SECONDS: Final = 8.0
-"""How long a pod's start error must last before it is reported, since a new volume or image can
-cause one for a moment.
+"""The seconds for which an error must keep a pod from starting before it is reported.
+
+A new volume or image can cause such an error for a moment.
 """
 STATUS_SECONDS: Final = 60.0
 
@@ -57,8 +58,9 @@ async def run(
 
 @contextlib.contextmanager
 def _caught_signals() -> Iterator[asyncio.Queue[int]]:
-    """Yield a queue of the SIGNALS that arrive. Ignored ones, as SIGHUP under
-    nohup, stay ignored.
+    """Yield a queue that receives each of the SIGNALS that this process gets.
+
+    A signal that was being ignored, such as SIGHUP under nohup, stays ignored.
     """
     loop, caught = asyncio.get_running_loop(), asyncio.Queue[int]()
     numbers = [each for each in SIGNALS if signal.getsignal(each) != signal.SIG_IGN]

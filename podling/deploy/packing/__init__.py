@@ -1,1 +1,3 @@
-"""Packs a project into an image, and restarts the pods of a mapped one when its files change."""
+"""Packs a project's files into an image, and restarts the pods that run a local folder (`podling
+image watch`) when its files change.
+"""

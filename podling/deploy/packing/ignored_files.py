@@ -55,7 +55,9 @@ class IgnoredFiles:
         return kept
 
     def _repository_of(self, folder: str) -> str:
-        """Return the nearest submodule at or above a folder, or else the project."""
+        """Return the root of the git submodule that contains a folder, or the project's directory
+        if it is in none.
+        """
         if folder not in self._repositories:
             found = folder
             while found.startswith(self._inside) and not os.path.exists(f"{found}/.git"):
@@ -127,8 +129,8 @@ def _by_files(root: Path, directory: Path) -> Callable[[str], bool]:
 
     @functools.cache
     def rules(folder: Path) -> list[tuple[int, Rule]]:
-        """Return the ignore rules for a folder, each with the length of the path prefix that it
-        skips.
+        """Return the gitignore rules that apply in a folder. Each comes with the length of its own
+        directory's path, which is cut from a path before matching.
         """
         files = [*filter(os.path.exists, general)] if folder == root else []
         start = len(str(folder).rstrip("/")) + 1
@@ -147,7 +149,9 @@ def _by_files(root: Path, directory: Path) -> Callable[[str], bool]:
 
     @functools.cache
     def of_folder(folder: str) -> list[tuple[int, Rule]] | None:
-        """Return the rules that apply in a folder, the last first, or None if it is ignored."""
+        """Return the gitignore rules that apply in a folder in reverse order, or None if the folder
+        itself is ignored.
+        """
         return None if is_ignored(folder, is_parent=True) else rules(Path(folder))[::-1]
 
     def is_ignored(path: str, is_parent: bool = False) -> bool:

@@ -15,8 +15,8 @@ _OWN_LINE = re.compile(rb"\S: watching /| changed; (restarting \S|no pod to rest
 class OwnOutput:
     """Detects log files that receive this command's output, so that they cause no restarts.
 
-    It looks for the command's own lines in what was appended to a file. That finds the logs of
-    `script` or tmux, which `piped_files` misses.
+    It looks for the command's own lines in what was appended to a file. That also finds the logs
+    that `script` or tmux write, which `piped_files` cannot see.
     """
 
     def __init__(self) -> None:

@@ -24,9 +24,10 @@ _EXAMPLE: Final = (".example", ".sample", ".template", ".dist")
 _CREDENTIALS: Final = tuple(f"/{name}" for name in credentials.IN_A_HOME)
 _CREDENTIAL: Final = re.compile(rf"(?:{'|'.join(map(re.escape, _CREDENTIALS))})(?=/|\Z)")
 _OFTEN_OWN: Final = {".docker", ".npmrc"}
-"""Names of credential files that projects also use for plain settings.
+"""The names of files that may hold credentials, but that projects also use for ordinary settings,
+such as `.npmrc`.
 
-Such a file is packed if git tracks it and it contains no login.
+Such a file is packed only if git tracks it and it contains no password or token.
 """
 _LOGIN: Final = re.compile(rb'(?m)^[^#;\n]*(_auth\w*|_password) *= *(?!"?\$)\S|"auths"')
 _LFS_POINTER: Final = b"version https://git-lfs.github.com/spec/"
@@ -44,9 +45,11 @@ class Entry(NamedTuple):
     """What is packed instead of the bytes of `source`."""
     link: str = ""
     mode: int | None = None
-    """The entry's own permissions, or None for the defaults 644 and 755."""
+    """The permission bits to give the entry in the image, or None for the defaults 644 and 755."""
     time: int | None = None
-    """The entry's own modification time, or None for the fixed time of packed files."""
+    """The modification time to give the entry in the image, or None for the fixed date that packed
+    files normally get.
+    """
 
 
 class PackedFiles:
@@ -110,7 +113,9 @@ class PackedFiles:
         self._why_incompatible = why_incompatible
 
     def place(self, path: str) -> str:
-        """Return where a path of this machine is in the image, or "" if it is outside."""
+        """Return the path in the image that corresponds to a local path, or "" if that lies outside
+        the packed directories.
+        """
         for directory, place in self._places.items():
             end = len(directory)
             if path.startswith(directory) and path[end : end + 1] in ("", "/"):
@@ -118,7 +123,9 @@ class PackedFiles:
         return ""
 
     def among(self, paths: Set[str]) -> set[str]:
-        """Return those of the given local paths that are packed, or contain a file that is."""
+        """Return the given local paths that would be in the image. A directory counts if any file
+        in it would.
+        """
         missing = {place: path for path in paths if (place := self.place(path))}
         known = set(missing.values())
 

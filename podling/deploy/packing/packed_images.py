@@ -1,4 +1,6 @@
-"""Writes the layers and the configuration of a packed image, and names it in the store."""
+"""Writes the layers and the configuration of a packed image, and registers its name in the image
+store.
+"""
 
 import json
 import os
@@ -36,7 +38,7 @@ Result = tuple[str, tuple[str, ...]]
 
 
 def of_project(layout: Layout, name: str, image: MappedImage, files: PackedFiles) -> Result:
-    """Pack a project into the local cluster's image store, and name it there.
+    """Pack a project into the local cluster's image store, and register the image's name there.
     Raises LauncherError.
     """
     complete, notes = _call(layout, partial(_named, name, image, files))
@@ -52,7 +54,8 @@ def of_project(layout: Layout, name: str, image: MappedImage, files: PackedFiles
 def staged_project(
     store: Path, platform: Platform, name: str, image: MappedImage, files: PackedFiles
 ) -> Result:
-    """Write the blobs of a project's image into `store`, without naming the image there.
+    """Write the blobs of a project's image into `store`, but do not register the image's name
+    there.
 
     Raises ValueError and OSError.
     """
@@ -60,7 +63,8 @@ def staged_project(
 
 
 def staged_data(store: Path, platform: Platform, name: str, folder: str) -> Result:
-    """Write the blobs of an image with a whole data folder into `store`, without naming it there.
+    """Write the blobs of an image that contains a whole data folder into `store`, but do not
+    register the image's name there.
 
     Raises ValueError and OSError.
     """
@@ -146,7 +150,9 @@ def _store(
 
 
 def _with_programs(image: MappedImage, files: PackedFiles) -> Iterator[Entry]:
-    """Yield the project's files, and then raise ValueError if a command's program is missing."""
+    """Yield the project's files to pack. At the end, raise ValueError if they did not include a
+    program that one of the image's commands runs.
+    """
     programs = (words[0] for words in (image, *image.paths.values()) if len(words))
     missing = {files.place(path): path for path in programs if os.path.isfile(path)}
     missing.pop("", None)

@@ -29,17 +29,21 @@ from podling.node.images.packed_format import PIECE_BYTES, PIECES_MAX, Bundle, I
 
 MAX_BYTES: Final = 2 << 30
 MAX_FILES: Final = 300_000
-"""The limits on a layer's size and number of files, which are below what an image store unpacks."""
+"""The most files that a packed layer may have, which is less than an image store is willing to
+unpack.
+"""
 TIME: Final = 315_619_200
-"""The modification time of packed files: January 2, 1980, since ZIP supports no earlier year.
+"""The modification time that all packed files get: January 2, 1980, since ZIP supports no earlier
+year.
 
-Nodes replace it; see `packed_dates`.
+Nodes give the unpacked files another time; see `packed_dates`.
 """
 BUNDLE_BYTES: Final = 512 << 10
 ENTRY_WEIGHT: Final = 4096
-"""The bytes that each file adds to a bundle's size besides its content.
+"""The bytes that are added to each file's size when files are grouped into bundles, so that many
+small files also fill a bundle.
 
-Counted this way, a bundle has BUNDLE_BYTES on average.
+With this weight included, a bundle has BUNDLE_BYTES on average.
 """
 ATTEMPTS: Final = 5
 MEMO_FORMAT: Final = 2
@@ -57,7 +61,8 @@ class _Changed(Exception):
 def write(
     store: ImageStore, entries: Callable[[], Iterable[Entry]], what: str, key: str, remedy: str
 ) -> tuple[Bundle, ...]:
-    """Store a layer, and return its bundles. Raises ValueError and OSError.
+    """Write files into the image store as a layer, and return the bundles of files that it was
+    split into. Raises ValueError and OSError.
 
     `entries` is called again until no file has changed since it was read, so that the layer is a
     consistent snapshot. `key` names the layer's cache. Error messages call the layer `what`, and
@@ -93,8 +98,8 @@ def write(
 
 
 class _Memo:
-    """A cache of the stored pieces of each bundle of files, by a hash of the files'
-    `stat` results.
+    """A cache that avoids compressing unchanged files again. It maps a hash of the `stat` results
+    of a bundle of files to the blobs that were stored for them.
     """
 
     def __init__(self, store: ImageStore, key: str) -> None:
@@ -119,17 +124,19 @@ class _Memo:
         return self._present.get(fingerprint)
 
     def add(self, fingerprint: str, bundle: Bundle, *, is_settled: bool) -> None:
-        """Remember a bundle's pieces. Unless `is_settled`, they are not saved for later runs,
-        because a file was read so soon after a write that a further write could go unnoticed.
+        """Cache the blobs that were stored for a bundle of files.
+
+        If `is_settled` is false, the entry is not saved for later runs: a file was read so soon
+        after a write that a further write could have the same timestamp.
         """
         self._present[fingerprint], self._has_written = bundle, True
         if not is_settled:
             self._unsettled.add(fingerprint)
 
     def save(self, fingerprints: Iterable[str]) -> None:
-        """Write the cache to disk, with only these fingerprints.
+        """Write the cache to disk, keeping only the entries with these keys.
 
-        The pieces are synced first, because a later run trusts them without reading them.
+        The blobs are synced first, because a later run trusts them without reading them.
         """
         if not self._has_written:
             return
@@ -145,7 +152,7 @@ class _Memo:
 
 
 def _fingerprint(group: Sequence[Entry]) -> tuple[str, int]:
-    """Return a hash of the files' status, and the time of the last change to any of them."""
+    """Return a hash of the files' names and `stat` results, and the latest ctime among them."""
     facts = [(it.name, it.link, it.content, it.mode, it.time) for it in group]
     statuses = [
         (it.st_ctime_ns, it.st_mtime_ns, it.st_ino, it.st_size, it.st_mode)
@@ -183,7 +190,9 @@ def _limited(entries: Iterable[Entry], what: str, remedy: str) -> Iterator[Entry
 
 
 def _grouped(entries: Iterable[Entry]) -> Iterator[list[Entry]]:
-    """Split the entries into bundles. A large file gets a bundle of its own."""
+    """Split the files to pack into bundles, which are compressed separately. A large file gets a
+    bundle of its own.
+    """
     group, total = list[Entry](), 0
     for entry in entries:
         weight = ENTRY_WEIGHT + _size(entry)

@@ -29,7 +29,7 @@ MAX_NAME: Final = 200
 @dataclass(frozen=True, slots=True)
 class Packed:
     name: str
-    """The complete name, for a container's `image`."""
+    """The image's full name with its digest, as it is used in a container's `image`."""
     notes: tuple[str, ...]
     """Notes for the user about files that were left out, or that may keep the image from running.
     """
@@ -55,7 +55,8 @@ def pack(
     ignore_file: str = "",
     top: str = "",
 ) -> Packed:
-    """Pack the project of a mapping, whether or not the cluster runs.
+    """Pack the project folder of a `podling image map` entry into an image. The cluster need not be
+    running.
 
     `include` has files and directories that are packed although they are ignored, and
     `ignore_file` is a `.dockerignore`, which need not exist. Both are absolute or relative to the
@@ -81,7 +82,8 @@ def stage(
     top: str = "",
     modules: Mapping[str, str] | None = None,
 ) -> Packed:
-    """Pack a project like `pack`, but only write its blobs, without naming or unpacking the image.
+    """Pack a project like `pack`, but only write the image's blobs, without registering its name or
+    unpacking it.
 
     The caller must keep the store from being garbage-collected meanwhile. `modules` maps each
     `node_modules` that was installed outside the project to its path in the project.
@@ -164,8 +166,8 @@ def would_pack(
 
 
 def _resolved(path: Path, venv: str) -> str:
-    """Resolve a path's symbolic links, except for programs in `venv`, whose Python the node
-    provides.
+    """Resolve the symbolic links in a path, unless it is a program in `venv`. Those link to a
+    Python that the node will provide.
     """
     parent = os.path.realpath(path.parent)
     is_program = venv and parent == f"{venv}/bin"

@@ -48,9 +48,10 @@ class PodRestarts:
         self._grace_period = grace_period
 
     async def restart(self, pod: Object, containers: Sequence[Object]) -> None:
-        """Replace a pod; `containers` has the statuses of those that may be killed early.
+        """Replace a pod by a new one. Raises ApiError and TransportError.
 
-        Raises ApiError and TransportError.
+        `containers` has the statuses of the containers that may be killed without waiting for the
+        grace period.
         """
         is_bare = meta.controller_of(pod) is None
         if is_bare:
@@ -74,7 +75,9 @@ class PodRestarts:
             await self._client.create(kinds.POD, _successor(pod))
 
     async def _check_creation(self, pod: Object) -> None:
-        """Raise ApiError if admission would refuse a pod, before the only copy of it is deleted."""
+        """Create a pod in a dry run, and raise ApiError if that is refused. This is checked before
+        a pod without a controller is deleted, since it could not be brought back.
+        """
         path = kinds.POD.path(meta.namespace(pod))
         with contextlib.suppress(AlreadyExists):
             await self._client.raw("POST", path, query={"dryRun": "All"}, body=orjson.dumps(pod))

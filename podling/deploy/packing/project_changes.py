@@ -1,4 +1,6 @@
-"""Detects edits to the projects of mapped images, and changes made with `podling image map`."""
+"""Detects changes to the `podling image map` entries, and edits to the project folders that those
+entries run.
+"""
 
 import asyncio
 import contextlib
@@ -22,7 +24,9 @@ BATCH_SECONDS = 0.3
 PAUSE_MIN = 0.1
 PAUSE_MAX = 5.0
 PAUSE_FACTOR = 10
-"""The pause between scans as a multiple of a scan's duration, which limits the CPU usage."""
+"""The pause between two scans for changed files, as a multiple of a scan's duration. It limits the
+CPU usage.
+"""
 
 #: Returns the directories and files of this machine that pods can write.
 Writable = Callable[[], Collection[Path]]
@@ -39,7 +43,9 @@ class Change:
 
 
 class ProjectChanges:
-    """Watches the project folders of the named mapped images, or of all if `names` is empty."""
+    """Watches the project folders of the `podling image map` entries in `names`, or of all entries
+    if `names` is empty.
+    """
 
     def __init__(self, layout: Layout, names: Collection[str], say: Callable[[str], None]) -> None:
         self._table = ImageTable(layout)
@@ -178,9 +184,10 @@ class _Project:
 
 
 def _state(image: MappedImage) -> object:
-    """Return a value that changes when a mapping is changed or its project's directory is replaced.
+    """Return a value that changes when a `podling image map` entry is edited, or its project's
+    directory is replaced.
 
-    It is None if one of the mapping's directories is missing.
+    The value is None if one of the entry's directories is missing.
     """
     with contextlib.suppress(FileNotFoundError):
         if not project_files.missing(image):

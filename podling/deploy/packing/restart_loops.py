@@ -6,8 +6,8 @@ from collections.abc import Collection
 from pathlib import Path
 
 SECONDS = 10.0
-"""A file that changes this soon after a restart, or after its own last change, may have been
-written by a pod.
+"""If a file changes within this many seconds of a pod's restart or of its own last change, the pod
+may have written it.
 """
 ROUNDS = 3
 
@@ -41,7 +41,9 @@ class RestartLoops:
         return {path for path in paths if self._rounds[path] >= ROUNDS}
 
     def unblocked(self, now: float) -> set[Path]:
-        """Return the blocked files that have stopped changing, and now cause one more restart."""
+        """Return the files that were ignored for changing too often, but have now stopped changing,
+        and so cause one more restart.
+        """
         due = {
             path
             for path, rounds in self._rounds.items()

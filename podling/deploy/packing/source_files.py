@@ -94,7 +94,9 @@ class SourceFiles:
         return kept
 
     def _list(self, folder: str, found: Stamps, targets: list[str]) -> Iterator[str]:
-        """Yield the subdirectories. Add the files to `found`, and linked folders to `targets`."""
+        """Scan one folder, and yield its subdirectories. The `stat` results of its files are added
+        to `found`, and the folders that its symbolic links lead to are added to `targets`.
+        """
         if len(found) > FILES_MAX:
             self._warn(
                 f"only the first {FILES_MAX:,} files are watched; add folders without source code "
@@ -128,7 +130,9 @@ class SourceFiles:
             return []
 
     def _workspaces(self, packages: str) -> Iterator[str]:
-        """Yield the directories that npm, Yarn or pnpm has linked rather than installed."""
+        """Yield the local packages that npm, Yarn or pnpm has symlinked into a `node_modules`, such
+        as workspaces.
+        """
         for entry in self._entries(packages):
             if entry.is_symlink():
                 yield from (it for it in self._target(entry.path) if f"/{_PACKAGES}/" not in it)
@@ -154,8 +158,8 @@ class SourceFiles:
 
 
 def _words(image: MappedImage) -> set[str]:
-    """Return the words of the mapped commands that could be file names, including
-    those in `sh -c`.
+    """Return the words in an image mapping's commands that could be file names, including those
+    inside `sh -c`.
     """
     words = {word for command in (image, *image.paths.values()) for word in command}
     return words | {part for word in words for part in re.split(r"""[\s;&|'"]+""", word)}

@@ -35,7 +35,8 @@ EARLIER_LINES = 10
 async def run(
     layout: Layout, names: Collection[str], grace_period: float, say: Callable[[str], None]
 ) -> None:
-    """Restart the pods of the named mappings whenever their files change, until a signal arrives.
+    """Restart the pods of the named `podling image map` entries whenever their files change, until
+    a signal arrives.
 
     Raises LauncherError and OSError.
     """

@@ -27,7 +27,10 @@ _INTERPRETERS: Final = re.compile(
     r"(.*/)?(python|pypy|uv|node|bun|deno|ruby|php|perl|golang|rust|elixir|.*jdk.*|.*temurin|maven"
     r"|gradle|sdk|aspnet|debian|ubuntu|alpine|busybox|fedora|.*linux|scratch)([-:@].*)?"
 )
-"""Base images with only a language or a distribution. Packed code uses the node's instead."""
+"""Matches base images that provide only a language or a Linux distribution, such as `python`.
+
+They are not pulled, because packed code uses the node's own interpreter and system files.
+"""
 _SERVERS: Final = re.compile(
     r"(.*/)?(nginx|httpd|caddy|haproxy|traefik|postgres|mysql|mariadb|mongo|redis)([-:@].*)?"
 )
@@ -37,7 +40,10 @@ _OF_THE_ENVIRONMENT: Final = frozenset(
     {"PATH", "HOME", "VIRTUAL_ENV", "PYTHONHOME", "UV_PROJECT_ENVIRONMENT"}
     | {"GEM_HOME", "BUNDLE_PATH", "LD_PRELOAD", "LD_LIBRARY_PATH"}
 )
-"""The `ENV` variables that point to what a build would have installed. Packed code ignores them."""
+"""The `ENV` variables of a Dockerfile that point to what its `RUN` steps would have installed.
+
+They are dropped when the code is packed instead of built.
+"""
 _INSTALLED: Final = re.compile(r"/(.*(env|/\.local)/bin|usr/local/s?bin|(usr/)?sbin)/(?=[^/]+$)")
 _INITS: Final = frozenset({"tini", "tini-static", "dumb-init"})
 _PROGRAM_FILE: Final = re.compile(r"[-\w./]+\.(py|[cm]?js|ts|rb|php|sh|jar|dll)")
@@ -223,8 +229,8 @@ class Build:
         )
 
     def _mounts(self) -> Iterator[PackedMount]:
-        """Yield a mount for each path that the Dockerfile copies to another place than it has in
-        the packed directory, unless a volume covers that place.
+        """Yield a mount for each file or folder that the Dockerfile's `COPY` puts at another path
+        than it has in the packed image, unless a volume covers that path.
         """
         service = self._service
         root = service.code_at if service.build else None

@@ -30,7 +30,9 @@ _KEYS_OF_SECTIONS: Final = {
     "configs": ("file", "environment", "content"),
 }
 ImageVolumes = Callable[[str], Collection[str] | None]
-"""Returns the paths that an image declares as volumes, or None if they cannot be known."""
+"""A function that returns the paths that an image declares as `VOLUME`s, or None if the image
+cannot be inspected.
+"""
 
 
 class ComposeProject:
@@ -47,9 +49,7 @@ class ComposeProject:
         *,
         builds: bool = False,
     ) -> None:
-        """`own_files` are the paths of the project's `.env`. If a service's `env_file` names one,
-        the service gets the project's variables.
-        """
+        """`own_files` are the paths that refer to the project's `.env` file."""
         self.file = file
         self.claims = claims
         self.own_files = own_files

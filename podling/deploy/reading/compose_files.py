@@ -15,9 +15,10 @@ from podling.kube.encoding import config_files, strict_yaml
 FILES_MAX: Final = 200
 SECTIONS: Final = "services", "volumes", "networks", "secrets", "configs"
 _OF_A_VARIABLE: Final = re.compile(r"x-|services\.[^.]+\.(environment|x-(?!podling))")
-"""Matches the places in a compose file whose values only become environment variables.
+"""Matches the key paths in a compose file whose values are used only as environment variables of
+containers.
 
-An `x-` key matches, because its content is checked again wherever it is merged in.
+An `x-` extension matches too, because its content is checked again wherever it is merged in.
 """
 Document = dict[str, Any]
 

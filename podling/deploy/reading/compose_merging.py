@@ -27,7 +27,8 @@ _LONG_FORMS: Final[Mapping[str, Callable[[Any], Any]]] = {
 
 
 def merged(base: Any, other: Any, key: str = "", depth: int = 0) -> Any:
-    """Merge `other` into `base`, and return the result.
+    """Merge the value `other` of a later compose file into the value `base` of an earlier one, and
+    return the result.
 
     `key` is the key under which both stand, and `depth` is its level in the file: 2 for a service.
     """
@@ -55,8 +56,9 @@ def merged(base: Any, other: Any, key: str = "", depth: int = 0) -> Any:
 
 
 def _identity(key: str, item: Any) -> str:
-    """Return the key of a list item. When lists are merged, a later item replaces
-    one with its key.
+    """Return what identifies an item of a list in a compose file, such as a volume's target path.
+
+    When two lists are merged, a later item replaces an earlier one with the same result.
     """
     if key == "volumes" and isinstance(item, str):
         return posixpath.normpath(item.split(":")[:2][-1])

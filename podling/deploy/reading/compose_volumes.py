@@ -21,28 +21,35 @@ _USUAL_VOLUMES: Final = {
     "mariadb": ["/var/lib/mysql"],
     "mongo": ["/data/db"],
 }
-"""The `VOLUME`s of common database images, for when their registry does not answer in time."""
+"""The `VOLUME` paths of common database images, which are assumed if the image's registry does not
+answer in time.
+"""
 _CLOCK: Final = "/etc/localtime", "/etc/timezone"
 _OF_THE_HOST: Final = re.compile(r"/(dev|proc|sys|run|var/run|tmp)(/|$)|.*\.sock$")
 _DATA: Final = re.compile(
     r"(?i)data|\bdb\b|postgres|mysql|mongo|redis|upload|media|storage|backup|\blogs?\b|cache|/var/lib/"
 )
-"""Matches a folder's name or mount path that suggests data. It applies only if git tracks no file
-in the folder.
+"""Matches the name or mount path of a bind-mounted folder that probably holds data instead of code.
+
+It is consulted only if git tracks no file in the folder.
 """
 _OUTPUT: Final = re.compile("(backup|upload|log)s?")
-"""Matches the names of folders that always count as data, even if git tracks a file in them."""
+"""Matches the names of bind-mounted folders, such as `uploads`, that hold data even if git tracks a
+file in them.
+"""
 _BUILT: Final = re.compile("dist|build")
 _DATABASES: Final = ".db", ".sqlite", ".sqlite3"
 _PLACEHOLDERS: Final = re.compile(r"(.*/)?(\.git\w*|\.keep|\.empty|README(\.\w+)?)")
 
 
 class Claims:
-    """Chooses the names of a project's claims, so that each volume keeps the claim that it has."""
+    """Chooses the names of a project's PersistentVolumeClaims, so that a Compose volume gets the
+    same claim in each deploy.
+    """
 
     def __init__(self, project: str, stored: Mapping[str, str]) -> None:
-        """`stored` has the `Claim.identity` of each existing claim by its name, or "" if it has
-        none.
+        """`stored` maps the name of each existing claim to the key of its Compose volume
+        (`Claim.identity`), or to "" if that is unknown.
         """
         self.project = project
         self._identities = dict(stored)
@@ -201,7 +208,9 @@ class Volumes:
         return f"./{os.path.relpath(path, self._files.root)}" if source.startswith(".") else source
 
     def _is_near(self, path: Path) -> bool:
-        """Whether the path is part of the project, its repository, or the service's code."""
+        """Return whether a local path lies in the project's folder, in its git repository, or in
+        the service's build context.
+        """
         code = self._service.built.context if self._service.built else self._service.build
         homes = self._files.root, code, Checkout(self._files.root).top
         return any(each and path.is_relative_to(each) for each in homes)

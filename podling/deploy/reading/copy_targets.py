@@ -18,7 +18,9 @@ OF_THE_SYSTEM: Final = frozenset(
     {"/", "/bin", "/etc", "/lib", "/run", "/sbin", "/tmp", "/usr", "/var"}
     | {"/usr/bin", "/usr/lib", "/usr/local", "/usr/local/bin", "/usr/local/lib"}
 )
-"""The system directories that packed code takes from the node, which no mount may cover."""
+"""The system directories that a container with packed code gets from the node. No mount may hide
+them.
+"""
 
 
 class CopyTarget(NamedTuple):
@@ -58,8 +60,8 @@ class CopyTargets:
         return likely[0] if likely[0] not in OF_THE_SYSTEM else APP
 
     def made(self, stage: Stage) -> dict[str, str | None]:
-        """Return each path that the stage copies from another stage or image, with its source in
-        the build context, or with None if it does not come from there.
+        """Return the source path of each `COPY --from` in the stage, with the file of the build
+        context that it originally came from, or None if it did not come from there.
         """
         return {
             pattern: self._found(joined("/", pattern), self._of(each.origin))

@@ -36,8 +36,8 @@ class Choices(NamedTuple):
     build: bool | None = None
     domains: Sequence[str] | None = None
     behind_proxy: bool | None = None
-    """For `build`, `domains` and `behind_proxy`, None keeps the setting of the project's last
-    deploy.
+    """Whether another proxy terminates TLS for the project's domains, or None to keep the setting
+    of the last deploy.
     """
 
 
@@ -48,12 +48,16 @@ class Past(NamedTuple):
 
     settings: Settings | None = None
     claims: Mapping[str, str] = {}
-    """The `Claim.identity` of each existing claim, by the claim's name."""
+    """The key of the Compose volume (`Claim.identity`) that each existing claim belongs to, by the
+    claim's name.
+    """
     volumes_of: ImageVolumes = lambda _: None
     other_writer: str = ""
-    """The project user who has stored `settings`, if that is not the user who is deploying now.
+    """The restricted account (project user) that stored `settings`, if somebody else is deploying
+    now, or else "".
 
-    Such settings must not decide which local file of variables is read.
+    That account must not be able to choose which of the present user's local files is read as the
+    `.env`.
     """
     certificates: domains.Certificates = domains.by_acme
     trusts_proxies: Callable[[], bool] = lambda: True
@@ -137,7 +141,8 @@ class Folder:
     def _domains(
         self, name: str, services: Sequence[Service], now: Settings, past: Past
     ) -> list[Domain]:
-        """Return the project's domains, and record in `now` what the next deploy must remember.
+        """Return the project's domains, and store the choices about them in the settings `now`, for
+        the next deploy.
 
         `--domain` replaces the domains of the compose file, so that a staging copy can have its
         own.

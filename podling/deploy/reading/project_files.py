@@ -52,7 +52,9 @@ class ProjectFiles:
         return False
 
     def mounted(self, name: str) -> dict[str, File]:
-        """Return a file, or all files of a directory, as `Mount.files` has them."""
+        """Read a file, or all files of a directory, for a read-only mount. Return them by relative
+        path, which is "" for a single file.
+        """
         top = self.path(name)
         files: dict[str, File] = {}
         size, waiting = 0, [top]

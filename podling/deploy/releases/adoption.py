@@ -1,5 +1,5 @@
-"""Reconstructs a release from the running objects of a project that has no release
-records. Pure.
+"""Reconstructs a release from a project's running objects, if the project was deployed without a
+release history. Pure.
 """
 
 import base64

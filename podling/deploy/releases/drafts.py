@@ -36,7 +36,9 @@ class Draft:
 
 
 class Drafts:
-    """Drafts the release that follows a project's history. Methods raise ProjectError."""
+    """Prepares a project's next release, for a deploy, a rollback, a change of variables or a
+    removal. Methods raise ProjectError.
+    """
 
     def __init__(self, history: History, live: Live, salt: bytes, author: str, time: str) -> None:
         self.history = history
@@ -46,7 +48,9 @@ class Drafts:
         self._time = time
 
     def deploy(self, project: Project, images: Mapping[str, str], source: Summary) -> Draft:
-        """Draft a release of a folder. `source` says which folder and commit it is from."""
+        """Prepare the release that deploys a folder. `source` says which folder and commit it is
+        from.
+        """
         if model.image_keys(project.services) - images.keys():
             raise ProjectError(
                 f"{project.name} has changed meanwhile: another command changed its settings "
@@ -58,7 +62,7 @@ class Drafts:
         return self._draft("deploy", summary, objects, project.settings, given)
 
     def down(self) -> Draft:
-        """Draft a release without any objects, which takes the project down.
+        """Prepare a release without any objects, which takes the project down.
 
         It keeps the variables, because the data in the volumes may need the passwords among them.
         """
@@ -126,8 +130,8 @@ class Drafts:
         return dataclasses.replace(draft, runs_jobs=False, notes=notes)
 
     def _with_what_stays(self, goal: Release) -> tuple[Release, list[str]]:
-        """Return the release to roll back to, changed to keep the current domains and data volumes,
-        and notes that tell the user so.
+        """Return the rollback's target release with the project's current domains and data volumes
+        added, and notes that tell the user about them.
         """
         today = next(each for each in self.history.succeeded if each.objects)
         # A database's variables say where in a volume its data is, so `rollback` keeps the whole
@@ -154,8 +158,11 @@ class Drafts:
         return found
 
     def _release_with_newer_volume(self, name: str, workload: Object) -> Release | None:
-        """Return the current release if this service runs a third-party image in it, and writes to
-        a volume that its older `workload` lacks. A rollback then leaves the service as it is.
+        """Return the current release if the service cannot safely be rolled back to `workload`, or
+        else None.
+
+        That is so if it now runs a third-party image, such as a database, which writes to a volume
+        that `workload` lacks.
         """
         current = self.history.previous
         now = current.workloads.get(name) if current else None

@@ -50,13 +50,14 @@ class History:
         whole = filter(None, (release.decode(each, secrets.get(name)) for name, each in records))
         self.releases: list[Release] = sorted(whole, key=lambda each: each.number)
         self.adopted = None if self.releases else adoption.adopted(live, self.next_number)
-        """For a project without records, the release that was reconstructed from its running
-        objects.
+        """For a project without a stored release history, the release that was reconstructed from
+        its running objects.
         """
         self.recovered: Release | None = None
-        """A first release that became ready only after its command had ended.
+        """The project's first release if it became ready only after `podling deploy` had exited, or
+        else None.
 
-        It counts as succeeded, and the next rollout records that.
+        It counts as successful, and the next rollout stores that outcome.
         """
         if self.adopted:
             self.releases.append(self.adopted)

@@ -19,9 +19,10 @@ class _Backend(NamedTuple):
 
 
 def applied(goal: Sequence[Object], today: Sequence[Object]) -> list[Object]:
-    """Return the objects of the rollback's target release, `goal`, with the domains of `today`.
+    """Return the objects of a rollback's target release, `goal`, with the domains of the current
+    release's objects, `today`.
 
-    A domain is left out if no service in `goal` can serve it.
+    A domain is left out if no service in the target release can serve it.
     """
     had, wanted = domains.among(goal), domains.among(today)
     if had == wanted:
@@ -46,9 +47,10 @@ def applied(goal: Sequence[Object], today: Sequence[Object]) -> list[Object]:
 def _server(
     goal: Sequence[Object], today: Sequence[Object], ingress: Object, former: Object | None
 ) -> _Backend | None:
-    """Return the service and port that should serve a current domain in the older release `goal`.
+    """Return the service and port that should serve one of the current domains after a rollback to
+    the objects in `goal`.
 
-    The service may have had another name there.
+    The service may have had another name in that older release.
     """
     if same := _port_of(goal, _backend(ingress)):
         return same
@@ -73,7 +75,9 @@ def _port_of(goal: Sequence[Object], wanted: _Backend) -> _Backend | None:
 
 
 def _asked_at(obj: Object, host: str) -> Object:
-    """Return a Deployment whose startup request uses `host` as its Host header."""
+    """Return a Deployment changed so that the `GET /` with which its new pods are checked has
+    `host` as its Host header.
+    """
     request = FirstRequest.of(obj["spec"]["template"]) if obj["kind"] == "Deployment" else None
     if request is None or not host or request.host == host:
         return obj

@@ -21,8 +21,8 @@ _TERMS = "requiredDuringSchedulingIgnoredDuringExecution"
 def applied(
     goal: Release, today: Release, services: Container[str]
 ) -> tuple[list[Object], list[str]]:
-    """Return the objects of the rollback's target release, `goal`, with the volumes that `services`
-    have gained since, and a note for the user about each such volume.
+    """Return the objects of a rollback's target release, `goal`, with the volumes that `services`
+    have gained since that release. Also return a note for the user about each such volume.
     """
     objects, notes, kept = [], [], set[str]()
     for obj in goal.objects:
@@ -42,7 +42,9 @@ def applied(
 
 
 def _added(goal: Release, old: Object, now: Object) -> dict[str, str]:
-    """Return the mount path of each claim that a workload has now, but did not have in `goal`."""
+    """Return the mount path of each claim that a workload has now, but did not have in the
+    rollback's target release.
+    """
     had, labels = claim_paths(old), meta.labels(now["spec"]["template"])
     of_others = {claim for each in goal.workloads.values() for claim in own_objects.written(each)}
     return {
@@ -84,7 +86,8 @@ def _claim(volume: Object) -> str:
 def _set_mounts(workload: Object, mounts: Sequence[tuple[Object, Object]]) -> None:
     """Replace a workload's volumes and mounts.
 
-    The volumes are named as a deploy would name them, so that the names alone replace no pod later.
+    The volumes get the names that a deploy would give them. Otherwise, the next deploy would
+    replace the pods just because those names differ.
     """
     sources: list[Object] = []
     volumes: list[Object] = []
@@ -100,7 +103,8 @@ def _set_mounts(workload: Object, mounts: Sequence[tuple[Object, Object]]) -> No
 
 
 def _merge_scheduling(spec: Object, todays: Object) -> None:
-    """Add the current pod's affinity rules to an older pod spec that is given its volumes.
+    """Copy the current pod's affinity rules into the pod spec of a rollback that keeps the current
+    volumes.
 
     They keep the pod on the volumes' node, and keep two writers of one volume from running at once.
     """

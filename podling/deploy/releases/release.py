@@ -74,9 +74,10 @@ class Release(Entry):
     """The manifests, without the Secrets. A release that takes the project down has none."""
     settings: Settings
     writer: str = ""
-    """The project user who wrote any part of this release, or "" if only administrators did.
+    """The restricted account (project user) that wrote any part of this release, or "" if only
+    administrators did.
 
-    The release is always applied with that user's limits.
+    The release is always applied with that account's restrictions, whoever rolls it out.
     """
 
     @property
@@ -85,8 +86,8 @@ class Release(Entry):
 
     @property
     def state(self) -> str:
-        """The end of the sentence "release N ..." that is printed once the release
-        is rolled out.
+        """The words that follow "release N" in the message after a rollout, such as
+        "is serving".
         """
         counts = [it["spec"]["replicas"] for it in self.objects if it["kind"] == "Deployment"]
         return "is serving" if any(counts) else "is in place, but has no replicas to serve"
@@ -118,7 +119,7 @@ def encode(project: str, release: Release) -> tuple[Object, Object]:
 
 
 def ending(outcome: str, reason: str) -> Object:
-    """Return the merge patch that sets the outcome on a release's ConfigMap."""
+    """Return the merge patch that labels a release's ConfigMap with the outcome of its rollout."""
     return {
         "metadata": {"labels": {release_labels.OUTCOME: outcome}, "annotations": {REASON: reason}}
     }

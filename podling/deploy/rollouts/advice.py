@@ -46,15 +46,16 @@ _BY_CAUSE: Final = {
     "image": ("Correct that", "Correct the service's `image`"),
     "too-large": ("Correct that", "Lower the service's limits or reservations"),
 }
-"""For each cause of a finding, the advice for a Procfile or a command, and that for a compose file.
+"""The advice for each cause of a diagnosed problem, as a pair: one text for a Procfile or a single
+command, and one for a compose file.
 """
 
 
 def relevant(
     findings: Sequence[Finding], project: str, unstarted: Collection[str]
 ) -> list[Finding]:
-    """Return the findings about the project, except those about the Service or Ingress of a service
-    whose Deployment has not been created yet.
+    """Return the diagnosed problems of the project, except those about the Service or Ingress of a
+    service whose Deployment has not been created yet.
     """
     return [
         each
@@ -65,8 +66,8 @@ def relevant(
 
 
 def for_folder(finding: Finding, live: Live, *, is_compose: bool) -> Finding:
-    """Return a finding whose remedy says what to change in the folder, and which names services
-    instead of their pods in `live`.
+    """Reword a diagnosed problem for the user of `podling deploy`: its remedy says what to change
+    in the project's files, and it names services instead of pods.
     """
     if finding.subject.name not in live.own(kinds.DEPLOYMENT) | live.own(kinds.JOB):
         return finding
@@ -86,8 +87,8 @@ def for_folder(finding: Finding, live: Live, *, is_compose: bool) -> Finding:
 
 
 def without_log(finding: Finding, service: str) -> Finding:
-    """Remove the log lines and failed pulls of `service` from a finding, since they are shown
-    later.
+    """Return a diagnosed problem of `service` without its log lines and failed image pulls, which
+    are printed separately.
     """
     if finding.subject.name != service:
         return finding
@@ -97,8 +98,10 @@ def without_log(finding: Finding, service: str) -> Finding:
 
 
 def failed_pulls(findings: Sequence[Finding], service: str) -> list[str]:
-    """Return the lines of the findings that say that a service's image could not be pulled, where
-    that is only a side note, because the pod runs a stand-in for the image.
+    """Return the lines of a diagnosis about failed pulls of a service's image, if they did not
+    cause its failure.
+
+    That is so if the pod runs a program of the node in place of the image.
     """
     symptoms = (each for each in findings if each.is_symptom and each.subject.name == service)
     return [line for each in symptoms for line in each.evidence if _FAILED_PULL.match(line)]

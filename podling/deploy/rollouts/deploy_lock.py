@@ -29,7 +29,9 @@ from podling.kube.objects.meta import Object
 LEASE_SECONDS: Final = 15
 RENEW_SECONDS: Final = 2.0
 FRESH_SECONDS: Final = 1.0
-"""For this long after a renewal, further changes do not renew the Lease again."""
+"""For this many seconds after the Lease was renewed, a deploy changes objects without renewing it
+again.
+"""
 POLL_SECONDS: Final = 0.5
 
 
@@ -133,8 +135,8 @@ class DeployLock:
             return lease_record.Observed()
 
     async def _claim(self, seen: Object | None) -> bool:
-        """Make this deploy the Lease's holder. Return False if the Lease has changed since it was
-        `seen`.
+        """Write this deploy's name into the Lease, to take or renew the lock. Return False if
+        somebody has changed the Lease since it was read as `seen`.
         """
         lease = seen or lease_record.new_lease(self._project, LEASE)
         write = self._client.update if seen else self._client.create

@@ -127,8 +127,9 @@ class FrontPages:
     async def broken(self, live: Live, *, is_last: bool) -> tuple[str, str] | None:
         """Return a service whose `GET /` keeps failing, with an error message, or None.
 
-        Once all services are ready, the caller sets `is_last`, and the pages that worked are
-        requested again. A proxy among them may so far have reached the old pods of another service.
+        Once all services are ready, the caller sets `is_last`, and the services that have already
+        passed are checked once more. One of them may be a proxy, which so far has only reached the
+        old pods of another service.
         """
         now = asyncio.get_running_loop().time
         for name, site in self._watched.items():

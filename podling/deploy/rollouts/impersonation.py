@@ -1,4 +1,5 @@
-"""Applies a release as the project user who wrote it, so that this user's limits are enforced.
+"""Applies a release as the restricted account (project user) that wrote it, so that admission
+enforces that account's restrictions.
 
 A project user can store any manifests in a release's record. If an administrator rolls back to that
 release, or a failed deploy goes back to it, it must not get the administrator's rights.
@@ -13,17 +14,19 @@ from podling.kube.client.transport import HttpRequest, HttpResponse, HttpStream,
 from podling.kube.objects import project_users
 
 _AUTHORIZED: Final = "system:masters"
-"""The group to impersonate, so that RBAC still permits the releases of a revoked user.
+"""The group that is impersonated together with a project user, so that RBAC still permits the
+releases of a revoked user.
 
-It lifts no limits, because admission applies those by the user's name.
+It gives the release no more privileges, because admission restricts project users by their names.
 """
 
 
 def client_for(writer: str, client: Client, own_name: str) -> Client:
-    """Return a client that impersonates a release's `writer`, or `client` itself if that is
-    needless.
+    """Return the client with which to apply a release that the restricted account `writer` has
+    written.
 
-    It is needless if no project user wrote the release, or if the caller, `own_name`, is one.
+    The client impersonates that account. `client` is returned as it is if `writer` is empty, or if
+    the caller, `own_name`, is a restricted account too.
     """
     if not writer or project_users.is_one(own_name):
         return client

@@ -175,8 +175,8 @@ class _Forward:
                 yield Say(f"the volume {name} is kept, although no service uses it")
 
     def _labelled(self, deployment: Object) -> Object:
-        """Return a stub of the Deployment with both its running labels and those of the new
-        release.
+        """Return an object with only labels: those of the running Deployment, merged with those
+        that the new release gives it.
         """
         others = meta.labels(self._running.get(meta.name(deployment), {}))
         return {"metadata": {"labels": {**others, **meta.labels(deployment)}}}
@@ -202,8 +202,8 @@ class _Forward:
             yield AwaitGone([*map(key, left)])
 
     def _free_volumes(self, workload: Object) -> Iterator[Step]:
-        """Yield the steps that stop any other service whose volume this release hands to
-        `workload`.
+        """Yield the steps that stop any other service which writes to a volume that `workload`
+        takes over in this release.
         """
         for name, other in self._running.items():
             given_up = own_objects.written(other)
@@ -275,8 +275,8 @@ class _Forward:
         yield Put(job)
 
     def _has_new_volume(self, name: str, last_run: str) -> bool:
-        """Return whether a volume that a Job may have migrated was created after the Job's last
-        run.
+        """Return whether a Job must run again because a volume that it may migrate was created
+        after its last run.
         """
         workloads, reached = self._release.workloads, [name]
         for each in reached:

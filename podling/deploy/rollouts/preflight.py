@@ -50,7 +50,7 @@ def problems(live: Live, release: Release, objects: Sequence[Object]) -> Iterato
 def lost_databases(live: Live, release: Release) -> Iterator[str]:
     """Yield an error message for each database that would lose its data if the project went down.
 
-    Only an adopted project, which has no release records, can run a database without a volume.
+    A database can lack a volume only in a project that was deployed without a release history.
     """
     if not release.settings.is_inferred:
         return
@@ -64,10 +64,10 @@ def lost_databases(live: Live, release: Release) -> Iterator[str]:
 
 
 def deleted_claims(live: Live, release: Release) -> Iterator[str]:
-    """Yield an error message for each claim that is being deleted and whose pods the release
-    changes.
+    """Yield an error message for each claim that is being deleted, if the release would replace or
+    stop its pods.
 
-    Such a claim exists only as long as its present pods, and no new pod can mount it.
+    Such a claim disappears once its present pods end, and no new pod can mount it.
     """
     running = live.own(kinds.DEPLOYMENT)
     affected = [

@@ -75,7 +75,9 @@ class ProjectObjects:
         self._own, self._user = client, user
 
     def act_for(self, release: Release) -> None:
-        """Send all further requests as the project user who wrote this release, if one did."""
+        """Send all further requests as the restricted account (project user) that wrote this
+        release, if there is one.
+        """
         self._client = impersonation.client_for(release.writer, self._own, self._user())
 
     async def look(self, wanted: Sequence[Kind] = EVERYTHING) -> Live:

@@ -41,8 +41,10 @@ class AwaitGone:
 
 @dataclass(frozen=True, slots=True)
 class Await:
-    """A step that waits until the services in `needed` are usable. It fails if one in `started`
-    fails.
+    """A step that waits until the services in `needed` are ready enough for their dependents to
+    start.
+
+    It fails as soon as any service in `started` fails.
     """
 
     needed: Sequence[str]

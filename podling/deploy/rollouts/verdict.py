@@ -18,22 +18,27 @@ from podling.kube.objects.timestamps import parse_time
 RECOVERY_SECONDS: Final = 10.0
 """How long a container that has been restarted must run to count as working."""
 ANSWERING_SECONDS: Final = 5.0
-"""After running this long, a pod that answers with an HTTP error lets its dependents start, because
-it may be waiting for one of them.
+"""The seconds after which a pod that answers HTTP only with errors no longer holds back the
+services that depend on it.
+
+The errors may be because it is waiting for one of those services.
 """
 SETTLING_SECONDS: Final = 2.0
 """A service's failed requests are ignored for this long after another service has become ready."""
 DOUBT_SECONDS: Final = 10.0
-"""How long a pod must have had no failed requests before its service counts as rolled out."""
+"""The seconds for which no request to a pod may have failed before its service counts as rolled
+out.
+"""
 TRANSIENT_CAUSES: Final = frozenset(
     {"readiness-probe", "first-request", "probe-port", "anti-affinity", "spread", "no-room"}
     | {"target-port", "protocol", "requests-failing"}
 )
-"""The causes of findings that do not fail a rollout, because a slow start or a terminating old pod
-can produce them too.
+"""The kinds of diagnosed problems that do not abort a rollout, because a slow start or a
+terminating old pod can cause them too.
 """
 CERTAIN: Final = frozenset({"localhost", "worker-memory"})
-"""The causes of findings that fail a rollout even if the container is running and has not crashed.
+"""The kinds of diagnosed problems that abort a rollout even if the container is running and has not
+crashed.
 """
 
 
@@ -95,10 +100,11 @@ class Verdict:
         return is_running and any(map(pod_state.is_ready, self._live.pods(workload)))
 
     def is_current(self, finding: Finding) -> bool:
-        """Return whether a finding is about this rollout, and not about failures before it.
+        """Return whether a diagnosed problem concerns this rollout, instead of failures from before
+        it began.
 
-        A project user cannot ask the nodes whether requests still fail. The diagnosis then relies
-        on Events of the last ten minutes, although the service may have recovered since.
+        A restricted account cannot ask the nodes whether requests still fail. Its diagnosis relies
+        on the Events of the last ten minutes, although the service may have recovered since.
         """
         if finding.cause != "requests-failing":
             return True
@@ -114,8 +120,8 @@ class Verdict:
         return pod_state.restarts(pod) - pod_state.restarts(self._old.get(meta.uid(pod), {}))
 
     def ends_attempt(self, finding: Finding, workload: Object) -> bool:
-        """Return whether a finding shows that a service will not start, so that the rollout should
-        fail now.
+        """Return whether a diagnosed problem shows that a service will not start, so that the
+        rollout should fail without waiting.
         """
         if workload["kind"] == "Job":  # A Job's exit status says more than a symptom would.
             return finding.cause not in TRANSIENT_CAUSES and not finding.is_symptom
@@ -156,8 +162,8 @@ class Verdict:
         return [each for each in self._live.warnings(pod, reason) if _seen(each) > known]
 
     def _failing(self, pod: Object, reason: str) -> list[Object]:
-        """Return the new Events about a pod's failing requests, unless the old pods' requests
-        failed too.
+        """Return the Events since the rollout began that report failing requests to a pod. Return
+        none if requests to the service's old pods were already failing.
         """
         events = self._news(pod, reason)
         old = self._before.own(kinds.DEPLOYMENT).get(meta.labels(pod).get(own_objects.NAME, ""))
@@ -176,7 +182,8 @@ class Verdict:
     def _settled(self, name: str) -> float:
         """Return the time from which this service's failed requests count against the release.
 
-        That is shortly after all other services became ready, and infinity until they have.
+        That is shortly after all other services have become ready. Until they have, the result is
+        infinity.
         """
         since = 0.0
         for other, deployment in self._live.own(kinds.DEPLOYMENT).items():
@@ -187,7 +194,9 @@ class Verdict:
 
 
 def about(findings: Sequence[Finding], workload: Object) -> list[Finding]:
-    """Return the findings that may say why a workload does not work."""
+    """Return the diagnosed problems that are about a workload or affect it, and so may explain its
+    failure.
+    """
     subject = Subject.of(workload["kind"], workload)
     faults = (each for each in findings if each.cause != "database-open")
     return [each for each in faults if subject == each.subject or subject in each.affects]

@@ -172,8 +172,9 @@ class Watch:
                 await self._fail_initialization(workload)
 
     async def _may_hang(self, workload: Object, pod: Object) -> bool:
-        """Return whether a new pod has just left `GET /` unanswered, so that the rollout should
-        wait HANG_SECONDS to see whether its clients' requests fail.
+        """Return whether a new pod has left `GET /` unanswered within the last HANG_SECONDS.
+
+        The rollout waits that long to see whether the requests of real clients fail too.
         """
         request, now = FirstRequest.of(pod), asyncio.get_running_loop().time
         if request and request.is_http and meta.uid(pod) not in self._trusted_from:

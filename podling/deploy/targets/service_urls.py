@@ -51,7 +51,8 @@ class ServiceUrls:
         """Return the URLs of a service's host ports, and print a warning for each that is not
         served.
 
-        A project user may not ask the nodes about that, and so gets only the warnings.
+        A restricted account (project user) may not ask the nodes which ports they serve. It gets no
+        URLs, but only warnings about the ports that admission has refused.
         """
         if not service.host_ports:
             return []

@@ -1,5 +1,5 @@
-"""Uploads an image to a cluster: offers its manifest, and sends the blobs that the
-cluster lacks.
+"""Uploads an image to a cluster: sends its manifest first, and then the blobs that the cluster says
+it lacks.
 """
 
 import asyncio

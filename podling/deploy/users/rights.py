@@ -1,4 +1,6 @@
-"""The objects that make up a project's user, and the rights that a deploy needs. Pure."""
+"""Makes the ServiceAccount, Role and RoleBinding of a project user: an account that may only deploy
+one project. Pure.
+"""
 
 import re
 from collections.abc import Iterable

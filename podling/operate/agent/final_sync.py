@@ -1,7 +1,8 @@
-"""Answers `POST /v1/rest`, with which a stopping machine asks for a final sync of its volumes.
+"""Answers `POST /v1/rest`, with which a stopping machine asks to have the last writes of its
+volumes copied to other machines.
 
-A machine that is only a node may not write the records of volumes, so the agent of a machine with a
-control-plane replica does it.
+A worker machine may not update PersistentVolumes, so it asks the agent of a control-plane machine
+to do that.
 """
 
 from collections.abc import Sequence, Set
@@ -22,7 +23,11 @@ from podling.operate.agent.reporter import Reporter
 
 
 async def answer(reporter: Reporter, groups: Set[str], body: bytes) -> FinalSync:
-    """Request a final sync of the caller's own volumes. `groups` are from its certificate."""
+    """Ask the controller to copy the last writes of the calling machine's volumes, and report the
+    progress.
+
+    `groups` are the groups in the caller's certificate, which identify its machine.
+    """
     if reporter.client is None:
         raise MachineError("this machine has no control-plane replica: ask one that has")
     for machine in reporter.monitor.roster.machines:
@@ -33,8 +38,11 @@ async def answer(reporter: Reporter, groups: Set[str], body: bytes) -> FinalSync
 
 
 async def advance(client: Client, node: str, asked: Sequence[str]) -> FinalSync:
-    """Request a final sync of a node's volumes that are not in `asked`, and report on
-    all of them.
+    """Ask the controller to copy the last writes of a node's volumes, and report which are pending
+    or have failed.
+
+    `asked` names the volumes for which that was already requested, so that a failed request is not
+    repeated.
     """
     stored = {meta.name(each): each for each in (await client.list(kinds.PERSISTENT_VOLUME)).items}
     own = [each for each in local_volumes.among(stored.values()) if each.owner == node]

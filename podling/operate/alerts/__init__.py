@@ -1,4 +1,5 @@
-"""Tells webhooks when `podling status` has found something wrong for a while, and when it is right.
+"""Sends an alert to webhooks when a problem that `podling status` finds has lasted for a while, and
+again when it is resolved.
 
     check_results  the troubles that one run of the checks has found; pure
     notifier       decides which webhook gets which message, and when; pure

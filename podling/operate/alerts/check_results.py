@@ -1,5 +1,5 @@
-"""Turns the findings of `podling status` into the troubles that alerts report: causes
-and objects.
+"""Turns the results of `podling status` into the problems that alerts report. Each is a `Trouble`:
+a cause, and the object that it affects.
 """
 
 from collections.abc import Iterable, Iterator
@@ -16,7 +16,7 @@ type Place = tuple[str, str, str]
 
 @dataclass(frozen=True, slots=True)
 class CheckResult:
-    """The troubles that one run of the checks has found, and the objects that it
+    """The problems that one run of the `podling status` checks has found, and the objects that it
     could not check.
     """
 
@@ -25,7 +25,9 @@ class CheckResult:
     """The objects that could not be checked, such as the disk of a lost machine."""
 
     def clears(self, trouble: Trouble) -> bool:
-        """Return whether the checks have looked for this trouble, and not found it."""
+        """Return whether this run of the checks shows that a problem is gone: its object was
+        checked, and the problem was not found.
+        """
         return self.troubles.isdisjoint((trouble, NOT_CHECKED)) and trouble[1:] not in self.hidden
 
 
@@ -39,11 +41,11 @@ def summarize(
     concerns: Iterable[Concern],
     here: str,
 ) -> CheckResult:
-    """Return the troubles among the findings of `podling status`.
+    """Return the problems that deserve an alert among the results of `podling status`.
 
-    Every problem and finding counts, but only the notes that are a `Problem`. A slow start counts
-    too while its workload serves nothing. `here` is the name of this machine, or "" if the cluster
-    has no other.
+    These are all of its problems and diagnosed findings, the notes of the type `Problem`, and any
+    workload that serves nothing because it starts slowly. `here` is the name of this machine, or ""
+    if the cluster has no other.
     """
     sentences = [*problems, *(each for each in notes if isinstance(each, Problem))]
     troubles = {_trouble(each, here) for each in sentences}

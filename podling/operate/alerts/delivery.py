@@ -23,7 +23,8 @@ def is_valid(url: str) -> bool:
 
 
 async def call(url: str, message: object = None, seconds: float = SECONDS) -> str:
-    """POST a message to a webhook, or GET it without one. Return why that failed, or "".
+    """POST a message to a webhook, or send a GET if there is no message. Return why the call
+    failed, or "".
 
     A redirect is a failure: following it would drop the message, or hand it to somebody else.
     """

@@ -18,7 +18,7 @@ _UNSAFE: Final = re.compile(r"[^A-Za-z0-9./:-]")
 def of(news: Notification, sender: str) -> dict[str, object]:
     """Return the JSON of a notification from the machine named `sender`.
 
-    A trouble that began and ended since the last message is listed as both firing and resolved.
+    A problem that both began and ended since the last message is listed as firing and as resolved.
     """
     both = news.firing & news.resolved
     lines = []

@@ -1,8 +1,8 @@
-"""Decides which troubles have lasted long enough for an alert, and what to send to each webhook.
+"""Decides which problems have lasted long enough for an alert, and what to send to each webhook.
 
 There is no queue of messages. The state records what each webhook was last told, and a message is
-the difference between that and the present. So many troubles at once give one message, and so does
-all that a webhook has missed while it was down.
+the difference between that and the present. So many problems at once give one message, and so does
+everything that a webhook has missed while it was down.
 """
 
 from collections.abc import Collection, Iterable
@@ -16,26 +16,29 @@ from podling.diagnosis.problems import Trouble
 from podling.operate.alerts.check_results import UNCHECKED, CheckResult
 
 MISSED_MAX: Final = 100
-"""The most troubles that are kept for a webhook if they began and ended while it was down."""
+"""The most alerts that are remembered for an unreachable webhook after they have already been
+resolved.
+"""
 
 
 class WebhookState(Struct, frozen=True):
     """What one webhook has been told, and whether the last call to it failed."""
 
     told: frozenset[Trouble] = frozenset()
-    """The troubles that the webhook was last told are firing."""
+    """The alerts that are firing according to the last message that the webhook received."""
     missed: frozenset[Trouble] = frozenset()
-    """The troubles that began and ended before the webhook could be told."""
+    """The alerts that fired and were resolved again before the webhook could be notified."""
     is_restored: bool = False
     """Whether the webhook has yet to be told that the cluster was restored from a backup."""
     failure: str = ""
-    """Why the last call failed."""
+    """Why the last call to the webhook failed, or "" if it succeeded."""
 
 
 class AlertState(Struct, frozen=True):
     """The firing alerts, and what each webhook was told. This is stored, to survive a restart.
 
-    The timers are not stored, so a restart can only delay a message.
+    How long each problem has lasted is not stored. A restart therefore counts that time again,
+    which can only delay a message.
     """
 
     firing: frozenset[Trouble] = frozenset()
@@ -47,7 +50,9 @@ class AlertState(Struct, frozen=True):
 
 
 class Notification(NamedTuple):
-    """The content of one message: the troubles that have begun, and those that have ended."""
+    """The content of one message to a webhook: the alerts that have begun to fire, and those that
+    are resolved.
+    """
 
     firing: frozenset[Trouble] = frozenset()
     resolved: frozenset[Trouble] = frozenset()
@@ -55,10 +60,10 @@ class Notification(NamedTuple):
 
 
 class Notifier:
-    """Tracks how long troubles last, and decides when each webhook gets a message.
+    """Tracks how long the cluster's problems last, and decides when each webhook gets a message.
 
-    A trouble fires once it has lasted for `patience` seconds, and is resolved once it has been gone
-    for as long.
+    An alert fires once its problem has lasted for `patience` seconds, and is resolved once the
+    problem has been gone for as long.
     """
 
     def __init__(self, ledger: AlertState, patience: float) -> None:
@@ -67,11 +72,13 @@ class Notifier:
         self._last = UNCHECKED
         self._examined: float | None = None
         self._wrong: dict[Trouble, float] = {}
-        """The seconds for which each trouble that is not firing yet was seen,
-        despite short gaps.
+        """For each problem whose alert is not firing yet, the seconds for which it has been seen.
+        Short gaps do not reset the count.
         """
         self._right: dict[Trouble, float] = {}
-        """For how long each known trouble has been gone without a break."""
+        """For each problem that has disappeared, the seconds for which it has been gone without a
+        break.
+        """
         self._news_since: dict[str, float] = {}
         self._next_call: dict[str, float] = {}
         self._failures: dict[str, int] = {}
@@ -96,8 +103,9 @@ class Notifier:
         self.ledger = AlertState((before | begun) - ended, accounts)
 
     def due(self, now: float) -> dict[str, Notification]:
-        """Return the notification to send now to each webhook. Report back with `sent`
-        or `failed`.
+        """Return the notification that is due now for each webhook, by the webhook's name.
+
+        The caller must report the result of each delivery by calling `sent` or `failed`.
         """
         news = {name: self._news(each) for name, each in self.ledger.accounts.items()}
         self._news_since = {n: self._news_since.get(n, now) for n in news if any(news[n])}

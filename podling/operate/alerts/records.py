@@ -1,4 +1,5 @@
-"""The stored formats of alerts, all in version 1, and the places that keep them.
+"""The formats in which webhooks and the state of alerts are stored, all in version 1, and the code
+that reads and writes them.
 
 The webhooks are in a Secret, and the state of the cluster's alerts is in a ConfigMap of the same
 name. Each machine also has a file with a copy of the webhooks, and with the state of the alerts
@@ -54,8 +55,8 @@ class Settings(Struct, frozen=True):
     version: Literal[1] = 1
     webhooks: tuple[Webhook, ...] = ()
     patience: Annotated[float, Meta(ge=1)] = 60.0
-    """The seconds for which a trouble must last before it fires, or be gone before it
-    is resolved.
+    """The seconds for which a problem must last before its alert fires, and must be gone before the
+    alert is resolved.
     """
 
 
@@ -71,7 +72,9 @@ class ClusterRecord(Struct, frozen=True):
 
 
 class MachineRecord(Struct, frozen=True):
-    """A machine's own file, with which it can send alerts while the API is unavailable."""
+    """The webhooks and alert state that a machine keeps in a local file, so that it can send alerts
+    while the API is unavailable.
+    """
 
     version: Literal[1] = 1
     settings: Settings = Settings()
@@ -86,7 +89,9 @@ def decode[T](text: str | bytes, form: type[T], what: str) -> T:
 
 
 def recall(layout: Layout) -> MachineRecord:
-    """Read this machine's file of alerts. If it is missing or damaged, return an empty record."""
+    """Read the webhooks and alert state from this machine's local file. If that is missing or
+    damaged, return an empty record.
+    """
     with contextlib.suppress(OSError, Unreadable):
         return decode(layout.alerts.read_bytes(), MachineRecord, str(layout.alerts))
     return MachineRecord()
@@ -104,7 +109,9 @@ class Records:
     """
 
     def __init__(self, client: Callable[[], AdminClient]) -> None:
-        """`client` is called for each request, since its certificate is renewed now and then."""
+        """`client` returns an API client. It is called for each request, because the client's
+        certificate is renewed from time to time.
+        """
         self._client = client
 
     def settings(self) -> tuple[Settings, str]:

@@ -1,9 +1,9 @@
 """The loop that checks the cluster, and sends alerts and heartbeats to the webhooks.
 
-Every machine with a control-plane replica runs one watcher. The one beside the controllers' leader
-sends the cluster's alerts, and stores their state in the API for its successor. Each watcher
-reports a lost quorum by itself, and later its return. A call that succeeded just before a crash may
-be repeated.
+Every control-plane machine runs one watcher. The watcher on the machine whose replica leads the
+controllers sends the cluster's alerts, and stores their state in the API for its successor. A lost
+quorum, and later its return, is reported by every watcher separately. A call that succeeded just
+before a crash may be repeated.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ from podling.operate.alerts.records import ClusterRecord, MachineRecord, Records
 log = logging.getLogger(__name__)
 
 ROUNDS: Final = 4
-"""How many times the checks run within the time that a trouble must last to fire."""
+"""How many times the checks run within the time that a problem must last before its alert fires."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,7 @@ class WatcherIdentity:
 class Watcher:
     """Runs the checks periodically, and calls the webhooks with `call`, such as `delivery.call`.
 
-    It has a process to itself, so it may block the event loop.
+    The watcher runs in a process of its own, so it may block the event loop.
     """
 
     def __init__(
@@ -93,8 +93,8 @@ class Watcher:
         return True
 
     def _lead(self) -> Notifier | None:
-        """Return the notifier of the cluster's alerts, or None if another machine
-        has the leader.
+        """Return the `Notifier` for the cluster's alerts if this machine leads the controllers, and
+        so must send them. Otherwise, return None.
         """
         if (
             self._identity.replicas is not None
@@ -128,7 +128,8 @@ class Watcher:
     async def _report(
         self, notifier: Notifier, found: CheckResult, save: Callable[[], bool]
     ) -> bool:
-        """Give a notifier the checks' result, and send its messages.
+        """Pass the result of the checks to a `Notifier`, and send the messages that are due to the
+        webhooks.
 
         Return False, and send nothing, if another watcher has taken over.
         """
@@ -164,8 +165,9 @@ class Watcher:
         self._store()
 
     def _remember(self) -> bool:
-        """Write this machine's file of alerts. A failure is only logged, so a full disk still
-        alerts.
+        """Save the webhooks and the alert state in this machine's local file.
+
+        A failure is only logged, so that alerts are still sent when the disk is full.
         """
         record = MachineRecord(settings=self._settings, ledger=self._own.ledger)
         try:

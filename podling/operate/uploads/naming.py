@@ -1,4 +1,5 @@
-"""Verifies the uploaded blobs of an image, unpacks it, and names it in this machine's store.
+"""Verifies the uploaded blobs of an image, unpacks it, and registers its name in this machine's
+image store.
 
 This runs in a subprocess, because it would block an API server for seconds.
 """
@@ -36,14 +37,17 @@ class Task:
 
 class Outcome(msgspec.Struct):
     is_named: bool = False
-    """Whether the image is now in the store. If not, and `problem` is empty, blobs must be sent
-    again.
+    """Whether the image is now in the store.
+
+    If it is not and `problem` is empty, the client must upload some blobs again.
     """
     problem: str = ""
 
 
 def run(task: Task) -> Outcome:
-    """Verify, unpack and name an uploaded image in a subprocess, and wait for the result."""
+    """Verify an uploaded image, unpack it and add it to the store, all in a subprocess, and wait
+    for the result.
+    """
     done = subprocess.run(
         [sys.executable, "-P", "-m", __name__],
         input=msgspec.json.encode(task),

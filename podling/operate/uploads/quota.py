@@ -21,7 +21,9 @@ ANNOTATION: Final = "podling.io/upload-quota"
 """The annotation of a project's namespace with its quota, as a quantity of bytes."""
 DEFAULT: Final = "50Gi"
 IMAGES_MAX: Final = 500
-"""The most images that one project may have: a third of what the cluster's catalogue can list."""
+"""The most images that one project may have. It is a third of the number that the cluster can track
+for all projects together.
+"""
 
 
 def of(namespace: Object) -> str:

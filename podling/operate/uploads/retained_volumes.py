@@ -43,8 +43,8 @@ class RetainedVolumes:
     """
 
     def __init__(self, client: Client, project: str, *, sees_all: bool) -> None:
-        """`sees_all` is for administrators, who also get the volumes of deleted namespaces of this
-        name.
+        """With `sees_all`, which is for administrators, the volumes of earlier, deleted namespaces
+        of the same name are included.
         """
         self._client = client
         self._project = project

@@ -35,7 +35,9 @@ from podling.operate.uploads.upload_service import UploadService
 
 OFFERS_AT_ONCE: Final = 4
 _USER: Final = User("system:podling:projects", (MASTERS, AUTHENTICATED))
-"""The privileged user as whom the API server acts for a project user who lacks the rights."""
+"""The privileged identity with which the API server reads and changes objects on behalf of a
+project's restricted account.
+"""
 _NAMESPACE: Final = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
@@ -102,7 +104,8 @@ class ProjectRoutes:
             raise errors.InternalError(os_errors.describe(error)) from None
 
     async def _receive(self, work: Callable[[], object], sink: Sink) -> None:
-        """Process an offer in a thread, and stream the result as the response's body.
+        """Run `work`, which checks and stores an uploaded image, in a thread, and stream its result
+        as the response's body.
 
         Unpacking can take longer than a request's timeout. Once a response has begun, the client
         only checks that the server is alive.

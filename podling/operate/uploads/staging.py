@@ -1,8 +1,8 @@
 """The blobs that one project is uploading to this machine. All methods block.
 
-They lie beside the downloads of unfinished pulls, and are swept like those a day after the last
-offer. Nothing is synced: a blob enters the store only once its digest has been checked, and the
-client sends what is missing.
+They are kept in the directory of unfinished image pulls, and are deleted a day after the client
+last announced the image by sending its manifest (an *offer*). Nothing is synced: a blob enters the
+store only once its digest has been checked, and the client sends what is missing.
 
     ingest/upload_<project>_<digest>_<size>    as much of a blob as has arrived
     ingest/upload_<project>_<digest>_0.blobs   the files that the offer of this manifest needs
@@ -20,8 +20,8 @@ from podling.node.images.image_store import INGEST, ImageStore
 
 
 class NotWanted(Exception):
-    """A client has sent a part of a blob that no offer asked for, or whose earlier
-    parts are gone.
+    """A client has sent a part of a blob that the server has not asked for, or whose earlier parts
+    have been deleted.
     """
 
 

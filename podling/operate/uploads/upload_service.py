@@ -50,8 +50,8 @@ class UploadService:
     """
 
     def __init__(self, layout: Layout, project: str, clock: WallClock, *, sees_all: bool) -> None:
-        """`sees_all` is for administrators, whose images may use any blob that the store already
-        has.
+        """With `sees_all`, which is for administrators, an image may use any blob that the store
+        already has.
 
         Other users must upload each blob that their project lacks, so that knowing a digest does
         not give them another project's code.
@@ -80,7 +80,7 @@ class UploadService:
         return image_volumes.known(self._layout, name)
 
     def write(self, blob: Descriptor, offset: int, part: bytes) -> None:
-        """Store a part of a blob that an earlier offer has asked for.
+        """Store a part of a blob that the server has asked the client to upload.
 
         Raises NotWanted, InvalidImage and OSError.
         """
@@ -97,8 +97,8 @@ class UploadService:
             self._store.sweep(system_wall_clock())
 
     def offer(self, offer: Offer, limit: str = quota.DEFAULT) -> Receipt:
-        """Answer the offer of an image with the blobs that are still missing, or store it if none
-        is.
+        """Handle a client's announcement of an image: return the blobs that it must still upload,
+        or store the image if none is missing.
 
         `limit` is the project's upload quota, such as `50Gi`.
         """
@@ -111,8 +111,8 @@ class UploadService:
             return Receipt(problem=os_errors.describe(error))
 
     def _complete(self, offer: Offer, room: Quota) -> list[Wanted]:
-        """Return the blobs of an offered image that are still missing. If there are none, store the
-        image.
+        """Return the blobs of an image that the client must still upload. If there are none, add
+        the image to the store.
         """
         manifest = self._manifest(offer)
         own = room.stored_blobs()

@@ -16,7 +16,7 @@ def annotated(text):
     return placed(None) | {"metadata": {"name": "v", "annotations": {ANNOTATION: text}}}
 
 
-def test_a_stored_record_of_format_1_is_read_and_written_back_unchanged():
+def test_a_volume_annotation_of_format_1_is_read_and_written_back_unchanged():
     found = volume_state.of(annotated(FORMAT_1.read_text()))
     assert (found.state, found.version) == (State.COMPLETE, Version(3, 74))
     written = meta.annotations(placed(found))[ANNOTATION]
@@ -24,7 +24,7 @@ def test_a_stored_record_of_format_1_is_read_and_written_back_unchanged():
 
 
 @pytest.mark.parametrize("text", ["", "{}", "[1]", '{"format":1,"cluster":"x","identity":""}'])
-def test_a_damaged_record_is_treated_as_missing(text):
+def test_a_malformed_volume_annotation_is_treated_as_missing(text):
     assert volume_state.of(annotated(text)) is None
 
 
@@ -44,18 +44,18 @@ def test_a_damaged_record_is_treated_as_missing(text):
         (Directory(Mark("id", VERSION, closed=3)), "has just been closed"),
     ],
 )
-def test_a_directory_is_mounted_only_if_it_holds_the_recorded_data_of_the_volume(found, why):
+def test_a_directory_is_mounted_only_if_it_has_the_volume_s_data_id_and_current_version(found, why):
     refusal = volume_state.why_not_mountable(record(), found)
     assert why in refusal and bool(refusal) == bool(why)
 
 
 @pytest.mark.parametrize("state", State)
-def test_only_a_new_or_open_volume_is_mounted(state):
+def test_a_volume_is_not_mounted_while_it_is_damaged_moving_or_shut_down(state):
     refusal = volume_state.why_not_mountable(record(state=state), Directory(Mark("id", VERSION)))
     assert (refusal == "") == (state in ("new", "open"))
 
 
-def test_a_volume_whose_directory_has_another_name_or_is_being_deleted_gets_no_record():
+def test_a_volume_is_not_copied_if_it_is_being_deleted_or_its_directory_has_another_name():
     volume = placed(None)
     released = volume | {"status": {"phase": "Released"}}
     deleted = released | {"spec": volume["spec"] | {"persistentVolumeReclaimPolicy": "Delete"}}

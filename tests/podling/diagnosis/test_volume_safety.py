@@ -80,7 +80,7 @@ def test_a_copy_that_is_pending_turned_off_or_unreachable_does_not_fail_the_stat
         (volume(node="node-c", **COMPLETE), {}, ""),
     ],
 )
-def test_a_copy_that_is_as_recent_as_it_should_be_is_no_concern(stored, facts, age):
+def test_status_reports_nothing_about_a_volume_whose_copy_is_recent_enough(stored, facts, age):
     given = situation(stored, volume("shared", ""), **facts)
     assert volume_safety.concerns(given) == []
     assert (f"the last {age} of writes" if age else "any machine:") in volume_safety.verdict(
@@ -94,7 +94,7 @@ def test_a_volume_without_a_copy_is_no_problem_in_a_cluster_of_one_machine():
     assert (found.cause, found.is_problem) == ("no-copy", False)
 
 
-def test_a_failed_drain_and_set_aside_files_are_reported_without_failing_the_check():
+def test_a_failed_drain_and_leftover_volume_files_are_reported_without_failing_the_check():
     facts = {"cordoned": {"node-b"}, "aside": {"node-a": ["/aside/pv-data-1"]}}
     given = situation(volume(failure="no node fits", problem="a bad interval"), **facts)
     _, drain, aside = found = volume_safety.concerns(given)
@@ -104,7 +104,7 @@ def test_a_failed_drain_and_set_aside_files_are_reported_without_failing_the_che
     assert volume_safety.verdict(given, found).startswith("the data survives")
 
 
-def test_status_calls_data_safe_only_if_there_are_volumes_and_all_are_recorded():
+def test_status_calls_data_safe_only_if_there_are_volumes_and_the_controller_tracks_them_all():
     assert "not all data would survive" in volume_safety.verdict(
         situation(volume(recorded=False)), []
     )

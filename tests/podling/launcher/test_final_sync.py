@@ -29,7 +29,7 @@ def warnings(served, seconds=60):
     return [each for each in said if not each.startswith("waiting")]
 
 
-def test_only_a_running_member_of_a_cluster_with_local_volumes_needs_a_final_sync(served):
+def test_only_a_running_cluster_member_with_local_volumes_copies_them_at_shutdown(served):
     layout = served.layout
     served.join()
     with os.fdopen(process_lock.hold(layout.lock(AGENT))):
@@ -45,26 +45,28 @@ def test_only_a_running_member_of_a_cluster_with_local_volumes_needs_a_final_syn
     assert not final_sync.is_needed(layout)
 
 
-def test_a_final_sync_continues_through_another_machine_when_one_fails(served, own):
+def test_the_copy_at_shutdown_is_requested_through_another_machine_when_one_fails(served, own):
     own.answers[FINAL_SYNC] = in_turn(PENDING, (503, {"message": "no leader"}))
     (other := served.agent(machines()[1])).answers[FINAL_SYNC] = 200, {}
     assert warnings(served) == []
     assert json.loads(other.requests[0].body)["asked"] == ["pv-data"]
 
 
-def test_no_final_sync_is_requested_without_a_quorum(served, own):
+def test_no_copy_at_shutdown_is_requested_without_a_quorum(served, own):
     own.answers["GET /v1/report"] = 200, {"version": "1"}
     (warning,) = warnings(served)
     assert warning.endswith("no API server has a quorum") and not own.asked("POST")
 
 
-def test_a_final_sync_that_times_out_gives_a_warning_that_names_the_volume(served, own):
+def test_a_copy_at_shutdown_that_times_out_gives_a_warning_that_names_the_volume(served, own):
     own.answers[FINAL_SYNC] = PENDING
     (warning,) = warnings(served, 0)
     assert "timed out" in warning and "shop/data" in warning
 
 
-def test_the_user_sees_the_warning_of_a_final_sync_that_systemd_has_run(served, own, monkeypatch):
+def test_the_user_sees_the_warning_about_uncopied_volumes_when_systemd_stops_the_machine(
+    served, own, monkeypatch
+):
     own.answers[FINAL_SYNC] = 200, {"failed": {"shop/data": "b is\nfull"}}
     monkeypatch.setenv("SERVICE_RESULT", "success")
     said = []

@@ -1,6 +1,8 @@
 """Keeps a copy of each local volume on another machine, and moves volumes between machines.
 
-`kube.objects.volume_state` has the states. All modules but the last three are pure.
+`kube.objects.volume_state` defines the states of a volume, and the record in which its
+PersistentVolume stores them. Volumes that share pods form a group, and are handled together. In the
+list below, all modules but the last three are pure.
 
 disks          what the controller asks of the machines, and their answers
 groups         the volumes that are used together, and what is known about them
@@ -13,6 +15,7 @@ caches         finds a group's objects
 controller     carries out the steps
 sweeper        removes the leftovers
 
-Each write of a record is conditional, and a group's records are written in the order of their
-names. So of two leaders that disagree, only one gets past the first.
+A volume's record is only updated if it has not changed since it was read, and a group's records are
+updated in the order of their names. So if two leaders disagree, one of them fails at the first
+volume, and changes nothing.
 """

@@ -1,4 +1,6 @@
-"""Finds the objects that make up a group of volumes, in the informers' caches."""
+"""Looks up the volumes that share pods, with their claims, pods and nodes, in the informers'
+caches.
+"""
 
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
@@ -23,7 +25,9 @@ from podling.kube.objects.meta import Object
 
 CLAIM_INDEX = "controllers/volume-copies"
 PASSING_TAINTS = "node.kubernetes.io/"
-"""The prefix of the taints that tell a node's state, such as that it is cordoned."""
+"""The prefix of the taints that Kubernetes sets for a node's temporary state, such as being
+cordoned.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +40,11 @@ class CopyConfig:
     """Returns why pods cannot be scheduled on a node, given all Nodes and the other pods, or ""."""
     has_control_plane: Callable[[str], bool] = lambda node: True
     is_on: bool = True
-    """Whether volumes are copied and moved. If not, as in a strict cluster, their records go."""
+    """Whether the cluster copies and moves volumes.
+
+    If it does not, as in a cluster that strictly follows Kubernetes, the controller removes its
+    annotation from the PersistentVolumes.
+    """
 
 
 class Caches:
@@ -52,8 +60,10 @@ class Caches:
         self.sets = informers.informer(kinds.STATEFUL_SET)
         self.sets.add_index(NAMESPACE_INDEX, by_namespace)
         self.promised: dict[str, tuple[str, Sequence[Object]]] = {}
-        """The target node and the pods of each move under way, by the name of the group's first
-        volume. Other moves leave room for these pods.
+        """The target node and the pods of each volume move that is under way, by the name of its
+        first volume.
+
+        When another move chooses a node, it counts these pods as already running on their target.
         """
 
     def volumes_of(self, pod: Object) -> list[str]:
@@ -65,7 +75,9 @@ class Caches:
         return volume_state.is_managed(volume) and not volume_state.is_ephemeral(claim)
 
     def claim_of(self, volume: Object) -> Object:
-        """Return the bound claim, or an empty object."""
+        """Return the claim that is bound to this PersistentVolume, or an empty object if there is
+        none.
+        """
         claim = self.claims.view(volumes.claim_key(volume["spec"].get("claimRef") or {})) or {}
         return claim if claim and claim["spec"].get("volumeName") == meta.name(volume) else {}
 
@@ -93,9 +105,9 @@ class Caches:
         return [found[name] for name in sorted(found)]
 
     def group(self, owner: str, found: Sequence[Object], pods: Iterable[Object]) -> Group:
-        """Return the `Group` of those volumes in `found` that are on the node `owner`.
+        """Return a `Group` of the PersistentVolumes in `found` that are stored on the node `owner`.
 
-        Each of them must have a record.
+        Each of them must already be annotated with a `VolumeRecord`.
         """
         nodes = {meta.name(each): volume_state.owner(each) for each in found}
         own = [each for each in found if nodes[meta.name(each)] == owner]
@@ -130,7 +142,9 @@ class Caches:
         return Volume(meta.name(volume), folder, record, interval, pause, annotation_error)
 
     def _members(self, claim: Object) -> Iterator[tuple[str, int]]:
-        """Yield the prefix of the claims and the size of each StatefulSet that has this claim."""
+        """For each StatefulSet whose `volumeClaimTemplates` match this claim's name, yield the name
+        prefix of those claims and the number of replicas.
+        """
         keys = self.sets.keys_by_index(NAMESPACE_INDEX, meta.namespace(claim))
         for stateful_set in self.sets.views(keys):
             for template in stateful_set["spec"].get("volumeClaimTemplates") or ():

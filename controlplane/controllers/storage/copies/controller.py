@@ -1,4 +1,4 @@
-"""The driver that carries out the steps for each group of volumes."""
+"""The controller that copies and moves volumes, by carrying out the steps that `plan` decides."""
 
 import asyncio
 import contextlib
@@ -39,14 +39,17 @@ from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import VolumeRecord
 
 WORKERS: Final = 64
-"""The number of groups handled at once. It is large because a copy occupies a worker throughout."""
+"""How many groups of volumes the controller can work on at once.
+
+The number is large because a worker is busy for the whole duration of a transfer.
+"""
 
 
 class VolumeCopyController(KeyController):
     """Copies local volumes to other machines, and moves and recovers them.
 
-    Its queue has the name of each group's first volume, and the keys of the evicted pods that wait
-    for a move.
+    Its work queue has two kinds of keys: the name of the first volume of each group that shares
+    pods, and the key of each evicted pod that is waiting for its volumes to move.
     """
 
     name = "volume-copies"
@@ -58,14 +61,16 @@ class VolumeCopyController(KeyController):
         self._config = config
         self._caches = Caches(context.informers, config)
         self._checked: dict[str, float] = {}
-        """When each group's directories were last looked at, on the event loop's clock."""
+        """When the machines were last asked about each group's volume directories, on the event
+        loop's clock.
+        """
 
     async def _subscribe(self) -> None:
         caches, enqueue = self._caches, self._reconciler.enqueue
 
         def of_volume(volume: Object) -> list[str]:
-            """Return the keys to reconcile when a volume changes: its whole group, and its blocked
-            pods.
+            """Return the keys to reconcile when a volume changes: those of the volume, of the
+            volumes that share its pods, and of the evicted pods that wait for it to move.
             """
             others = record.together if (record := volume_state.of(volume)) else ()
             blocked = filter(is_blocked, caches.pods_of(volume))
@@ -112,10 +117,10 @@ class VolumeCopyController(KeyController):
         return await self._advance(key, cached, found)
 
     async def _advance(self, key: str, cached: Group, found: Sequence[Object]) -> Result:
-        """Plan and take a group's next step.
+        """Decide and carry out the next step in copying or moving a group of volumes.
 
-        A step may stop pods or consume a copy, so it is planned from fresh reads and not from
-        caches.
+        A step may stop pods or turn a copy into a volume, so it is decided from fresh API reads
+        instead of caches.
         """
         live = [await self._client.get(kinds.PERSISTENT_VOLUME, meta.name(each)) for each in found]
         if [*map(meta.resource_version, live)] != [*map(meta.resource_version, found)]:
@@ -144,7 +149,9 @@ class VolumeCopyController(KeyController):
         return record if record and record.cluster == self._config.cluster else None
 
     async def _enroll(self, own: Sequence[Object]) -> Result:
-        """Give new volumes their records, or remove the records if the cluster makes no copies."""
+        """Annotate new PersistentVolumes with a `VolumeRecord`, or remove that annotation if the
+        cluster does not copy volumes.
+        """
         config = self._config
         is_alone = [*config.disks.members()] == [volume_state.owner(own[0])]
         if config.is_on and is_alone and not any(map(self._record_of, own)):
@@ -233,7 +240,8 @@ class VolumeCopyController(KeyController):
         return Attempt(began, clock() - start, outcome)
 
     async def _write(self, found: Iterable[Object], write: Write) -> None:
-        """Store the volumes' records, and then stop and release the pods that the step names.
+        """Update the volumes' annotations, and then delete the pods in `write.stop` and remove the
+        finalizer from those in `write.release`.
 
         Raises Conflict, and does nothing further, if a volume has changed since it was read.
         """

@@ -64,7 +64,10 @@ def _fitting(reasons: dict[str, str]) -> list[str]:
 
 
 def _rank(group: Group, seen: Observation, node: str) -> tuple[int, ...]:
-    """Return a node's sort key. One with a copy comes first, since only changes must be sent."""
+    """Return the key by which nodes are sorted as destinations for volumes, with the best first.
+
+    A node that already has a copy is preferred, since only the changes must be sent to it.
+    """
     host, disk = group.hosts[node], seen.disks[node]
     return (
         node != group.holder,
@@ -78,7 +81,9 @@ def _rank(group: Group, seen: Observation, node: str) -> tuple[int, ...]:
 
 
 def _written_host_path(pod: Object) -> str:
-    """Return a hostPath that the pod would find empty on another machine, or ""."""
+    """Return a hostPath that the pod writes to, whose files would not move with its
+    volumes, or "".
+    """
     spec = pod["spec"]
     paths = {v["name"]: v["hostPath"]["path"] for v in spec.get("volumes", ()) if "hostPath" in v}
     for container in (*spec.get("initContainers", ()), *spec["containers"]):

@@ -1,8 +1,8 @@
-"""The orders that the controller of volumes gives to machines, and their answers, sent as JSON.
+"""The JSON requests that the volume controller sends to machines, and their responses.
 
-An order may arrive late, twice, or from a leader that has been replaced. So each order says what it
-expects to find, and changes nothing if it finds something else. Its changes are durable when it
-returns.
+A request may arrive late, twice, or from a leader that has been replaced. So each request says what
+it expects to find on the disk, and changes nothing if it finds something else. Its changes are
+durable by the time that it is answered.
 """
 
 from collections.abc import Sequence
@@ -15,7 +15,10 @@ from podling.kube.objects.volume_state import Directory, Mark, Version
 
 
 class Replica(msgspec.Struct, frozen=True):
-    """Identifies the copy of a volume that a machine stores. It has at most one for each volume."""
+    """Identifies a stored copy of a volume by its cluster, the ID of its data, and its version.
+
+    A machine stores at most one copy of each volume.
+    """
 
     cluster: int
     identity: str
@@ -27,7 +30,9 @@ class Owned(msgspec.Struct, frozen=True):
 
     directory: Directory
     is_used: bool = False
-    """Whether a pod has mounted the directory, and runs or could restart without the API server."""
+    """Whether a pod has mounted the directory, and either is running or could be restarted by its
+    kubelet without the API server.
+    """
 
 
 class Disk(msgspec.Struct, frozen=True):
@@ -36,81 +41,113 @@ class Disk(msgspec.Struct, frozen=True):
     node_runs: bool = True
     """Whether the machine's node process is running."""
     free: int = 0
-    """The free bytes that copies may still use."""
+    """The bytes of free disk space that are available for copies of volumes."""
     owned: dict[str, Owned] = {}
-    """The machine's volume directories, by their paths as `own_volumes.folder` gives them."""
+    """The state of each volume directory on the machine, by its relative path DRIVER/NODE/NAME."""
     copies: dict[str, Replica] = {}
     """The copies that the machine stores, by the names of their PersistentVolumes."""
     aside: tuple[str, ...] = ()
-    """The absolute paths of the directories that were set aside, and are still there."""
+    """The absolute paths of obsolete volume data that was moved to the `set-aside` directory
+    instead of being deleted, and that the user has not removed yet.
+    """
     moments: dict[str, float] = {}
-    """For each copy, the Unix time of the last order that changed it."""
+    """For each stored copy, the Unix time at which its latest update was requested."""
 
 
 class Source(msgspec.Struct, frozen=True):
-    """A volume to copy."""
+    """One of the volumes in a request to copy: its directory, and the data that it is expected to
+    hold.
+    """
 
     folder: str
     identity: str
     version: Version
-    """The volume's recorded version. Its directory must have this epoch, and no lower serial."""
+    """The version that the PersistentVolume's annotation gives for the volume.
+
+    The copy is refused if the directory has another epoch or a lower serial number.
+    """
     closed: int = 0
-    """For the last copy before a move or shutdown, the generation to mark as closed;
-    otherwise 0.
+    """The volume's `VolumeRecord.generation` if this is the last copy before a move or shutdown, or
+    else 0.
+
+    The machine stores it as `Mark.closed`, which keeps new pods from mounting the volume.
     """
 
 
 class Order(msgspec.Struct, frozen=True):
-    """The order to copy some volumes at one point in time. All copies are updated, or none."""
+    """A request to copy some volumes to another machine, all as of one point in time.
+
+    Either all of their copies are updated, or none is.
+    """
 
     cluster: int
     owner: str
     holder: str
     sources: tuple[Source, ...]
     pause: float
-    """The most seconds for which the volumes' pods may be paused."""
+    """The longest time, in seconds, for which the volumes' pods may be paused to get a consistent
+    copy.
+    """
     began: float = 0.0
-    """The Unix time at which the controller gave the order."""
+    """The Unix time at which the controller requested the copy."""
 
 
 class Copied(msgspec.Struct, frozen=True):
-    """The result of an order to copy volumes."""
+    """A machine's response after it has copied volumes: their versions, sizes and point in time."""
 
     versions: dict[str, Version]
-    """The version of each copy, by the volume's directory. An unchanged one keeps its version."""
+    """The version of each copy after the transfer, by the path of the volume's directory.
+
+    If a volume had no changes, its copy keeps its version.
+    """
     sizes: dict[str, int]
     delay: float
-    """A lower bound of the seconds between the order and the point in time that was copied.
+    """At least this many seconds passed between the request and the moment at which the volumes
+    were read.
 
-    Reporting the copy's age instead would make it look newer than it is, by the unknown time that
-    the answer takes.
+    The controller adds this to the time of its request. If the machine reported the copy's age
+    instead, the unknown travel time of its response would make the copy look newer than it is.
     """
 
 
 class Arrival(msgspec.Struct, frozen=True):
-    """The order to turn a machine's copy of a volume into the volume's directory."""
+    """A request that a machine turn its copy of a volume into the volume itself, to end a move or
+    recovery.
+    """
 
     folder: str
-    """The volume's new directory. Unrelated files that are already there are set aside."""
+    """The path of the volume's new directory.
+
+    Unrelated files at that path are not deleted, but moved to the `set-aside` directory.
+    """
     identity: str
     version: Version
-    """The oldest version that the copy may have. The new directory gets the next epoch."""
+    """The oldest version of the copy that may be used.
+
+    The new directory's version is one epoch higher, since the volume has changed its node.
+    """
 
 
 class DiskError(OSError):
-    """A machine did not answer, or refused. The message is for users, and names the machine."""
+    """A machine did not answer a request about its volumes, or refused it.
+
+    The message is meant for users, and names the machine.
+    """
 
 
 class HolderError(DiskError):
-    """The machine that was to receive a copy failed, so another machine may succeed."""
+    """A copy has failed because of the receiving machine, so copying to another one may succeed."""
 
 
 class InUse(DiskError):
-    """A pod still uses a volume, and the order needs a volume that no pod uses."""
+    """A request about a volume was refused because a pod is still using that volume."""
 
 
 class Disks(Protocol):
-    """Gives orders about volumes to the machines, which are named by their nodes.
+    """The interface through which the controller inspects, copies and removes volumes on the
+    machines.
+
+    Each machine is identified by the name of its node.
 
     The coroutines raise DiskError.
     """
@@ -120,23 +157,30 @@ class Disks(Protocol):
         ...
 
     async def look(self, node: str, folders: Sequence[str] | None = None) -> Disk:
-        """Report on a machine's volume directories and copies: the named ones, or all.
+        """Report on a machine's volume directories and stored copies: those of the volumes in
+        `folders`, or all of them for None.
 
         This fails within seconds if the machine does not answer.
         """
         ...
 
     async def examine(self, node: str, needs: Needs) -> Fitness:
-        """Report which of the pods' images and paths a machine lacks. Pulls may take minutes."""
+        """Report which of the images and host paths in `needs` a machine cannot provide.
+
+        This may take minutes, because the machine pulls missing images.
+        """
         ...
 
     async def adopt(self, node: str, folder: str, identity: str) -> None:
-        """Mark a directory as holding the volume with this identity, unless it is marked so."""
+        """Have a machine note that a directory holds the volume with this ID, unless it has noted
+        that already.
+        """
         ...
 
     async def copy(self, order: Order) -> Copied:
-        """Copy volumes to another machine. This fails within a minute once either
-        stops answering.
+        """Copy volumes from one machine to another.
+
+        This fails within a minute if either machine stops answering.
         """
         ...
 
@@ -145,11 +189,17 @@ class Disks(Protocol):
         ...
 
     async def drop_copy(self, node: str, name: str, replica: Replica, *, sets_aside: bool) -> None:
-        """Delete a copy, or set its files aside, unless it has changed since it was `replica`."""
+        """Remove a machine's copy of a volume, but only if its data ID and version still equal
+        `replica`.
+
+        With `sets_aside`, the files are kept in the `set-aside` directory instead of being deleted.
+        """
         ...
 
     async def drop_directory(self, node: str, folder: str, mark: Mark, *, sets_aside: bool) -> None:
-        """Delete a volume's directory, or set it aside, unless its mark has changed or a pod uses
-        it.
+        """Remove a volume's directory, but only if no pod uses it and its metadata still equals
+        `mark`.
+
+        With `sets_aside`, the files are kept in the `set-aside` directory instead of being deleted.
         """
         ...

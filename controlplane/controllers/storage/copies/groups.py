@@ -9,7 +9,9 @@ from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import Directory, Request, State, VolumeRecord
 
 STRANDING_SECONDS = 30.0
-"""For how long after a move a scheduler with a stale cache may still choose the former node."""
+"""The seconds after a volume's move in which a scheduler with a stale cache may still put the
+volume's pods on its former node.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +52,9 @@ class Group:
     """Whether the machine that has the volumes still belongs to the cluster."""
     hosts: Mapping[str, Host] = field(default_factory=dict)
     partners: Mapping[str, str] = field(default_factory=dict)
-    """The node of each volume that the same pods use, but that is on another node."""
+    """The other volumes that the group's pods use but that are stored on another node, each with
+    that node.
+    """
     why_unschedulable: Callable[[str], str] = lambda node: ""
     """Returns why the scheduler would not put the pods on a node now, or ""."""
     followers: tuple[Object, ...] = ()
@@ -80,10 +84,11 @@ class Group:
 
     @property
     def stranded(self) -> list[Object]:
-        """The pods that were scheduled to the volumes' former node, where they can never start.
+        """The pods that were scheduled to the volumes' former node around the time of a move, and
+        so can never start.
 
-        Pods created well after the move do not count. They name that node in their spec, so their
-        replacements would go there too.
+        Pods that were created well after the move are not included. They must have that node in
+        their spec, so replacing them would not help.
         """
         return [
             pod
@@ -111,7 +116,9 @@ class Group:
 
     @property
     def is_changing(self) -> bool:
-        """Whether a request, a drain or a move is under way, or has left pods to clean up."""
+        """Whether the volumes need more than routine copying: a command's request, a drain or a
+        move is under way, or pods are left on the former node.
+        """
         return bool(self.request or self.blocked_pods or self.target or self.stranded)
 
     def are_all(self, *states: State) -> bool:
@@ -125,14 +132,17 @@ class Group:
 class Observation:
     """What the machines have reported about a group's directories and copies.
 
-    The owner is asked last, so a copy that is newer than its directory shows a real rollback.
+    The machine that has the volumes is asked last. So if a copy is newer than the volume's
+    directory, that directory really has gone back to older data.
     """
 
     now: float
     disks: Mapping[str, Disk]
     errors: Mapping[str, str] = field(default_factory=dict)
     unmet_needs: Mapping[str, str] = field(default_factory=dict)
-    """For each node that was examined for a move, what it lacks to run the pods, or ""."""
+    """For each node that was checked as the target of a move, the image or host path that it lacks
+    for the pods, or "".
+    """
 
     def why_unreachable(self, node: str) -> str:
         return self.errors.get(node, f"the node {node} is not ready")
@@ -141,7 +151,9 @@ class Observation:
         return self.disks[group.owner].owned[volume.folder].directory
 
     def has_copy(self, node: str, volume: Volume) -> bool:
-        """Return whether a node has the volume's recorded copy, or a newer one."""
+        """Return whether a node stores a copy of the volume that is at least as new as the version
+        in the volume's record.
+        """
         replica = self.disks[node].copies.get(volume.name) if node in self.disks else None
         record = volume.record
         return bool(
@@ -149,10 +161,12 @@ class Observation:
         )
 
     def mismatch(self, group: Group, volume: Volume) -> str:
-        """Return why the owner's directory does not hold the volume's data, or "" if it does.
+        """Return why the directory on the volume's node does not hold the volume's current data, or
+        "" if it does.
 
-        The owner must have answered. The directory is also compared with the copies, which are
-        newer than the record if a leader died before it could record them.
+        That node must have answered. The directory's version is also compared with those of the
+        copies, which can be newer than the volume's record if a leader died before it could update
+        that.
         """
         found, record = self.directory(group, volume), volume.record
         if why := volume_state.mismatch(record, found):

@@ -1,7 +1,8 @@
 """Decides which of a machine's copies and directories are no longer needed. Pure.
 
-The PersistentVolumes must have been read after the disk. Files are deleted only if they are known
-to be superseded, or their volume was deleted. In any doubt they are set aside.
+The PersistentVolumes must have been read after the machine reported on its disk. Files are deleted
+only if newer data is known to replace them, or if their volume was deleted. In any doubt, they are
+kept for the user in the `set-aside` directory.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -21,7 +22,9 @@ class Leftover:
     """The name of a copy's PersistentVolume, or the path of a directory."""
     found: Replica | Mark
     sets_aside: bool
-    """Whether its files are set aside for the user instead of being deleted."""
+    """Whether the files are kept for the user in the `set-aside` directory, instead of being
+    deleted.
+    """
 
 
 def find(

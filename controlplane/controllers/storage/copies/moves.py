@@ -1,7 +1,8 @@
 """Decides the steps that move a group of volumes to another node, or recover it there. Pure.
 
-The target makes its directories before any record names it as the owner, so a move can be cancelled
-until then. Once one record names it, the move must finish, or the group would be split.
+The target machine creates the volumes' directories before any PersistentVolume is changed to name
+it, so a move can be cancelled until then. Once one PersistentVolume names the target, the move must
+finish, or the volumes of one pod would end up on two nodes.
 """
 
 from collections.abc import Mapping
@@ -36,12 +37,16 @@ from podling.kube.objects import meta, own_volumes, pod_state
 from podling.kube.objects.volume_state import Request, State, Version, VolumeRecord
 
 WRITERS_SECONDS: Final = 30.0
-"""For how long a drain waits for the volume's other pods to be evicted before it gives up."""
+"""The seconds that a drain's volume move waits for the volumes' remaining pods to be evicted,
+before it is cancelled.
+"""
 STOPPING_POLL: Final = 0.25
 
 
 def move(group: Group, seen: Observation) -> Step:
-    """Return the next step of a lossless move, which a request or a drain has started."""
+    """Return the next step in moving volumes to another node without losing writes, for a user's
+    command or a drain.
+    """
     asked = (each.record for each in group.volumes if each.record.request is Request.MOVE)
     wanted = next((record.destination for record in asked), "")
     if wanted == group.owner:
@@ -83,9 +88,11 @@ def _begin(group: Group, seen: Observation, wanted: str) -> Step:
         return Write(_closed(steps.changed(group.volumes), target, seen.now))
 
     def then(attempt: Attempt) -> Write:
-        """Close the volumes after the first copy.
+        """Return the step that bars new pods from the volumes, after the bulk of their data was
+        sent while the pods ran.
 
-        If that copy failed because they change too fast, they still move, with a longer outage.
+        If that transfer failed because the volumes change too fast, they still move, with a longer
+        outage.
         """
         if isinstance(attempt.outcome, HolderError):
             return steps.failed(group, str(attempt.outcome))
@@ -145,7 +152,9 @@ def _completed(group: Group, attempt: Attempt) -> Write:
 
 
 def recover(group: Group, seen: Observation) -> Step:
-    """Return the step that starts volumes from their copy, because their own data is lost."""
+    """Return the next step in recovering volumes from their copy on another machine, after the
+    originals were lost.
+    """
     why, holder = "", group.holder
     if not _is_lost(group, seen):
         why = f"the machine of {group.owner} is a member of the cluster, and may have newer data"
@@ -167,8 +176,8 @@ def _is_lost(group: Group, seen: Observation) -> bool:
 
 
 def arrive(group: Group, seen: Observation) -> Step:
-    """Return the step in which the target turns its copies into the volumes, and becomes their
-    owner.
+    """Return the last step of a move, in which the target node turns its copies into the volumes
+    themselves.
     """
     target, own, is_lost = group.target, seen.disks.get(group.owner), _is_lost(group, seen)
     is_bound = target in group.partners.values()

@@ -29,7 +29,9 @@ class Needs(msgspec.Struct, frozen=True):
     """The pull secrets that exist, by name. The pods of a group share a namespace."""
 
     def without_pulls(self) -> Needs:
-        """Return the same images with pulling turned off, to ask only whether they are mapped."""
+        """Return these needs with `imagePullPolicy: Never` for each image, to ask a machine about
+        its `podling image map` entries without making it pull anything.
+        """
         return Needs(tuple(msgspec.structs.replace(e, pull_policy="Never") for e in self.images))
 
 

@@ -1,7 +1,9 @@
-"""Decides the next step for a group of volumes: to copy, move, recover or reopen them. Pure.
+"""Decides the next step for a group of volumes: to copy, move or recover them, or to let pods mount
+them again. Pure.
 
-The controller may die between any two writes, so the records of a group can be in different states.
-Each rule therefore says what all of them should be, and repeats what is not done.
+The controller may die between any two writes, so the volumes of one group can be in different
+states. Each rule therefore computes the wanted state of all of them, and repeats any write that is
+missing.
 """
 
 import math
@@ -26,7 +28,9 @@ from podling.kube.objects.volume_state import Request, State, VolumeRecord
 RETRY: Final = 5.0
 RETRY_MAX: Final = 300.0
 UNCOPIED_CHECK: Final = 30.0
-"""The most seconds between two checks of a volume's directory, however rarely it is copied."""
+"""The longest time, in seconds, between two checks that a volume's directory is intact, even if the
+volume is rarely or never copied.
+"""
 
 
 def idle_seconds(group: Group, now: float) -> float:
@@ -62,9 +66,11 @@ def decide(group: Group, seen: Observation) -> Step:
 
 
 def _found_copies(group: Group, seen: Observation) -> dict[str, VolumeRecord]:
-    """Return records that name the copies found for volumes whose machine is missing.
+    """Return updated records for volumes whose machine has left the cluster, each naming the newest
+    copy that another machine has.
 
-    A restore drops the records, and a recovery needs them.
+    Restoring a cluster from a backup resets the records, but a recovery needs to know where the
+    copies are.
     """
     found = {}
     for volume in (each for each in group.volumes if each.record.state is State.NEW):
@@ -85,8 +91,8 @@ def _found_copies(group: Group, seen: Observation) -> dict[str, VolumeRecord]:
 
 
 def _corrected(group: Group, seen: Observation) -> Step | None:
-    """Return the step that makes the records match the disks or marks new
-    directories, if needed.
+    """Return the step that corrects the volumes' records by what the machines have reported, or
+    that registers new directories on their machine. Return None if neither is needed.
     """
     records = {each.name: _checked(group, seen, each) for each in group.volumes}
     if any(records[each.name] != each.record for each in group.volumes):
@@ -133,9 +139,10 @@ def _adopted(group: Group, volumes: tuple[Volume, ...], error: DiskError | None)
 
 
 def _final_sync(group: Group, seen: Observation) -> Step:
-    """Return the next step toward a complete copy of the volumes of a node that has stopped.
+    """Return the next step in copying the last writes of a stopped node's volumes to another
+    machine.
 
-    The volumes stay closed until that node runs again.
+    No pod may mount the volumes until that node runs again, so that the copies stay up to date.
     """
     own = seen.disks.get(group.owner)
     if own and own.node_runs:
@@ -162,9 +169,11 @@ def _final_sync(group: Group, seen: Observation) -> Step:
 
 
 def _reopened(group: Group, seen: Observation) -> Write | None:
-    """Return the step that reopens closed volumes after a request has ended, if there are any.
+    """Return the step that lets pods mount the volumes again after a move or shutdown has ended, or
+    None if they already may.
 
-    A volume with a complete copy stays closed until its node runs, so that the copy stays complete.
+    A volume whose copy has all of its writes stays blocked until its node runs, so that the copy
+    stays up to date.
     """
     own = seen.disks.get(group.owner)
     stays_complete = group.is_any(State.COMPLETE) and not (own and own.node_runs)

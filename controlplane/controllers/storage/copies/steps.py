@@ -1,4 +1,6 @@
-"""The steps that the plan can order for a group of volumes, and common changes of records. Pure."""
+"""The kinds of steps in copying or moving volumes, and functions that update the volumes' records.
+Pure.
+"""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -19,14 +21,14 @@ from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import Request, State, Version, VolumeRecord
 
 POLL: Final = 1.0
-"""The seconds between two checks of a group while its pods are waiting for it."""
+"""The seconds between two checks of a group of volumes while pods are waiting to use them."""
 NO_REQUEST: Final[Mapping[str, Any]] = {"request": Request.NONE, "destination": "", "target": ""}
 
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """The step that stores volumes' records, stops and releases pods, and waits for
-    `wait` seconds.
+    """A step that updates volumes' records, deletes the pods in `stop`, removes the finalizer from
+    those in `release`, and then waits for `wait` seconds.
     """
 
     records: Mapping[str, VolumeRecord | None] = field(default_factory=dict)
@@ -81,7 +83,11 @@ def changed(volumes: Iterable[Volume], **fields: Any) -> dict[str, VolumeRecord]
 
 
 def reopened(record: VolumeRecord) -> VolumeRecord:
-    """Return the record of a closed volume as open again. Any other record is unchanged."""
+    """Return a volume's record, changed so that pods may mount the volume again after a move or
+    shutdown.
+
+    A record in any other state is returned unchanged.
+    """
     if record.state is State.ARRIVING:  # The target may have used up the copy.
         record = replace(record, holder="", moment=0.0, tried=0.0)
     if record.state in (State.CLOSED, State.COMPLETE, State.ARRIVING):
@@ -90,9 +96,11 @@ def reopened(record: VolumeRecord) -> VolumeRecord:
 
 
 def failed(group: Group, why: str) -> Write:
-    """Return the step that cancels a request or a drain, and leaves the volumes where they are.
+    """Return the step that cancels a move, recovery or final copy, and leaves the volumes on their
+    node.
 
-    A volume with a complete copy stays closed until its node is seen to run.
+    Pods may then mount them again. A volume whose copy has all of its writes stays blocked until
+    its node is seen to run.
     """
     records = {
         name: record if record.state is State.COMPLETE else reopened(record)
@@ -102,7 +110,10 @@ def failed(group: Group, why: str) -> Write:
 
 
 def order(group: Group, volumes: Iterable[Volume], holder: str) -> Order:
-    """Return the order to copy volumes to `holder`. The copy of a closed volume is complete."""
+    """Return the request to copy volumes to the node `holder`.
+
+    For a volume that pods may no longer mount, it asks for a final copy with all of its writes.
+    """
     sources = tuple(
         Source(
             each.folder,

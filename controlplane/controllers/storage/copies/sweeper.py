@@ -1,5 +1,6 @@
-"""The controller that deletes or sets aside the copies and directories that are no
-longer needed.
+"""The controller that removes obsolete volume directories and copies from the machines.
+
+Files that might still be of value are moved to a `set-aside` directory instead of being deleted.
 """
 
 import logging

@@ -1,1 +1,3 @@
-"""What the machine agent does with volumes, and the clients that ask it to."""
+"""The machine agent's HTTP routes for creating, copying, moving and backing up volumes, and the
+clients that call them.
+"""

@@ -12,7 +12,9 @@ CHUNK: Final = 1 << 18
 
 
 async def read(layout: Layout, limits: bytes) -> AsyncIterator[bytes]:
-    """Yield the output of `operate.volumes.sending`, which ends when the caller stops reading."""
+    """Start a process that reads this machine's volumes for a backup, and yield its output. The
+    process is ended when the caller stops reading.
+    """
     pipe = asyncio.subprocess.PIPE
     process = await asyncio.create_subprocess_exec(
         *sender_command(layout.root), stdin=pipe, stdout=pipe, start_new_session=True, limit=CHUNK

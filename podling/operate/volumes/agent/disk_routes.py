@@ -45,9 +45,14 @@ from podling.operate.volumes.replication.messages import (
 )
 
 DEADLINE: Final = web.RequestKey("deadline", asyncio.Timeout)
-"""The key of a request's timeout, which a handler lifts if its work has no time limit."""
+"""The key under which an HTTP request stores its `asyncio.Timeout`, so that a handler with
+long-running work can turn it off.
+"""
 SIGN_SECONDS: Final = 0.25
-"""The time between the empty lines of a response. A failed write shows that the caller is gone."""
+"""The seconds between the empty keep-alive lines that are sent while a request is being worked on.
+
+If writing one fails, the caller has disconnected.
+"""
 
 type _Say = Callable[[object], None]
 
@@ -57,7 +62,9 @@ class _Awaited:
     """A transfer of a copy that the controller has announced, and for which this machine waits."""
 
     owner: str
-    """The certificate group of the only machine that may send the copy."""
+    """The group in the client certificate that identifies the only machine which may send this
+    copy.
+    """
     write_end: socket.socket
     tasks: TaskSet = field(default_factory=lambda: TaskSet("copy"))
 
@@ -203,8 +210,9 @@ class DiskRoutes:
 
 
 async def _pass_on(request: web.Request, write_end: socket.socket) -> None:
-    """Forward a request's body to the receiving thread, which reports any failure to the
-    controller.
+    """Forward the body of an upload to the thread that stores the copy.
+
+    Errors are ignored here, because that thread reports them to the controller.
     """
     with contextlib.suppress(OSError):
         try:

@@ -58,7 +58,9 @@ class _Runtime:
         await self._client.close()
 
     async def lack_of(self, image: NeededImage) -> str:
-        """Return why no container of an image could start, or ""."""
+        """Return why a container with this image could not start on this machine, or "" if it
+        could.
+        """
         name = image.name
         wanted = cri.ImageSpec(image=name, runtime_handler=image.runtime_handler)
         if real_images.is_real(name, image.last_id):

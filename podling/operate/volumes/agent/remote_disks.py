@@ -1,4 +1,6 @@
-"""Sends the volume controller's orders to the machines' agents over HTTPS."""
+"""Sends the volume controller's requests, such as to copy a volume, to the machines' agents over
+HTTPS.
+"""
 
 import asyncio
 import contextlib

@@ -16,7 +16,9 @@ class RemoteVolumes(VolumeFolders):
     """Lets the provisioner create and remove a volume's directory on any machine."""
 
     def __init__(self, layout: Layout, *, shared: bool) -> None:
-        """`shared` tells whether there is a directory that all machines mount."""
+        """`shared` says whether the cluster has a directory for shared volumes, which all machines
+        mount.
+        """
         super().__init__(layout.volumes)
         self._layout = layout
         self._shared = shared

@@ -1,7 +1,7 @@
 """Runs the child processes with which the machine agent sends copies of volumes.
 
-Starting one takes longer than most copies, so one is kept for the next order unless it has grown
-too large. Their program is `operate.volumes.replication.sender`.
+Starting a process takes longer than most copies, so one is kept for the next copy unless it uses
+too much memory. The processes run `operate.volumes.replication.sender`.
 """
 
 import asyncio
@@ -21,7 +21,9 @@ from podling.operate.volumes.replication.messages import Dispatch, Reply
 ROUTINE_COPIES: Final = 2
 IDLE_SECONDS: Final = 100.0
 IDLE_KIB: Final = 64 << 10
-"""The most private memory that a sender may have and still be kept for the next order."""
+"""The most private memory, in KiB, that a process which has sent a copy may use and still be kept
+for the next one.
+"""
 
 
 class Senders:
@@ -40,7 +42,8 @@ class Senders:
     async def send(self, dispatch: Dispatch) -> Copied:
         """Have a process send the volumes' changes, and return the result. Raises OSError.
 
-        Routine copies queue. The last copy of a move does not, because its pods are waiting.
+        Periodic copies wait for their turn. The last copy before a move or shutdown starts at once,
+        because the volumes' pods are stopped until it ends.
         """
         is_complete = any(each.closed for each in dispatch.order.sources)
         clock = asyncio.get_running_loop().time

@@ -1,4 +1,5 @@
-"""The work of `podling volume`: it reads and writes the volumes' records, and blocks.
+"""Implements the `podling volume` commands, which work by reading and annotating PersistentVolumes.
+All calls block.
 
 records     finds volumes, writes requests into their records, and waits for the controller
 moves       `podling volume move`

@@ -1,4 +1,6 @@
-"""Takes care of the volumes of a machine that is being removed."""
+"""Moves the volumes off a machine that is being removed from the cluster, and reports where they
+are afterwards.
+"""
 
 import contextlib
 from collections.abc import Iterator, Sequence
@@ -13,7 +15,9 @@ from podling.kube.objects.volume_state import Request, State
 from podling.operate.volumes.commands.records import Records, VolumeError
 
 START_SECONDS = 60.0
-"""How long to wait for a volume to start from its complete copy."""
+"""The seconds to wait for a removed machine's volume to become available on the machine that has
+its up-to-date copy.
+"""
 
 
 class Leaving:
@@ -29,8 +33,8 @@ class Leaving:
 
     @contextlib.contextmanager
     def emptied(self, *, leaves_volumes: bool) -> Iterator[None]:
-        """Move all volumes off the machine if it is up, before the block that removes
-        the machine.
+        """Move all volumes off the machine if it is running, and then run the `with` block, which
+        removes the machine.
         """
         self._left = self._volumes()
         may_move = self._left and not (leaves_volumes or self._records.cluster.strict)
@@ -53,7 +57,8 @@ class Leaving:
     def aftermath(self) -> Iterator[str]:
         """Yield lines that say where each volume of the removed machine is now.
 
-        This first waits for the volumes with complete copies to start on other machines.
+        This first waits for the volumes whose copies have all writes to become available on other
+        machines.
         """
         node, now = self._machine.node_name, {each.name: each for each in self._left}
         complete = {name for name, each in now.items() if each.state is State.COMPLETE}
@@ -87,8 +92,9 @@ class Leaving:
 
     @contextlib.contextmanager
     def _cordoned(self) -> Iterator[None]:
-        """Cordon the node, so that it gets no new volumes. If the block fails, undo
-        our own cordon.
+        """Cordon the node, so that it gets no new volumes.
+
+        If the `with` block fails, the node is uncordoned, unless it was already cordoned before.
         """
         api, path = self._records.api, kinds.NODE.path(name=self._machine.node_name)
 

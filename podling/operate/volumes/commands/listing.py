@@ -1,4 +1,6 @@
-"""The facts that `podling volume list` shows."""
+"""Collects the rows that `podling volume list` prints: each volume's machine, size, copy and last
+backup.
+"""
 
 import os
 from collections.abc import Sequence
@@ -25,7 +27,9 @@ class Row:
     machine: str
     """The machine that has the volume. It is "" for a shared volume, or with only one machine."""
     size: int | None
-    """The bytes that the volume takes on disk: when it was last copied, or else now."""
+    """The bytes that the volume took on disk when it was last copied, or its present size if that
+    is not known.
+    """
     state: str
     moving_to: str
     gets_copies: bool
@@ -35,7 +39,9 @@ class Row:
     is_copy_complete: bool
     problem: str
     last_backup: str | None
-    """The time of the last backup that this machine made with the volume."""
+    """The time of the last backup that was made on this machine and included the
+    volume, or None.
+    """
     deleted_claim: str
     """The name of the volume's claim if that was deleted. `claim` is then empty."""
     set_aside_until: str | None

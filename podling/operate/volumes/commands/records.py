@@ -1,4 +1,6 @@
-"""Reads the records of volumes, writes requests into them, and waits for the controller."""
+"""Lets commands read the state of volumes from their annotations, ask the controller for a move or
+recovery, and wait for the result.
+"""
 
 import contextlib
 import math
@@ -30,7 +32,9 @@ from podling.operate.machines.administration import REQUEST_SECONDS, check_admin
 POLL_SECONDS = 0.2
 ASK_SECONDS = 5.0
 RECORD_SECONDS = 20.0
-"""How long a command waits for the controller to record a new volume."""
+"""The seconds that a command waits for the controller to annotate a new PersistentVolume with its
+`VolumeRecord`.
+"""
 OUTAGE_SECONDS = 60.0
 """How long a waiting command keeps retrying while the API is unavailable."""
 
@@ -40,7 +44,8 @@ class VolumeError(LauncherError):
 
 
 class Records:
-    """The client with which commands read volumes' records, make requests, and await the result.
+    """The API client with which commands look up volumes, ask the controller to move or recover
+    them, and wait for the result.
 
     The constructor and all methods raise LauncherError and ApiError.
     """
@@ -53,7 +58,7 @@ class Records:
         self.api = AdminClient.of(layout)
         self._requests: dict[str, tuple[Request, str]] = {}
         self.step = "reading the volumes"
-        """What is going on, for a line that shows progress."""
+        """A description of what the command is waiting for, which is shown in its progress line."""
 
     def volumes(self) -> list[Volume]:
         stored, claims = (
@@ -93,7 +98,9 @@ class Records:
         return ""
 
     def find(self, name: str) -> Volume:
-        """Return a local volume with its record, by its claim or its PersistentVolume's name."""
+        """Return the local volume with this claim (NAMESPACE/NAME) or PersistentVolume name, once
+        the controller has begun to track it.
+        """
         known = self.volumes()
         volume = next((each for each in known if name in (each.claim, each.name)), None)
         if volume is None:
@@ -119,7 +126,9 @@ class Records:
         return f"there is no claim {name}; {hint}"
 
     def recorded(self, volume: Volume) -> Volume:
-        """Wait until the controller has recorded the volume, and return it with that record."""
+        """Wait until the controller has annotated a new volume with its `VolumeRecord`, and return
+        the updated volume.
+        """
         if volume.record:
             return volume
         if why := self.why_none():
@@ -136,7 +145,9 @@ class Records:
             ) from None
 
     def ask(self, volume: Volume, request: Request, destination: str = "") -> None:
-        """Write a request into a volume's record, unless the volume has meanwhile left its node."""
+        """Ask the controller to move or recover a volume, by updating its annotation. Do nothing if
+        the volume has meanwhile changed its node.
+        """
         path = kinds.PERSISTENT_VOLUME.path(name=volume.name)
         self._requests[volume.name] = request, destination
         while True:
@@ -153,9 +164,10 @@ class Records:
                 return
 
     def outcome(self, asked: Volume) -> list[Volume]:
-        """Wait until a volume's request has ended, and return all volumes that have moved with it.
+        """Wait until the requested move or recovery of a volume has ended, and return all volumes
+        that have moved.
 
-        This has no time limit, because volumes have no limit of size.
+        There is no time limit, because a volume can be arbitrarily large.
         """
         groups = local_volumes.groups(self.volumes())
         names = next(([e.name for e in g] for g in groups if asked.name in (e.name for e in g)), [])

@@ -18,9 +18,14 @@ class Plan:
     """The volumes that a recovery would start from their copies."""
 
     asked: Sequence[Volume]
-    """The volumes that get the request: one of each group that shares pods."""
+    """The volumes for which a recovery is requested. One is enough for each group of volumes that
+    share pods.
+    """
     covered: Sequence[Volume]
-    """All volumes that the recovery affects. With `--all`, lost ones without a copy count too."""
+    """All volumes to report on in the recovery's plan.
+
+    With `--all`, this includes lost volumes that cannot be recovered because they have no copy.
+    """
     gone: Sequence[str]
     """The removed machines that had these volumes. The user must confirm that they are off."""
 
@@ -41,7 +46,7 @@ class Plan:
 
 
 def plan(records: Records, claim: str | None) -> Plan:
-    """Plan the recovery of a claim's volume, or with None, of all that need one."""
+    """Plan the recovery of one claim's volume, or of all lost volumes if the claim is None."""
     members = records.members()
 
     def is_lost(volume: Volume) -> bool:

@@ -26,7 +26,8 @@ ASK_SECONDS = 5.0
 def situation(
     layout: Layout, cluster: Cluster, machines: Sequence[MachineState], now: float
 ) -> Situation:
-    """Read the volumes, and ask the machines what they have set aside.
+    """Read the volumes from the API, and ask each machine for the obsolete volume data that it has
+    kept for the user.
 
     Raises ProbeError if the API does not answer.
     """
@@ -58,7 +59,10 @@ def situation(
 
 
 def _is_silent(state: MachineState, machines: Sequence[MachineState]) -> bool:
-    """Return whether no machine can reach this one. Only then may its removal be suggested."""
+    """Return whether a machine is down, meaning that no other machine can reach it.
+
+    Only then may `podling status` suggest removing it.
+    """
     links = (each.report.links.get(state.machine.name) for each in machines if each.report)
     is_reached = any(link and (link.flaw or not link.error) for link in links)
     return not (state.report or state.time or state.ready == "True" or is_reached)

@@ -1,4 +1,5 @@
-"""Keeps a replica of each local volume on another machine, and makes the volume from it.
+"""Keeps a copy of each local volume on another machine, and turns that copy into the volume for a
+move or recovery.
 
 Users and messages call a volume's replica its *copy*, because their "replica" is a member of the
 control plane. The *owner* is the node that has the volume, and the *holder* is the node that has
@@ -24,5 +25,7 @@ from pathlib import Path
 
 
 def sender_command(root: Path) -> list[str]:
-    """Return the command of `sender` for a cluster's directory."""
+    """Return the command line that starts the process which sends copies of volumes, for the
+    cluster in the directory `root`.
+    """
     return [sys.executable, "-I", "-m", "podling.operate.volumes.replication.sender", str(root)]

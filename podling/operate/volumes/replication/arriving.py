@@ -1,9 +1,9 @@
 """Turns a stored copy into the volume's directory, without copying any file's content.
 
-The tree is built from hard links to the copy's files. Once that tree is durable, it counts as the
-copy, and the copy's own files are removed. Then the mark is written, and one rename makes the tree
-the volume's directory. So after a power cut there is either a copy or a marked directory. These
-functions raise OSError.
+A directory tree is built from hard links to the copy's files. Once that tree is durable, it counts
+as the copy, and the copy's own files are removed. Then the directory's metadata file (its `Mark`)
+is written, and one rename makes the tree the volume's directory. So a power cut leaves either a
+copy, or a volume directory with its metadata. These functions raise OSError.
 """
 
 import contextlib
@@ -62,7 +62,11 @@ def arrive(layout: Layout, arrival: Arrival) -> Version:
 
 
 def drop(layout: Layout, name: str, replica: Replica, *, sets_aside: bool) -> None:
-    """Delete a copy, or set its files aside, unless it has changed since it was `replica`."""
+    """Remove this machine's copy of a volume, but only if its data ID and version still equal
+    `replica`.
+
+    With `sets_aside`, the files are kept in the `set-aside` directory instead of being deleted.
+    """
     store = Store(layout, messages.checked_name(name))
     with locks.acquired(layout, "copies", [name]):
         if (head := store.head()) and head.replica == replica:
@@ -75,7 +79,10 @@ def drop(layout: Layout, name: str, replica: Replica, *, sets_aside: bool) -> No
 
 
 def set_aside(layout: Layout, store: Store) -> None:
-    """Turn a copy into an ordinary directory in `set-aside`. It must have no pending changes."""
+    """Keep a copy's files for the user, as an ordinary directory tree below `set-aside`.
+
+    The copy must have no committed changes that are still to be applied.
+    """
     _make_tree(store)
     directories.set_aside(layout, store.tree, store.name)
 

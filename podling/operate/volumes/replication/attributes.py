@@ -1,6 +1,7 @@
 """Reads and writes files' extended attributes, and checks that this machine can store them.
 
-It checks the files' owners too. Labels such as SELinux's belong to one machine, and are not copied.
+It also checks that files can be given their user and group IDs here. Labels such as SELinux's
+belong to one machine, and are not copied.
 """
 
 import contextlib

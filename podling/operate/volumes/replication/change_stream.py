@@ -33,8 +33,8 @@ IN_MEMORY: Final = 16 << 20
 class ChangeStream:
     """Sends changes in their order, and buffers them while the volume's pods are paused.
 
-    It wraps the capture's `Writers` to learn of each pause. Call `close` after use. Its methods
-    raise OSError.
+    It wraps the `Writers` object that pauses those pods, to learn of each pause. Call `close` after
+    use. Its methods raise OSError.
     """
 
     def __init__(self, send: Callable[[bytes], None], spool: Path, writers: Writers) -> None:

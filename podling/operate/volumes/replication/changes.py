@@ -1,8 +1,8 @@
 """The messages in which a volume's changes are sent to its copy, and stored in the copy's journal.
 
-A volume is named by its position in the order, and a file by a number that its owner has chosen.
-Each volume has a `Start` and a `Finish`, and nothing counts without the `Commit` after them all.
-The framing is that of `records`.
+A volume is identified by its position in the request to copy, and a file by a number that the
+sending machine has chosen. Each volume's changes lie between a `Start` and a `Finish`, and none
+takes effect without the `Commit` after them all. The messages are framed by the module `records`.
 """
 
 from collections.abc import Callable, Iterator
@@ -16,7 +16,9 @@ from podling.operate.volumes.records import Entry, Size
 
 type Attributes = tuple[tuple[bytes, bytes], ...]
 type WrittenBy = tuple[tuple[str, str], ...]
-"""Which program has written which database in a volume, as `WrittenVolumes.within` returns it."""
+"""For each database in a volume, the name of the program that wrote it, and the database's path in
+the volume.
+"""
 _Number = Annotated[int, msgspec.Meta(ge=0, lt=2**62)]
 
 
@@ -34,13 +36,15 @@ class _Change(msgspec.Struct, array_like=True, tag=True, frozen=True, gc=False):
 
 class Start(_Change, frozen=True):
     base: str
-    """The token of the copy to which the changes apply, or "" if the whole volume follows."""
+    """The ID of the stored copy to which the changes apply, or "" if the whole volume follows."""
     size: Size = 0
     """About how many bytes will follow, if that is known."""
 
 
 class Resize(_Change, frozen=True):
-    """Sets the size of a file, and creates it if its number is new."""
+    """A message that sets the size of a file in the copy, and creates that file if it does not
+    exist yet.
+    """
 
     file: _Number
     size: Size

@@ -1,4 +1,5 @@
-"""Inspects, marks, closes and removes the volume directories of this machine.
+"""Inspects and removes this machine's volume directories, updates their metadata, and bars new pods
+from them before a move.
 
 A directory that may have the only instance of some data is never deleted, but renamed to
 VOLUMES/set-aside/NAME-TIME. These functions raise OSError, and ValueError for an invalid name.
@@ -30,7 +31,8 @@ ASIDE: Final = "set-aside"
 
 
 def look(layout: Layout, node: str, folders: Sequence[str] | None) -> Disk:
-    """Report on the named volume directories and their copies, or on all for None.
+    """Report on this machine's directories and stored copies of the named volumes, or of all
+    volumes for None.
 
     This does not wait for copies or moves that are under way.
     """
@@ -59,7 +61,9 @@ def look(layout: Layout, node: str, folders: Sequence[str] | None) -> Disk:
 
 
 def used(layout: Layout, folders: Collection[str]) -> set[str]:
-    """Return those directories that a pod uses, which runs or which its kubelet could restart."""
+    """Return the volume directories among `folders` that are mounted by a pod which is running, or
+    which its kubelet could restart.
+    """
     found = set[str]()
     if not folders:
         return found
@@ -87,9 +91,11 @@ def adopt(layout: Layout, folder: str, identity: str) -> None:
 
 
 def admit(layout: Layout, sources: Sequence[Source], raised: Collection[str] = ()) -> list[Mark]:
-    """Check that volumes may be copied, close those that the order closes, and return their marks.
+    """Check that each directory holds the data that the controller expects to copy, and return its
+    updated metadata.
 
-    The directories in `raised` get the next serial number. The caller must hold their locks.
+    For the last copy before a move or shutdown, new pods are barred from the volume. The
+    directories in `raised` get the next serial number. The caller must hold the directories' locks.
     """
     marks, admitted = VolumeMarks(layout.volumes), []
     with marks.locked():
@@ -122,8 +128,9 @@ def admit(layout: Layout, sources: Sequence[Source], raised: Collection[str] = (
 
 
 def drop(layout: Layout, folder: str, mark: Mark, *, sets_aside: bool) -> None:
-    """Delete a volume's directory, or set it aside, unless its mark has changed or a
-    pod uses it.
+    """Remove a volume's directory, but only if no pod uses it and its metadata still equals `mark`.
+
+    With `sets_aside`, the files are kept in the `set-aside` directory instead of being deleted.
     """
     marks, name, path = (
         VolumeMarks(layout.volumes),
@@ -160,7 +167,9 @@ def _discard(layout: Layout, path: Path, trash: Path) -> None:
 
 
 def set_aside(layout: Layout, path: Path, name: str) -> None:
-    """Move whatever is at `path` into `set-aside`. An empty directory is removed instead."""
+    """Move whatever is at `path` into the `set-aside` directory, where it is kept for the user. An
+    empty directory is removed instead.
+    """
     with contextlib.suppress(OSError):
         path.rmdir()
     if os.path.lexists(path):

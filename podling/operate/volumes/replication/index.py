@@ -1,9 +1,10 @@
-"""The index of file sizes and block hashes from which a volume's owner finds what has changed.
+"""The index of file sizes and block hashes with which a volume's machine finds what has changed
+since the last copy.
 
-It describes the volume's copy, and is stored in VOLUMES/.indexes.1/DRIVER/NODE/NAME/TOKEN. The copy
-has the same token, so an index is only ever used for the content that it describes. The next index
-is saved before the commit, and the copy's token later shows which one is valid. Losing an index
-costs one full transfer.
+It describes the volume's copy, and is stored in VOLUMES/.indexes.1/DRIVER/NODE/NAME/TOKEN. TOKEN is
+a random ID that the copy stores too, so an index is only ever used for the content that it
+describes. The next index is saved before the copy's changes are committed, and the copy's ID later
+shows which index is valid. If an index is lost, the whole volume is sent once.
 """
 
 import contextlib
@@ -25,7 +26,9 @@ class File(msgspec.Struct, array_like=True, gc=False):
     size: int
     stamp: tuple[int, int, int] | None
     skipped: int
-    """The bytes in the file's holes. This and `stamp` come from `capture.Kept`."""
+    """The bytes of the file that did not have to be read, because they lie in holes of a sparse
+    file.
+    """
     sums: dict[int, bytes]
 
 
@@ -38,7 +41,10 @@ class Index(msgspec.Struct):
     """The device number of the volume's file system, which can change at a reboot."""
     items: list[Item] = []
     changed: list[tuple[int, int]] = []
-    """Each item's inode and ctime. The ctime is 0 if it is too recent to reveal the next change."""
+    """The inode number and ctime of each directory entry, by which the next copy detects changes.
+
+    The ctime is stored as 0 if it is so recent that another write could get the same timestamp.
+    """
     files: list[File] = []
     written_by: WrittenBy = ()
 
@@ -59,7 +65,7 @@ def save(layout: Layout, folder: str, token: str, index: Index) -> None:
 
 
 def keep_only(layout: Layout, folder: str, token: str = "") -> None:
-    """Remove all of a volume's indexes, except the one with this token."""
+    """Remove all of a volume's indexes of block hashes, except the one whose ID is `token`."""
     for each in place(layout, folder).glob("*"):
         if each.name != token:
             each.unlink()

@@ -1,4 +1,5 @@
-"""The JSON of the orders to a machine's disk, which are requests `POST /v1/disk/ORDER`.
+"""The JSON messages with which the controller has a machine copy, move or remove volumes, by `POST
+/v1/disk/ORDER`.
 
     adopt            Adoption
     receive          Order          -> Ticket, and then the versions that were committed
@@ -9,9 +10,10 @@
 
 Each answer is a line with a `Reply`, and empty lines show that the machine is still working.
 
-For a copy, the administrator opens `receive` on the holder, and gives its ticket to the owner with
-`send`. The owner streams `changes` to the holder, which takes them once, only from that machine,
-and only while `receive` is open. Closing either request ends the work.
+To make a copy, the controller sends `receive` to the machine that will store it, and gets a ticket.
+It passes that ticket in `send` to the machine that has the volumes, which then streams their
+`changes` to the first machine. That one accepts them once, only from the expected machine, and only
+while `receive` is still open. Closing either request ends the work.
 """
 
 import re
@@ -58,14 +60,20 @@ class Base(msgspec.Struct, frozen=True):
 
     replica: Replica = msgspec.field(name="held")
     token: str
-    """The name of the sender's index of this copy, or "" if the whole volume must be sent again."""
+    """The ID of the sender's index of block hashes for this copy, or "" if the whole volume must be
+    sent again.
+    """
 
 
 class Ticket(msgspec.Struct, frozen=True):
-    """The receiving machine's permission to send it one set of changes."""
+    """The permission that a receiving machine gives for one transfer of volumes' changes to it."""
 
     token: str
-    """The secret that authorizes the transfer. It also becomes the token of each changed copy."""
+    """The secret that authorizes the transfer.
+
+    Each copy that the transfer changes also stores it, as the ID of the sender's matching index of
+    block hashes.
+    """
     bases: dict[str, Base]
     """The copies that the receiving machine already has, by the volume's directory."""
 
@@ -78,7 +86,7 @@ class Dispatch(msgspec.Struct, frozen=True):
 class Reply[T](msgspec.Struct, frozen=True, omit_defaults=True):
     result: T | None = None
     message: str = ""
-    """What has gone wrong, if anything has."""
+    """The error message if the request has failed, or else ""."""
     kind: str = ""
 
     def error(self, prefix: str = "") -> DiskError:
@@ -98,14 +106,16 @@ def checked_name(name: str) -> str:
 
 
 def name_of(folder: str) -> str:
-    """Return the last part of a local volume's directory. Raises ValueError for any other path."""
+    """Return the volume's name from a directory path of the form DRIVER/NODE/NAME. Raises
+    ValueError for any other path.
+    """
     if own_volumes.source_of(folder)["driver"] != own_volumes.LOCAL:
         raise ValueError(f"{folder} is not a local volume")
     return [checked_name(part) for part in folder.split("/")][-1]
 
 
 def names_in(order: Order) -> list[str]:
-    """Return the names of an order's volumes. Raises ValueError unless all are on the
+    """Return the names of the volumes in a request to copy. Raises ValueError unless all are on the
     sending node.
     """
     names = [name_of(each.folder) for each in order.sources]

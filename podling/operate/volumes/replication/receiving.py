@@ -1,7 +1,9 @@
-"""Receives a volume's changes from its owner, checks and stages them, and commits them.
+"""Receives a volume's changes from the machine that has the volume, checks them, and applies them
+to the stored copy.
 
-The sender is not trusted. Whatever could later make the copy unusable is refused before the commit,
-while the earlier copy is still whole. `store` describes the commit.
+The sender is not trusted. The changes are first written to a staging directory, and whatever could
+make the copy unusable is refused while the earlier copy is still intact. The module `store`
+describes how they are committed.
 """
 
 import contextlib
@@ -42,9 +44,10 @@ _WRITER: Final = re.compile(r"[\w-][\w.-]{0,200}")
 def receive(
     layout: Layout, order: Order, token: str, ask: Callable[[dict[str, Base]], Iterator[Change]]
 ) -> dict[str, Version]:
-    """Update the copies of all of an order's volumes, or of none, and return their versions.
+    """Update the stored copies of all volumes in a request atomically, and return their versions.
 
-    `ask` is given the present copies, and returns the changes. Raises OSError and ValueError.
+    `ask` is called with the copies that this machine already has, and returns the changes. Raises
+    OSError and ValueError.
     """
     stores = [Store(layout, name) for name in messages.names_in(order)]
     with (
@@ -81,7 +84,9 @@ class _Volume:
         self.base = Base(head.replica, head.token) if head else None
         self.is_staged = False
         self.growth = 0
-        """The most bytes that applying the journal can take."""
+        """An upper bound of the disk space, in bytes, that applying the received changes to the
+        copy will need.
+        """
         self._start: Start | None = None
         self._finish: Finish | None = None
         self._closing = contextlib.ExitStack()
@@ -90,7 +95,7 @@ class _Volume:
         self._put: list[Item] = []
         self._sizes: dict[int, int] = {}
         self._old: dict[int, int] = {}
-        """The sizes of the files that the copy has."""
+        """The size of each file in the stored copy before this transfer, by the file's number."""
 
     def close(self) -> None:
         with contextlib.suppress(OSError):  # The error that ended the transfer says more.
@@ -127,7 +132,9 @@ class _Volume:
             raise OSError(f"a copy can have at most {ITEMS_MAX:,} files")
 
     def stage(self, order: Order, token: str) -> Version:
-        """Check the result, write it to disk unless nothing has changed, and return its version."""
+        """Validate the received changes, write them durably to the staging directory if there are
+        any, and return the copy's new version.
+        """
         if not (self._start and self._finish):
             raise ValueError("the transfer has left out one of the ordered volumes")
         source, version = self._source, self._finish.version
@@ -162,7 +169,9 @@ class _Volume:
         return version
 
     def make_way(self) -> None:
-        """Set the stored copy aside if it is of unrelated data, which must not be overwritten."""
+        """If the stored copy holds unrelated data under this volume's name, move it to the
+        `set-aside` directory, so that it is not overwritten.
+        """
         if self.base and self.base.replica.identity != self._source.identity:
             arriving.set_aside(self._layout, self.store)
 

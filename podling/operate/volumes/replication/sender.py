@@ -1,7 +1,9 @@
-"""The process that sends the changes of this machine's volumes to the holders of their copies.
+"""The process that sends the changes of this machine's volumes to the machines that store their
+copies.
 
-It answers each line of its input, a `Dispatch`, with a line that has a `Reply`. It is a process of
-its own for the reasons in `operate.volumes.sending`, and ends at once when its input does.
+Each line of its input is a JSON `Dispatch`, which it answers with a line of JSON `Reply`. It exits
+as soon as its input is closed. `operate.volumes.sending` explains why this needs a separate
+process.
 """
 
 import contextlib
@@ -36,7 +38,8 @@ type Connect = Callable[[], contextlib.AbstractContextManager[Callable[[bytes], 
 
 
 def send(layout: Layout, dispatch: Dispatch, connect: Connect, writers: Writers) -> Copied:
-    """Send the changes of an order's volumes, as of one point in time, to their copies.
+    """Send the changes of the requested volumes, as of one point in time, to the machine that
+    stores their copies.
 
     Raises OSError, and ValueError for an invalid order.
     """
@@ -57,7 +60,9 @@ def send(layout: Layout, dispatch: Dispatch, connect: Connect, writers: Writers)
 
 
 def _index(layout: Layout, source: Source, mark: Mark, base: Base | None) -> Index | None:
-    """Return the index that describes the other machine's copy, if any, and remove all others."""
+    """Return the index of block hashes that matches the receiving machine's copy, or None. Delete
+    the volume's other indexes.
+    """
     if base is None or base.replica.identity != source.identity:
         index.keep_only(layout, source.folder)
         return None
@@ -105,15 +110,15 @@ def _transfer(
 
 
 def _is_current(replica: Replica, source: Source, cluster: int) -> bool:
-    """Return whether an unchanged copy may keep its version: it is no older than the
-    recorded one.
+    """Return whether a copy without changes may keep its version number: this cluster made it, and
+    it is at least the version that the controller expects.
     """
     return replica.cluster == cluster and replica.version >= source.version
 
 
 def _first(position: int, path: Path) -> Start:
-    """Return the `Start` of a full transfer, with the volume's size, so that a full disk refuses
-    early.
+    """Return the first message of a transfer of a whole volume. It has the volume's size, so that a
+    receiver without enough space can refuse at once.
     """
     sizes = {}
     with contextlib.suppress(OSError):  # Its pods are changing it.

@@ -1,4 +1,5 @@
-"""The copies that this machine holds, in VOLUMES/.copies.1, which only its user can enter.
+"""The copies of other machines' volumes that this machine stores. They are in VOLUMES/.copies.1,
+which only the cluster's user can enter.
 
     NAME/head          a `Head` in JSON
     NAME/items         the volume's `Item`s in MessagePack, sorted by path
@@ -8,9 +9,9 @@
     .commits/TOKEN     says that each `next` whose head has this token counts
     .trash/NAME        a volume's directory that is being removed
 
-Creating the file in `.commits` is the commit, for all volumes of an order. Applying `next` can be
-repeated from its beginning, and ends with the rename of its head. So whenever the power is
-cut, `settle` leaves either the whole old copy or the whole new one.
+Creating the file in `.commits` commits the changes of all volumes in one transfer. Applying `next`
+can be repeated from its beginning, and ends with the rename of its `head`. So whenever the power is
+cut, `Store.settle` later leaves either the whole old copy or the whole new one.
 """
 
 import contextlib
@@ -43,15 +44,19 @@ class Head(msgspec.Struct, frozen=True):
 
     replica: Replica = msgspec.field(name="held")
     token: str
-    """The name of the sender's index of this copy, or "" if only a full transfer may replace it."""
+    """The ID of the sender's index of block hashes for this copy, or "" if the next transfer must
+    send the whole volume.
+    """
     written_by: WrittenBy = ()
     is_tree: bool = False
     """Whether the copy has been rebuilt in `tree`, ready to be renamed to the
     volume's directory.
     """
     began: float = 0.0
-    """The Unix time of the copy. It is stored here too, because a restore drops the volume's
-    record.
+    """The Unix time at which this version of the copy was requested.
+
+    The volume's annotation has a time too, but that is lost when the cluster is restored from a
+    backup.
     """
 
 
@@ -186,8 +191,9 @@ class Store:
 
 
 def commit(layout: Layout, token: str, stores: Collection[Store]) -> None:
-    """Commit the staged changes of these copies atomically, and apply them. They
-    must be durable.
+    """Commit the staged changes of these copies atomically, and apply them.
+
+    The staged files must already have been synced to disk.
     """
     durable_files.make_folder(commits := layout.volumes / FOLDER / ".commits", 0o700)
     (commits / token).touch(0o600)

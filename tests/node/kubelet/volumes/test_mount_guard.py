@@ -25,7 +25,9 @@ def set_up(node, **fields):
     node.set_up(POD, Sources(volumes={"v": placed(record(**fields))}), FACTS)
 
 
-def test_mounting_a_volume_allows_its_directory_to_become_empty(tmp_path, marks):
+def test_once_a_pod_has_mounted_a_volume_an_empty_directory_no_longer_counts_as_data_loss(
+    tmp_path, marks
+):
     set_up(node := volumes(tmp_path))
     assert (node.directory(UID, "v") / "rows").exists()
     assert marks.read(FOLDER) == Mark("id", VERSION)
@@ -39,7 +41,9 @@ def test_a_volume_that_may_not_be_mounted_is_left_untouched(tmp_path, marks, fie
     assert marks.read(FOLDER).expects_data
 
 
-def test_a_pod_keeps_a_volume_that_was_closed_for_a_move_until_its_node_restarts(tmp_path, marks):
+def test_a_pod_keeps_its_mount_of_a_moving_volume_but_cannot_remount_it_after_a_node_restart(
+    tmp_path, marks
+):
     set_up(node := volumes(tmp_path))
     marks.write(FOLDER, Mark("id", VERSION, closed=3))
     set_up(node, state=State.CLOSED)

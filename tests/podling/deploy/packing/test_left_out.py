@@ -116,7 +116,7 @@ def test_the_fallback_parser_for_gitignore_agrees_with_git(tmp_path, text):
 
 
 @needs_git
-def test_credential_files_are_packed_only_if_included_by_name_or_tracked_without_a_login(
+def test_credential_files_are_packed_only_if_included_by_name_or_tracked_and_free_of_secrets(
     layout, tmp_path
 ):
     own = {".npmrc": "//r/:_authToken=${TOKEN}", ".docker/start.sh": ""}

@@ -80,7 +80,9 @@ def test_the_packing_cache_of_an_image_is_deleted_with_that_image(cluster, proje
 
 @needs_git
 @pytest.mark.parametrize("is_repository", [False, True])
-def test_what_git_ignores_is_packed_only_on_request(cluster, project, is_repository):
+def test_files_that_git_ignores_are_packed_only_if_they_are_explicitly_included(
+    cluster, project, is_repository
+):
     ignored = {"bin/api": "#!", "bin/other": "", "dist/a/b": "", "src/a.log": ""}
     write(project, {".gitignore": "bin\ndist/\n*.log\n", **ignored})
     if is_repository:

@@ -60,7 +60,7 @@ def test_a_port_that_is_published_only_at_localhost_is_closed_to_other_projects(
     ("keys", "may_complete"),
     [("", True), ("restart: on-failure", True), ("restart: always", False), ("expose: [1]", False)],
 )
-def test_a_service_without_ports_may_exit_for_good_unless_its_restart_policy_is_always(
+def test_a_service_without_ports_is_not_restarted_after_exit_0_unless_restart_is_always(
     tmp_path, keys, may_complete
 ):
     notes = meta.annotations(read(tmp_path, keys).template())

@@ -98,7 +98,9 @@ def test_a_bind_mount_of_the_project_into_an_image_becomes_read_only_packed_code
     assert mount == {"name": "code-0", "mountPath": "/srv", "readOnly": True, "subPath": "app"}
 
 
-def test_services_that_share_volumes_get_affinity_rules_for_one_node_and_one_writer_each(tmp_path):
+def test_services_that_share_volumes_run_on_one_node_with_one_pod_of_each_service_at_a_time(
+    tmp_path,
+):
     rest = "  w: {image: i, volumes: [a:/a]}\n  x: {image: i, volumes: [c:/c]}\n"
     rest += "volumes: {a: , b: , c: }"
     found = read(tmp_path, "volumes: [a:/a, b:/b]", rest)

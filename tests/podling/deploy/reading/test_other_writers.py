@@ -13,7 +13,7 @@ FILES = {"Procfile": "web: true", ".env": "A=usual", "other.env": "A=secret"}
 CI = "system:serviceaccount:podling-users:shop.ci"
 
 
-def test_an_env_file_chosen_by_another_project_user_is_not_read_without_the_option(tmp_path):
+def test_an_env_file_that_another_account_chose_is_read_only_if_named_with_the_option(tmp_path):
     def value(file, other_writer, **choices):
         past = Past(Settings(file), other_writer=other_writer)
         return Read(tmp_path, FILES, past, **choices).values()["A"]
@@ -24,7 +24,7 @@ def test_an_env_file_chosen_by_another_project_user_is_not_read_without_the_opti
     assert value("other.env", CI, env_file="other.env") == value("other.env", "") == "secret"
 
 
-def test_a_one_off_pod_inherits_the_confined_annotation_of_its_service(tmp_path):
+def test_a_one_off_pod_inherits_the_annotation_that_restricts_its_service_s_privileges(tmp_path):
     workload = Read(tmp_path, FILES).objects["Deployment/web"]
     workload["spec"]["template"]["metadata"]["annotations"] = {CONFINED: "always"}
     made = job.manifest(workload, ["true"], 1, is_terminal=False)

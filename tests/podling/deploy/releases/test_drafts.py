@@ -56,7 +56,7 @@ def test_a_variable_restored_by_a_rollback_reaches_an_unchanged_database_only_if
     assert again.settings.values("db")["PASSWORD"] == "old"
 
 
-def test_a_release_that_only_changes_variables_keeps_the_limits_of_the_previous_writer():
+def test_changing_variables_keeps_the_restrictions_of_the_account_that_wrote_the_release():
     shop = Stored()
     deploy(shop, "15", writer="ann")
     drafts = shop.drafts.env({"PIN": "0"}, ()), shop.drafts.down(), shop.draft(service("web"))
@@ -67,7 +67,7 @@ def test_a_release_that_only_changes_variables_keeps_the_limits_of_the_previous_
     ("goal", "current", "downgraded", "expected"),
     [("ann", "", [], "ann"), ("", "ben", [], "ben"), ("", "ben", ["db"], "")],
 )
-def test_a_rollback_gets_the_limits_of_a_project_user_who_wrote_any_part_of_it(
+def test_a_rollback_has_the_restrictions_of_a_project_user_who_wrote_any_part_of_it(
     goal, current, downgraded, expected
 ):
     shop = Stored()

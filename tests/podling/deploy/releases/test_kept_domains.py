@@ -84,7 +84,7 @@ def test_a_rollback_after_deploy_down_restores_the_last_domains():
 
 
 @pytest.mark.parametrize(("today", "writer"), [({}, ""), ({"a.example": "web"}, "ann")])
-def test_a_rollback_that_keeps_a_project_user_s_domain_gets_that_user_s_limits(today, writer):
+def test_a_rollback_that_keeps_a_project_user_s_domain_has_that_user_s_restrictions(today, writer):
     shop = Stored()
     shop.record(draft(shop, [service("web")], {}))
     shop.record(draft(shop, [service("web", "2")], today))

@@ -88,7 +88,7 @@ def test_a_rollback_keeps_a_newer_third_party_image_only_if_it_has_written_to_a_
     assert own_objects.claim_paths(back.workloads["blog"]) == {"uploads": "/uploads"}
 
 
-def test_a_rollback_keeps_a_volume_that_a_service_has_begun_to_share_with_its_first_writer():
+def test_a_rollback_keeps_a_service_s_new_mount_of_a_volume_that_another_service_already_had():
     shop = Stored()
     shop.deploy(code("web", "1"), code("worker", "1", claims=DATA))
     shop.deploy(code("web", "2", claims=DATA), code("worker", "2", claims=DATA))
@@ -96,7 +96,7 @@ def test_a_rollback_keeps_a_volume_that_a_service_has_begun_to_share_with_its_fi
     assert own_objects.claim_paths(web) == {"data": "/data"}
 
 
-def test_a_rolled_back_service_is_the_only_writer_of_both_its_old_and_its_new_volume():
+def test_a_rollback_keeps_the_pod_anti_affinity_for_both_the_old_and_the_new_volume():
     shop = Stored()
     shop.deploy(code("web", "1", claims=DATA))
     shop.deploy(code("web", "2", claims=[UPLOADS]))

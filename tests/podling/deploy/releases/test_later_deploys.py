@@ -137,7 +137,7 @@ async def test_a_rollback_does_not_remove_a_volume_that_a_database_has_gained(us
 
 
 @simulated()
-async def test_project_env_refuses_to_restart_a_database_that_has_no_volume_or_release_record(user):
+async def test_project_env_refuses_to_restart_a_database_whose_data_is_not_on_a_volume(user):
     shop = Shop(user)
     await shop.deploy(service("db", image="postgres"))
     await user.client.delete(kinds.CONFIG_MAP, "podling-release-1", "shop")
@@ -147,9 +147,7 @@ async def test_project_env_refuses_to_restart_a_database_that_has_no_volume_or_r
 
 @pytest.mark.parametrize("remedy", ["volume", "deletion", "--volumes"])
 @simulated()
-async def test_deploy_down_refuses_to_delete_a_database_that_has_no_volume_or_release_record(
-    user, remedy
-):
+async def test_deploy_down_refuses_to_delete_a_database_whose_data_is_not_on_a_volume(user, remedy):
     shop = Shop(user)
     await shop.deploy(service("db", image="postgres"), service("web"))
     await user.client.delete(kinds.CONFIG_MAP, "podling-release-1", "shop")

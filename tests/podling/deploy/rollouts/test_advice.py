@@ -11,7 +11,7 @@ def on_a_stand_in(code):
     return only(web, one, event(one, "ImageNotPulled", PULL), answers={"/log": "no such table"})
 
 
-def test_a_failed_image_pull_is_only_a_side_note_if_the_replacement_program_crashes():
+def test_a_failed_pull_is_reported_separately_if_a_program_run_in_place_of_the_image_crashes():
     found = on_a_stand_in(1)
     assert found.evidence == ("log: no such table", PULL)
     assert advice.without_log(found, "web").evidence == ()
@@ -19,7 +19,7 @@ def test_a_failed_image_pull_is_only_a_side_note_if_the_replacement_program_cras
     assert advice.failed_pulls([found], "other") == []
 
 
-def test_a_failed_image_pull_stays_in_the_finding_if_it_caused_the_crash():
+def test_a_failed_image_pull_stays_in_the_diagnosis_if_it_caused_the_crash():
     found = on_a_stand_in(127)
     assert advice.without_log(found, "web").evidence[0] == PULL
     assert advice.failed_pulls([found], "web") == []

@@ -19,7 +19,7 @@ from tests.virtual_time import in_virtual_time
     ],
 )
 @in_virtual_time
-async def test_the_startup_check_of_new_pods_is_adjusted_only_to_the_answer_of_a_ready_old_pod(
+async def test_the_http_startup_check_adapts_to_an_old_pod_s_status_only_if_that_pod_is_ready(
     status, is_ready, expected
 ):
     async with served_shop(running(ready=is_ready), status=status) as shop:

@@ -170,7 +170,7 @@ def test_a_deploy_keeps_the_running_replica_count_unless_it_is_given_or_the_pods
 
 
 @pytest.mark.parametrize(("image", "claims"), [("postgres:15", DATA), ("postgres:16", [])])
-def test_a_rollback_leaves_a_database_its_image_its_volume_and_its_variables(shop, image, claims):
+def test_a_rollback_keeps_the_current_image_volume_and_variables_of_a_database(shop, image, claims):
     shop.deploy(service("db", image=image, claims=claims), service("gone"))
     current = shop.deploy(service("db", "2", image="postgres:16", claims=DATA))
     shop.record(back := shop.drafts.rollback(None, ()))
@@ -285,7 +285,7 @@ def test_a_completed_service_runs_again_only_if_a_deploy_changes_it(
     assert shop.deployment("seed")["spec"]["replicas"] == replicas
 
 
-def test_a_deploy_after_a_killed_one_keeps_the_rollback_revision_of_the_killed_one(shop):
+def test_a_deploy_after_a_killed_deploy_still_falls_back_to_the_last_good_revision(shop):
     shop.deploy(service("web"))
     shop.deploy(service("web", "2"), outcome=FAILED)
     shop.deployment("web")["metadata"]["labels"] |= release_labels.PendingRelease(

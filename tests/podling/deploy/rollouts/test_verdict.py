@@ -68,7 +68,7 @@ def test_failing_requests_are_ignored_if_they_failed_before_or_another_service_i
     ("cause", "restarts", "ends"),
     [("lookup", 0, False), ("lookup", 1, True), ("probe-port", 1, False), ("localhost", 0, True)],
 )
-def test_a_finding_that_a_slow_start_could_explain_does_not_fail_the_deploy_early(
+def test_a_problem_that_a_slow_start_could_explain_does_not_fail_the_deploy_early(
     cause, restarts, ends
 ):
     verdict, web = judged(running(ready=False, restarts=restarts))
@@ -93,7 +93,7 @@ def test_advice_after_a_failed_deploy_names_no_pod_and_no_kubectl_edit_of_the_pr
     assert found.summary == "web fails"
 
 
-def test_findings_about_a_service_that_the_deploy_has_not_started_yet_are_dropped():
+def test_problems_of_a_service_that_the_deploy_has_not_started_yet_are_not_reported():
     kept, *others = (
         Finding("", Subject("Service", *each), "", "")
         for each in [("shop", "db"), ("shop", "web"), ("blog", "db")]
@@ -111,7 +111,7 @@ def test_findings_about_a_service_that_the_deploy_has_not_started_yet_are_droppe
         ([5678, 8000], {}, 5678, 3),
     ],
 )
-def test_the_startup_request_goes_to_the_port_that_is_most_likely_to_speak_http(
+def test_the_http_startup_check_uses_the_port_that_is_most_likely_to_speak_http(
     ports, fields, probed, patience
 ):
     made = deployment("web", *ports, **fields)
@@ -120,7 +120,7 @@ def test_the_startup_request_goes_to_the_port_that_is_most_likely_to_speak_http(
 
 
 @pytest.mark.parametrize(("status", "allowed"), [(200, ()), (503, (503,))])
-def test_new_pods_may_answer_their_startup_request_with_the_same_5xx_as_the_old_pods(
+def test_new_pods_pass_the_http_startup_check_with_the_same_5xx_status_as_the_old_pods(
     status, allowed
 ):
     made = checks.after_answer(deployment("web", 7123), status)
@@ -237,7 +237,7 @@ def test_a_job_fails_the_deploy_early_only_for_a_cause_that_is_not_transient(
     assert judged(running())[0].ends_attempt(finding, {"kind": "Job"}) == ends
 
 
-def test_a_service_s_findings_include_those_of_other_services_that_affect_it():
+def test_the_diagnosis_of_a_service_includes_problems_of_other_services_that_affect_it():
     web, db = (Subject("Deployment", "shop", name) for name in ("web", "db"))
     faults = [Finding("crash", web, "", ""), Finding("crash", db, "", "", affects=frozenset({web}))]
     others = [Finding("crash", db, "", ""), Finding("database-open", web, "", "")]

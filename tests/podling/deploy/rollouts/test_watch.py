@@ -115,7 +115,7 @@ async def test_a_database_does_not_let_its_dependents_start_while_its_init_scrip
     [(BEGUN, True, True), (ENDED, True, False), (BEGUN, False, False)],
 )
 @in_virtual_time
-async def test_a_database_restart_during_its_init_scripts_fails_the_deploy_and_marks_the_claim(
+async def test_a_database_restart_during_its_init_scripts_fails_the_deploy_and_annotates_the_claim(
     log, is_new, has_failed
 ):
     async with served_shop(database(restarts=1), previous_log=log) as shop:

@@ -138,7 +138,7 @@ def test_a_cluster_that_is_not_podling_is_only_asked_for_its_version(run, admin,
     assert set(asked) == {"/version"}
 
 
-def test_an_upload_needs_the_right_to_create_code_in_the_project_s_namespace(
+def test_an_upload_needs_the_rbac_verb_create_on_the_resource_code_in_the_project_s_namespace(
     run, cluster, admin, tmp_path
 ):
     def grant(namespace, verbs):

@@ -55,7 +55,7 @@ async def test_a_project_user_can_deploy_roll_back_and_take_down_their_project(u
 
 
 @simulated()
-async def test_a_project_user_cannot_deploy_privileges_but_can_fall_back_to_an_admin_s_release(
+async def test_a_project_user_cannot_deploy_privileged_pods_but_can_fall_back_to_an_admin_s_release(
     user,
 ):
     shop = await limited(user)
@@ -102,7 +102,9 @@ async def test_a_forged_release_record_gets_no_privileges_when_an_administrator_
 
 
 @simulated()
-async def test_a_revoked_user_s_release_is_still_confined_after_an_administrator_restores_it(user):
+async def test_a_revoked_user_s_release_keeps_its_restrictions_when_an_administrator_restores_it(
+    user,
+):
     shop, admin = await limited(user), Shop(user)
     await shop.deploy(service("web"))
     await accounts.revoke(user.client, CI)
@@ -119,7 +121,7 @@ async def test_a_revoked_user_s_release_is_still_confined_after_an_administrator
 
 
 @simulated()
-async def test_a_release_counts_as_a_project_user_s_once_they_have_replaced_its_secret(user):
+async def test_a_release_is_attributed_to_a_project_user_who_has_replaced_its_secret(user):
     shop, admin = await limited(user), Shop(user)
     await admin.deploy(service("web"))
     secret, _ = records.encode("shop", (await shop.history()).current)

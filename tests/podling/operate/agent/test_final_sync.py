@@ -40,7 +40,7 @@ async def requested(client):
     return [each.name for each in found if each.request is Request.FINAL_SYNC]
 
 
-async def test_one_request_for_a_final_sync_covers_all_volumes_that_share_a_pod(client):
+async def test_one_request_for_a_copy_at_shutdown_covers_all_volumes_that_share_a_pod(client):
     await add(client, volume(together=("pv-logs",)), volume("logs"), volume("off", is_copied=False))
     await add(client, volume("new", holder=""))
     progress = await final_sync.advance(client, "node-b", ())
@@ -54,7 +54,9 @@ async def test_one_request_for_a_final_sync_covers_all_volumes_that_share_a_pod(
     assert not (await final_sync.advance(client, "node-b", progress.asked)).pending
 
 
-async def test_a_final_sync_waits_for_a_running_move_and_is_not_repeated_after_a_failure(client):
+async def test_a_copy_at_shutdown_waits_for_a_running_move_and_is_not_repeated_after_a_failure(
+    client,
+):
     await add(client, volume(request=Request.MOVE))
     assert await final_sync.advance(client, "node-b", ()) == FinalSync((), ("shop/data",))
     await change(client, "pv-data", request=Request.NONE, failure="the move failed")
@@ -66,7 +68,7 @@ async def test_a_final_sync_waits_for_a_running_move_and_is_not_repeated_after_a
     assert not await requested(client)
 
 
-async def test_a_machine_can_request_a_final_sync_only_for_its_own_volumes(client):
+async def test_a_machine_can_request_a_copy_at_shutdown_only_for_its_own_volumes(client):
     await add(client, volume(), volume("other", "node-c"))
     monitor = SimpleNamespace(roster=Roster(7, (Machine("c", "", "uid-c", "node"),)))
     reporter = SimpleNamespace(client=client, monitor=monitor)

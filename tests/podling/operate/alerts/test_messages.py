@@ -54,7 +54,7 @@ def test_a_name_in_an_alert_cannot_inject_chat_mentions_or_markup():
     assert message["firing"][0]["name"] == name
 
 
-def test_an_alert_about_many_troubles_is_truncated_and_lists_machines_first():
+def test_an_alert_about_many_problems_is_truncated_and_lists_machines_first():
     crashes = (Trouble("crash", "Pod", "shop", str(number)) for number in range(999))
     message = messages.of(
         Notification(frozenset({of_machine("machine-lost", "vm3"), *crashes})), "vm1"
@@ -71,7 +71,7 @@ def test_an_alert_is_not_resolved_while_its_object_cannot_be_checked():
     assert found.clears(of_machine("disk-full", "vm2"))
 
 
-def test_a_check_that_could_not_run_raises_an_alert_unless_it_is_never_possible():
+def test_a_check_that_could_not_run_raises_an_alert_unless_the_node_does_not_support_it():
     assert examined(not_checked=["not checked: a log: no response"]).troubles == {NOT_CHECKED}
     assert not examined(not_checked=[f"not checked: ports: {ONLY_A_KUBELET}"]).troubles
 

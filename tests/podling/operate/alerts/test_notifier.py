@@ -92,7 +92,7 @@ def test_checks_that_repeatedly_cannot_run_raise_an_alert():
     assert Run().look(UNCHECKED, 90).news == [Notification({NOT_CHECKED})]
 
 
-def test_a_webhook_that_was_down_hears_all_that_it_missed_in_one_message():
+def test_a_webhook_that_was_down_receives_all_missed_alerts_in_one_message():
     run = Run().look(seen(QUEUE), 90)
     run.is_up = False
     run.look(seen(WEB), 600).look(seen(DB), 3000)
@@ -114,7 +114,7 @@ def test_a_restore_is_announced_once_and_resets_all_alerts():
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_through_restarts_and_failures_each_alert_is_told_once_and_resolved(seed):
+def test_each_alert_is_sent_once_and_resolved_despite_restarts_and_failed_deliveries(seed):
     rng, run, present, fired = Random(seed), Run(), set(), set()
     for _ in range(300):
         present ^= {each for each in (WEB, DB, QUEUE) if rng.random() < 0.1}

@@ -17,7 +17,7 @@ STORED = json.loads((Path(releases.__file__).parent / "formats/alerts-1.json").r
     ("name", "form"),
     [("settings", Settings), ("shared", ClusterRecord), ("remembered", MachineRecord)],
 )
-def test_format_1_is_read_whole_and_a_newer_one_is_refused(name, form):
+def test_alert_records_of_format_1_are_read_in_full_and_a_newer_format_is_refused(name, form):
     stored = STORED[name]
     assert json.loads(msgspec.json.encode(records.decode(json.dumps(stored), form, ""))) == stored
     with pytest.raises(records.Unreadable, match="newer"):

@@ -123,7 +123,9 @@ def test_checks_that_crash_stop_the_heartbeat_and_raise_an_alert(stage):
 
 
 @pytest.mark.parametrize(("status", "told"), [(500, [" +crash"]), (409, [])])
-def test_a_failure_to_store_the_alert_state_blocks_alerts_only_on_a_conflict(stage, status, told):
+def test_a_failure_to_store_the_alert_state_holds_back_alerts_only_if_it_is_a_write_conflict(
+    stage, status, told
+):
     stage.run(watcher := stage.watcher())
     stage.served.front.answers[f"PUT {LEDGER}"] = status, {}
     stage.troubles = {CRASH}

@@ -56,7 +56,9 @@ async def listed(client):
     return sorted(each["name"] for each in msgspec.json.decode(answer.body))
 
 
-async def test_a_project_user_gets_only_the_deleted_volumes_of_the_present_namespace(cluster):
+async def test_a_project_user_cannot_see_deleted_volumes_of_an_earlier_namespace_of_the_same_name(
+    cluster,
+):
     uid = meta.uid(await cluster.admin.get(kinds.NAMESPACE, "shop"))
     await add_deleted_volume(cluster, "own", "shop", uid)
     await add_deleted_volume(cluster, "of-earlier-shop", "shop", "earlier")

@@ -119,9 +119,7 @@ def test_an_uploaded_part_is_refused_if_it_leaves_a_gap_or_exceeds_its_blob(
         service(layout).write(wanted.blob, offset, bytes(wanted.blob.size + more))
 
 
-def test_an_uploaded_part_is_refused_if_its_project_or_blob_size_differs_from_the_offer(
-    layout, laptop
-):
+def test_an_uploaded_part_is_refused_if_its_project_or_blob_size_was_not_announced(layout, laptop):
     (wanted,) = service(layout).offer(laptop.offer()).missing
     with pytest.raises(NotWanted):
         service(layout, "blog").write(wanted.blob, 0, b"a")
@@ -139,7 +137,7 @@ def test_an_uploaded_part_is_refused_if_its_project_or_blob_size_differs_from_th
         (packed_names.name("shop", f"sha256:{0:064}"), 0, "at most 4 MiB"),
     ],
 )
-def test_an_offer_with_a_bad_image_name_or_manifest_size_is_refused_without_storing_anything(
+def test_an_upload_with_a_bad_image_name_or_manifest_size_is_refused_and_stores_nothing(
     layout, name, size, problem
 ):
     assert problem in service(layout).offer(Offer(name, size, 0)).problem
@@ -200,9 +198,7 @@ def test_a_blob_can_be_uploaded_in_consecutive_parts_even_if_one_is_repeated(lay
 
 
 @pytest.mark.ci
-def test_an_uploaded_image_is_pinned_without_the_week_of_protection_for_unused_images(
-    layout, laptop
-):
+def test_an_uploaded_image_is_pinned_but_gets_no_grace_period_before_its_first_use(layout, laptop):
     offer, store = laptop.offer(), SharedStore(layout.image_store)
     upload(service(layout), laptop, offer)
     assert store.held()[offer.name].is_pinned and not store.held()[offer.name].awaited

@@ -79,7 +79,7 @@ async def test_a_copy_goes_to_another_machine_when_the_one_that_stores_it_fails(
 
 
 @operated(nodes=2)
-async def test_a_copy_that_is_gone_is_no_longer_recorded(operator):
+async def test_a_volume_no_longer_names_a_machine_that_has_lost_its_copy(operator):
     drive = operator.disks.drives[operator.record().holder]
     drive.copies, drive.is_full = {}, True
 
@@ -169,7 +169,7 @@ async def test_a_volume_is_usable_again_when_its_missing_directory_reappears(ope
 
 @pytest.mark.parametrize("how", ["restored", "unrecorded"])
 @operated()
-async def test_the_old_copy_is_set_aside_when_the_user_replaces_the_files_of_a_volume(
+async def test_the_old_copy_is_preserved_when_the_user_replaces_the_files_of_a_volume(
     operator, how
 ):
     await operator.until_copied()

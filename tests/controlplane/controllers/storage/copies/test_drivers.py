@@ -124,7 +124,7 @@ async def test_the_old_directory_of_a_moved_volume_is_deleted_only_if_it_is_unch
 
 
 @in_virtual_time
-async def test_the_recorded_time_of_a_copy_is_never_later_than_its_real_time():
+async def test_the_reported_time_of_a_copy_never_makes_it_look_newer_than_it_is():
     began = clock()
     [stored] = await drive(VolumeCopyController, owner(), b := Drive(), [volume()])
     found, (replica, content) = volume_state.of(stored), b.copies["v"]
@@ -133,7 +133,7 @@ async def test_the_recorded_time_of_a_copy_is_never_later_than_its_real_time():
 
 
 @in_virtual_time
-async def test_a_volume_record_written_by_another_cluster_is_replaced():
+async def test_a_volume_s_copy_annotation_is_replaced_if_another_cluster_wrote_it():
     foreign = volume(cluster=6, holder="node-b")
     [stored] = await drive(VolumeCopyController, owner(), b := holder(6), [foreign])
     found = volume_state.of(stored)
@@ -151,7 +151,7 @@ async def test_a_move_takes_account_of_a_pod_that_is_not_in_the_cache_yet(has_po
 
 
 @in_virtual_time
-async def test_a_volume_is_not_copied_on_the_basis_of_a_stale_cached_record():
+async def test_a_volume_is_not_copied_on_the_basis_of_a_stale_cached_persistent_volume():
     unfit = volume(state=State.UNFIT)
     await drive(VolumeCopyController, owner(), b := Drive(), [volume()], [unfit])
     assert not b.copies
@@ -169,7 +169,7 @@ async def test_an_evicted_pod_keeps_its_finalizer_until_its_volume_has_left_the_
 
 
 @in_virtual_time
-async def test_a_volume_keeps_its_identity_when_its_pod_gets_a_second_volume():
+async def test_a_volume_keeps_its_data_id_when_its_pod_gets_a_second_volume():
     kind, new = volume(name="w")
     cached = volume(together=("w",)), (kind, volume_state.recorded(new, None))
     found = map(volume_state.of, await drive(VolumeCopyController, owner(), Drive(), cached))

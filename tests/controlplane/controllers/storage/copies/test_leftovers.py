@@ -35,7 +35,7 @@ def fate(disk, volume):
         (Replica(6, "id", OLD), None, "set aside"),
     ],
 )
-def test_an_unneeded_copy_is_deleted_only_if_superseded_and_otherwise_set_aside(
+def test_an_unneeded_copy_is_deleted_only_if_superseded_and_otherwise_kept_for_the_user(
     replica, volume, expected
 ):
     assert fate(Disk(copies={"v": replica}), volume) == expected
@@ -60,7 +60,7 @@ HANDED = Owned(Directory(Mark("id", FORMER)))
         (Owned(Directory(Mark("id"), exists=False)), None, "set aside"),
     ],
 )
-def test_an_unneeded_directory_is_deleted_only_if_superseded_and_otherwise_set_aside(
+def test_an_old_directory_is_deleted_only_if_superseded_and_otherwise_kept_for_the_user(
     owned, volume, expected
 ):
     assert fate(Disk(owned={"local.podling.io/node-b/v": owned}), volume) == expected

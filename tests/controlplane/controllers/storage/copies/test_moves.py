@@ -145,7 +145,7 @@ async def test_an_ephemeral_volume_does_not_block_the_move_of_the_other_volumes_
 
 
 @operated(deploys=False, nodes=2, max_nodes=2)
-async def test_a_drain_does_not_bring_two_members_of_a_stateful_set_together(operator):
+async def test_a_drain_does_not_move_two_members_of_a_stateful_set_to_the_same_node(operator):
     claims = [{"metadata": {"name": "data"}, "spec": specs.claim()}]
     spec = specs.workload("db", replicas=2, volumeClaimTemplates=claims)
     await operator.user.create(kinds.STATEFUL_SET, "db", spec)
@@ -208,7 +208,9 @@ async def test_volumes_of_one_workload_move_together_while_it_is_scaled_to_zero(
 
 
 @operated(deploys=False)
-async def test_only_the_removal_of_a_machine_stops_a_pod_without_a_controller(operator):
+async def test_a_pod_without_a_controller_blocks_a_volume_move_but_not_the_removal_of_its_machine(
+    operator,
+):
     await operator.user.create(kinds.PERSISTENT_VOLUME_CLAIM, "data", specs.claim())
     await operator.user.create(kinds.POD, "db", specs.pod(volumes=DATA))
     await operator.until("it has a copy", lambda: operator.record().holder)

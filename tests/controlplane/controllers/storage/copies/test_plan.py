@@ -89,7 +89,7 @@ def test_the_old_directory_may_be_deleted_only_if_its_node_ran_throughout_the_mo
     assert moved.handed_over == (VERSION if node_runs and not off else None)
 
 
-def test_a_move_that_fails_in_its_last_step_reopens_the_volume_on_its_old_node():
+def test_a_move_that_fails_in_its_last_step_makes_the_volume_usable_on_its_old_node_again():
     write = plan.decide(group(ARRIVING), seen()).then(SILENT)
     assert_given_up(write, "does not answer")
     assert (write.records["v"].holder, write.records["v"].generation) == ("", 4)
@@ -119,7 +119,7 @@ def test_a_move_is_cancelled_if_its_target_machine_is_removed():
     assert_given_up(plan.decide(group(ARRIVING, hosts={"c": Host()}), seen()), "was removed")
 
 
-def test_the_last_step_of_a_move_waits_until_it_is_recorded_for_all_volumes():
+def test_a_move_finishes_only_once_all_of_its_volumes_are_annotated_as_arriving():
     write = plan.decide(group(ARRIVING, COMPLETE | {"target": "b"}), seen())
     assert states(write) == [("arriving", "b")] * 2
     write = plan.decide(group(ARRIVING, {}, is_member=False), seen(off="a"))
@@ -147,21 +147,21 @@ def test_a_recovery_uses_the_newest_copy_and_skips_a_volume_that_has_none():
     assert "no copy" in plan.decide(replace(lost, hosts={}), seen(off="a")).failure
 
 
-def test_volumes_of_a_removed_machine_start_elsewhere_only_if_all_copies_are_complete():
+def test_a_removed_machine_s_volumes_start_elsewhere_only_if_their_copies_have_all_writes():
     write = plan.decide(group(COMPLETE, is_member=False), seen(off="a"))
     assert states(write) == [("arriving", "b")] * 2
     assert not plan.decide(group(COMPLETE, {}, is_member=False), seen(off="a")).records
     assert not plan.decide(group(COMPLETE), seen(off="a")).records
 
 
-def test_a_volume_with_a_complete_copy_stays_closed_until_its_node_runs_again():
+def test_a_volume_copied_at_shutdown_cannot_be_mounted_until_its_node_runs_again():
     assert not plan.decide(group(COMPLETE), seen(node_runs=False)).records
     assert states(plan.decide(group(COMPLETE), seen())) == [("open", "")] * 2
     moved = group(COMPLETE | {"request": Request.MOVE, "destination": "x"})
     assert states(plan.decide(moved, seen(off="a"))) == [("complete", "")] * 2
 
 
-def test_draining_a_machine_that_is_down_releases_its_pods_and_moves_no_volume():
+def test_draining_a_machine_that_is_down_lets_its_pods_be_deleted_and_moves_no_volume():
     drained = group(COMPLETE | {"request": Request.FINAL_SYNC}, pods=(evicted(),))
     assert plan.decide(drained, seen(off="a")) == Write(release=[evicted()])
 
@@ -180,7 +180,7 @@ def test_a_volume_is_not_copied_while_another_volume_of_its_pod_is_damaged():
     assert plan.decide(group(due, unfit), disks) == Write(wait=plan.RETRY)
 
 
-def test_a_copy_counts_as_complete_only_if_its_volume_was_closed_to_pods():
+def test_a_copy_counts_as_having_all_writes_only_if_no_pod_could_mount_its_volume():
     def copied(fields, **facts):
         step = plan.decide(group(fields, **facts), seen())
         folders = [each.folder for each in step.order.sources]
@@ -196,19 +196,23 @@ def test_a_copy_counts_as_complete_only_if_its_volume_was_closed_to_pods():
     ("error", "seconds", "grace", "waits"),
     [(InUse, 10, 0, True), (InUse, 99, 300, True), (InUse, 99, 0, False), (DiskError, 1, 9, False)],
 )
-def test_a_move_waits_only_for_pods_that_are_stopping(error, seconds, grace, waits):
+def test_a_move_waits_for_a_volume_in_use_only_while_its_pods_may_still_be_stopping(
+    error, seconds, grace, waits
+):
     step = plan.decide(group(CLOSED, pods=(evicted(grace),)), seen())
     write = step.then(Attempt(NOW + seconds, 0, error("no")))
     assert (write.failure, [*write.release]) == (("", []) if waits else ("no", [evicted(grace)]))
 
 
-def test_a_move_closes_all_volumes_before_it_sends_the_last_changes():
+def test_a_move_bars_new_pods_from_all_its_volumes_before_it_sends_the_last_changes():
     write = plan.decide(group(CLOSED, {}, pods=(evicted(),)), seen())
     assert states(write) == [("closed", "b")] * 2
 
 
 @pytest.mark.parametrize(("error", "state"), [(DiskError, "closed"), (HolderError, "open")])
-def test_a_move_survives_a_failed_first_copy_unless_its_target_is_at_fault(error, state):
+def test_a_move_continues_after_its_first_transfer_fails_unless_the_target_is_at_fault(
+    error, state
+):
     step = plan.decide(group({"request": Request.EVACUATE}, pods=(pod(),)), seen())
     assert step.then(Attempt(NOW, 1, error("no"))).records["v"].state == state
 
@@ -229,7 +233,9 @@ def test_a_pod_scheduled_to_the_former_node_of_a_moved_volume_is_replaced(node, 
         ({"tried": NOW + 3600}, 0),
     ],
 )
-def test_the_time_of_the_next_copy_depends_on_how_the_last_attempt_went(fields, seconds):
+def test_the_time_of_the_next_copy_depends_on_the_duration_and_result_of_the_last_attempt(
+    fields, seconds
+):
     assert plan.idle_seconds(group(fields), NOW) == seconds
 
 
@@ -242,7 +248,7 @@ def test_a_first_copy_prefers_an_uncordoned_machine_of_the_control_plane(worse):
     assert destinations.for_copy(group({}, hosts=new.hosts), seen()) == "b"
 
 
-def test_a_move_finishes_only_on_a_machine_with_complete_copies_of_all_volumes():
+def test_a_move_finishes_only_on_a_machine_that_has_the_last_writes_of_all_volumes():
     ready = COMPLETE | {"request": Request.EVACUATE, "target": "b"}
     assert states(plan.decide(group(ready), seen(off="a"))) == [("arriving", "b")] * 2
     disks = seen()
@@ -250,7 +256,7 @@ def test_a_move_finishes_only_on_a_machine_with_complete_copies_of_all_volumes()
     assert plan.decide(group(ready, ready | {"holder": "c"}), disks).order.holder == "b"
 
 
-def test_no_volume_moves_until_the_copies_of_all_volumes_of_its_pod_are_complete():
+def test_no_volume_moves_until_the_last_writes_of_all_volumes_of_its_pod_are_copied():
     asked = {"request": Request.MOVE, "destination": "b"}
     half_done = group(COMPLETE | asked | {"target": "b"}, CLOSED | asked)
     step = plan.decide(half_done, seen())
@@ -260,7 +266,7 @@ def test_no_volume_moves_until_the_copies_of_all_volumes_of_its_pod_are_complete
     assert "a is not ready" in plan.decide(not_begun, seen(off="a")).failure
 
 
-def test_a_volume_can_leave_a_machine_that_is_down_only_if_its_copy_is_complete():
+def test_a_volume_can_leave_a_machine_that_is_down_only_if_its_copy_has_all_writes():
     asked = {"request": Request.MOVE, "destination": "b"}
     write = plan.decide(group(COMPLETE | asked), seen(off="a"))
     assert states(write) == [("complete", "b")] * 2
@@ -272,7 +278,7 @@ def test_a_volume_can_leave_a_machine_that_is_down_only_if_its_copy_is_complete(
 @pytest.mark.parametrize(
     "copy", [Replica(7, "other", Version(9, 9)), Replica(7, "id", Version(2, 4))]
 )
-def test_an_outdated_or_unrelated_copy_does_not_count_as_the_recorded_one(copy):
+def test_an_outdated_or_unrelated_copy_does_not_count_as_the_volume_s_current_copy(copy):
     disks = seen()
     disks.disks["b"] = Disk(copies={"v": copy, "w": copy})
     write = plan.decide(group(COMPLETE), disks)
@@ -288,7 +294,9 @@ def test_an_outdated_or_unrelated_copy_does_not_count_as_the_recorded_one(copy):
         ([pod(finalizers=[FINALIZER]), pod(deletionTimestamp="x")], False),
     ],
 )
-def test_only_an_evicted_or_misplaced_pod_triggers_work_between_two_copies(pods, is_changing):
+def test_between_copies_a_volume_needs_work_only_if_a_pod_is_evicted_or_on_the_wrong_node(
+    pods, is_changing
+):
     moved = group({"arrived": NOW - 50}, pods=tuple(pods))
     assert (plan.idle_seconds(moved, NOW) == 0) == is_changing
 
@@ -299,7 +307,7 @@ def test_a_drain_stops_no_pod_that_was_not_evicted():
     assert plan.decide(asked, seen()).stop == [pod()]
 
 
-def test_the_record_of_a_new_volume_says_why_its_machine_does_not_answer():
+def test_the_status_of_a_new_volume_says_why_its_machine_does_not_answer():
     disks = replace(seen(off="a"), errors={"a": "upgrade it"})
     write = plan.decide(group({"state": State.NEW, "holder": ""}, {}), disks)
     assert {name: each.problem for name, each in write.records.items()} == {"v": "upgrade it"}
@@ -309,12 +317,12 @@ def test_volumes_that_share_a_pod_are_all_copied_as_soon_as_one_is_due():
     assert isinstance(plan.decide(group({}, {"tried": 0}), seen()), Send)
 
 
-def test_a_copy_that_has_disappeared_is_removed_from_the_record_of_its_volume():
+def test_a_copy_that_has_disappeared_is_removed_from_the_status_of_its_volume():
     lost = plan.decide(group({}), seen(copies="v")).records["w"]
     assert (lost.holder, lost.moment) == ("", 0)
 
 
-def test_after_a_restore_the_newest_copy_is_recorded_for_a_missing_machine():
+def test_after_a_restore_a_volume_of_a_missing_machine_is_linked_to_its_newest_copy():
     disks = seen(off="a")
     disks.disks["b"] = Disk(copies={"v": Replica(6, "old", NEXT)}, moments={"v": 10})
     disks.disks["c"] = Disk(copies={"v": Replica(6, "new", VERSION)}, moments={"v": 20})
@@ -326,13 +334,13 @@ def test_after_a_restore_the_newest_copy_is_recorded_for_a_missing_machine():
     assert plan.decide(group(NEW), seen()).records == {"v": None, "w": None}
 
 
-def test_a_new_volume_counts_as_open_only_once_its_machine_has_marked_its_directory():
+def test_a_volume_stays_in_the_state_new_until_its_machine_has_registered_its_directory():
     step = plan.decide(group(NEW | {"holder": ""}), seen())
     assert states(step.then(None)) == [("open", "")] * 2
     assert states(step.then(SILENT)) == [("new", "")] * 2
 
 
-def test_a_final_sync_closes_the_volumes_and_then_completes_their_copies():
+def test_the_copy_at_shutdown_bars_new_pods_from_the_volumes_and_then_sends_the_last_writes():
     stopped = seen(node_runs=False)
     assert states(plan.decide(group(FINAL_SYNC), stopped)) == [("closed", "")] * 2
     step = plan.decide(group(FINAL_SYNC | {"state": State.CLOSED}), stopped)
@@ -345,7 +353,7 @@ def test_a_final_sync_closes_the_volumes_and_then_completes_their_copies():
     assert states(plan.decide(group(FINAL_SYNC | COMPLETE), seen())) == [("open", "")] * 2
 
 
-def test_a_final_sync_fails_if_the_volume_is_damaged_or_has_no_reachable_copy():
+def test_the_copy_at_shutdown_fails_if_the_volume_is_damaged_or_has_no_reachable_copy():
     stopped = seen(node_runs=False)
     assert_given_up(plan.decide(group(FINAL_SYNC | {"holder": ""}), stopped), "has no copy")
     assert_given_up(
@@ -362,7 +370,7 @@ def mixed(**of_w):
     return disks
 
 
-def test_the_record_of_a_volume_says_where_its_copy_went_or_why_copying_failed():
+def test_the_status_of_a_volume_says_where_its_copy_went_or_why_copying_failed():
     step = plan.decide(group({"holder": "", "tried": 0, "problem": "old"}), seen(copies=""))
     folders = [each.folder for each in step.order.sources]
     outcome = Copied(dict.fromkeys(folders, Version(2, 9)), dict.fromkeys(folders, 1), 2)
@@ -372,7 +380,7 @@ def test_the_record_of_a_volume_says_where_its_copy_went_or_why_copying_failed()
     assert (noted.holder, noted.problem, noted.refused) == ("", "full", step.order.holder)
 
 
-def test_a_move_that_fails_in_its_last_step_records_the_reason_and_forgets_the_copy():
+def test_a_move_that_fails_in_its_last_step_reports_why_and_stops_relying_on_the_copy():
     noted = plan.decide(group(ARRIVING), seen()).then(SILENT).records["v"]
     assert (noted.failure, noted.moment) == ("it does not answer", 0)
 
@@ -383,7 +391,7 @@ def test_a_recovery_is_refused_while_the_machine_of_a_volume_may_still_have_its_
     assert states(plan.decide(group(RECOVER), mixed(exists=False))) == [("arriving", "b")] * 2
 
 
-def test_a_move_does_not_finish_while_one_of_its_volumes_is_reopened_or_in_use():
+def test_a_move_does_not_finish_while_one_of_its_volumes_is_mountable_or_in_use():
     assert_given_up(plan.decide(group(ARRIVING), mixed(closed=2)), "has the volume again")
     assert plan.decide(group(ARRIVING, pods=(pod(),)), mixed(is_used=True)).stop == [pod()]
 
@@ -393,13 +401,13 @@ def test_a_recovery_does_not_move_a_volume_of_which_the_target_has_no_copy():
     assert [*step.arrivals] == [*step.then({"v": NEXT}).records] == ["v"]
 
 
-def test_the_old_directory_is_kept_after_a_move_if_it_was_never_closed_to_pods():
+def test_the_old_directory_is_kept_after_a_move_if_pods_were_never_barred_from_it():
     step = plan.decide(group(ARRIVING, partners={"u": "b"}), seen(closed=2))
     assert step.then({"v": NEXT, "w": NEXT}).records["v"].handed_over is None
 
 
 @pytest.mark.parametrize("other", [{"target": "b"}, {"state": State.CLOSED}])
-def test_a_move_sends_the_last_changes_only_when_all_its_volumes_are_closed(other):
+def test_a_move_sends_the_last_changes_only_when_no_new_pod_can_mount_any_of_its_volumes(other):
     write = plan.decide(group(CLOSED, other, pods=(evicted(),)), seen())
     assert states(write) == [("closed", "b")] * 2
 

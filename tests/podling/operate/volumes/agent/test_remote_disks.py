@@ -124,7 +124,9 @@ async def test_a_cancelled_copy_stops_on_both_machines(rig):
     await rig.disks.arrive(B, Arrival(at(B), "id", await copied(rig)))
 
 
-async def test_only_the_administrator_may_order_a_copy_and_only_the_named_machine_may_send_it(rig):
+async def test_only_the_administrator_may_request_a_copy_and_only_the_named_machine_may_send_it(
+    rig,
+):
     for identity in (AGENT, KUBELET_CLIENT):
         assert await status(rig, A, identity, "POST", f"{HOLDER}/disk/receive") == 403
     assert await status(rig, A, AGENT, "POST", f"{HOLDER}/disk") == 403
@@ -173,7 +175,7 @@ async def test_a_machine_that_refuses_a_copy_in_the_middle_of_the_transfer_says_
 
 
 @pytest.mark.ci
-async def test_paths_outside_the_volumes_are_refused(rig):
+async def test_a_request_for_a_path_outside_the_directory_of_volumes_is_refused(rig):
     for folder in ("local.podling.io/../../pki", "local.podling.io/node-a/..", "/"):
         with pytest.raises(DiskError, match="not"):
             await rig.disks.look(A, [folder])

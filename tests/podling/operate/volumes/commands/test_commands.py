@@ -66,13 +66,13 @@ def test_volume_move_makes_one_request_and_lists_all_volumes_that_have_moved(sta
     assert stage.requests == [("pv-data", Request.MOVE, "node-c")]
 
 
-def test_a_move_that_fails_gives_the_cause(stage):
+def test_a_failed_volume_move_reports_its_cause(stage):
     stage.add(volume())
     stage.failure = "the pod db has no controller"
     assert f"stays on node-b: {stage.failure}" in stage.run("volume move shop/data a", 1)
 
 
-def test_a_request_is_written_again_after_a_conflict(stage):
+def test_a_move_request_is_written_to_the_volume_again_after_an_update_conflict(stage):
     stage.add(volume())
     path = f"PUT {kinds.PERSISTENT_VOLUME.path(name='pv-data')}"
     stage.served.front.answers[path] = in_turn((409, {"reason": "Conflict"}), None)
@@ -81,7 +81,7 @@ def test_a_request_is_written_again_after_a_conflict(stage):
     assert records.find("pv-data").request is Request.MOVE
 
 
-def test_a_request_to_move_is_repeated_if_a_restore_has_replaced_the_record(stage):
+def test_a_move_request_is_repeated_if_restoring_the_volume_has_reset_its_annotation(stage):
     def renew(_):
         stage.served.front.answers[path] = carry_out
         stage.replace(volume(identity="restored"))

@@ -33,13 +33,15 @@ def set_aside(layout, pattern="file"):
 @pytest.mark.parametrize(
     "mark", [Mark("id", Version(1, 9)), Mark("id", Version(2, 0)), Mark("other", Version(2, 9))]
 )
-def test_a_move_sets_aside_an_outdated_or_unrelated_directory_at_its_destination(pair, order, mark):
+def test_a_move_preserves_an_outdated_or_unrelated_directory_that_is_at_its_destination(
+    pair, order, mark
+):
     path = earlier_directory(pair, mark)
     assert arriving.arrive(pair.holder, order) == Version(2, order.version.serial)
     assert ((path / "file").read_text(), set_aside(pair.holder)) == ("one", ["earlier"])
 
 
-def test_a_delayed_order_to_move_a_volume_does_not_replace_a_newer_directory(pair, order):
+def test_a_delayed_request_to_move_a_volume_does_not_replace_a_newer_directory(pair, order):
     path = earlier_directory(pair, Mark("id", Version(3, 0)))
     with pytest.raises(OSError, match="newer than the order"):
         arriving.arrive(pair.holder, order)
@@ -75,7 +77,9 @@ def test_an_empty_directory_left_by_an_interrupted_move_is_replaced_by_the_copy(
     assert (pair.arrive() / "file").read_text() == "one"
 
 
-def test_a_volume_that_was_moved_with_files_is_marked_as_expecting_data(pair, order):
+def test_a_volume_that_was_moved_with_files_counts_as_damaged_if_it_is_later_found_empty(
+    pair, order
+):
     pair.arrive()
     assert VolumeMarks(pair.holder.volumes).read(at(B)).expects_data
 
@@ -86,14 +90,16 @@ def test_a_read_only_volume_directory_is_still_read_only_after_a_move(pair, orde
     assert described(pair.arrive()) == described(pair.volume)
 
 
-def test_files_that_are_set_aside_never_replace_earlier_ones_of_the_same_name(pair, tmp_path):
+def test_files_kept_in_the_set_aside_folder_never_replace_earlier_ones_of_the_same_name(
+    pair, tmp_path
+):
     for text in "abcde":
         (tmp_path / "file").write_text(text)
         directories.set_aside(pair.holder, tmp_path / "file", "v")
     assert sorted(each.read_text() for each in pair.holder.volumes.glob("*/v-*")) == [*"abcde"]
 
 
-def test_a_copy_that_is_set_aside_includes_changes_committed_just_before_a_crash(tmp_path):
+def test_a_copy_kept_for_the_user_includes_changes_committed_just_before_a_crash(tmp_path):
     holder = interrupted(tmp_path)
     arriving.drop(holder, "v", directories.look(holder, B, None).copies["v"], sets_aside=True)
     assert set_aside(holder, "folder/file") == ["two"]

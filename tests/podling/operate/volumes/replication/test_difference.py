@@ -34,7 +34,7 @@ def test_a_file_that_is_rewritten_between_copies_is_moved_with_its_last_content(
     assert described(pair.arrive()) == described(pair.volume)
 
 
-def test_new_files_never_get_the_content_of_others(pair):
+def test_files_added_between_two_copies_each_keep_their_own_content_in_the_copy(pair):
     for numbers in (range(store.FEW_FILES + 2), range(100, 103)):
         for number in numbers:
             (pair.volume / str(number)).write_text(f"{number:03}")

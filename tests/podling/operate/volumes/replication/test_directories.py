@@ -13,7 +13,7 @@ from tests.node.runtime import threads
 from tests.podling.operate.volumes.replication.pair import Pair
 
 
-def test_a_missing_directory_cannot_be_marked_as_a_volume(pair):
+def test_a_missing_directory_cannot_be_registered_as_a_volume(pair):
     with pytest.raises(OSError, match="missing"):
         directories.adopt(pair.owner, at(A, "lost"), "id")
     assert VolumeMarks(pair.owner.volumes).folders() == [at(A)]

@@ -97,7 +97,7 @@ def test_a_damaged_copy_is_not_used_and_is_then_replaced(pair, name, operation):
     "folder",
     ["..", "shared.podling.io/v", *(f"local.podling.io/{each}" for each in ["v", "a/..", "a/.v"])],
 )
-def test_only_the_directories_of_local_volumes_can_be_named(folder):
+def test_a_path_that_is_not_a_local_volume_s_directory_is_refused(folder):
     with pytest.raises(ValueError, match="not"):
         messages.name_of(folder)
 
@@ -139,7 +139,7 @@ def test_a_copy_never_fills_a_disk_and_survives_a_full_one(tmp_path):
 
 @pytest.mark.ci
 @abilities.needs(abilities.MOUNT)
-def test_a_volume_can_leave_a_disk_that_is_too_full_for_its_index(tmp_path):
+def test_a_volume_can_move_off_a_disk_that_is_too_full_for_the_index_of_its_block_hashes(tmp_path):
     def check():
         subprocess.run(["mount", "-ttmpfs", "-osize=1m", "none", tmp_path / "a"], check=True)
         pair = Pair(tmp_path / "a", tmp_path / "b")

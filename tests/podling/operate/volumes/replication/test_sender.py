@@ -173,7 +173,7 @@ def test_a_move_keeps_the_record_of_which_image_wrote_a_database(pair):
     assert written.within(new) == [("real", "data")]
 
 
-def test_leftover_mounts_of_ended_pods_on_a_stopped_node_do_not_count_as_use(pair):
+def test_a_volume_is_not_in_use_just_because_ended_pods_on_a_stopped_node_left_mounts_of_it(pair):
     link = pair.owner.data(A) / "kubelet/pods/uid/volumes/data"
     link.parent.mkdir(parents=True)
     link.symlink_to(pair.volume)
@@ -182,7 +182,7 @@ def test_leftover_mounts_of_ended_pods_on_a_stopped_node_do_not_count_as_use(pai
     pair.copy(closed=1)
 
 
-def test_the_stored_formats_of_version_1_are_read(tmp_path):
+def test_volume_copies_stored_in_format_1_can_still_be_read(tmp_path):
     assert (arrived(interrupted(tmp_path)) / "folder/file").read_text() == "two"
     owner = machine(tmp_path / "a")
     [known] = [index.load(owner, at(A), each.name) for each in index.place(owner, at(A)).iterdir()]
