@@ -202,7 +202,7 @@ def mismatch(record: VolumeRecord, found: Directory) -> str:
     if record.state is State.NEW or (mark and not mark.identity):
         return ""
     if mark is None or mark.identity != record.identity:
-        return "its directory is not the one that the cluster has recorded"
+        return "its directory is not the one that holds the volume's data"
     if mark.version.epoch != record.version.epoch or mark.version < record.version:
         return OUTDATED
     return "its directory was emptied" if mark.expects_data and found.is_empty else ""
@@ -297,7 +297,7 @@ def requested(volume: Object, request: Request, destination: str = "") -> Object
     controller has not annotated the volume yet.
     """
     if (record := of(volume)) is None:
-        raise ValueError(f"the cluster has not recorded the volume {meta.name(volume)} yet")
+        raise ValueError(f"the controller has not registered the volume {meta.name(volume)} yet")
     asked = msgspec.structs.replace(record, request=request, destination=destination, failure="")
     return recorded(volume, asked)
 

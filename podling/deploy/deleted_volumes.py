@@ -44,8 +44,8 @@ class DeletedVolumes:
         if present and (meta.is_deleting(present) or _volume_of(present) != chosen.name):
             if _volume_of(present) not in ("", *(each.name for each in retained)):
                 raise ProjectError(
-                    f"the claim {meta.key(present)} has another volume, which would not be set "
-                    "aside; save its data, delete that claim, and try again"
+                    f"the claim {meta.key(present)} has another volume, which would not be "
+                    "kept; save its data, delete that claim, and try again"
                 )
             if running := live.migrations():
                 raise ProjectError(
@@ -53,7 +53,9 @@ class DeletedVolumes:
                 )
             await self._remove(present, seconds)
             if (other := _volume_of(present)) not in ("", chosen.name):
-                self._say(f"the volume that {claim} had until now, {other}, is set aside")
+                self._say(
+                    f"the volume that {claim} had until now, {other}, is kept as a deleted volume"
+                )
         await self._send(chosen.name, "undelete")
 
     async def discard(self, claim: str, volume: str) -> None:
@@ -70,7 +72,7 @@ class DeletedVolumes:
                 await self._send(each.name, "discard")
             elif each.is_deleted:
                 self._say(
-                    f"an earlier volume {each.claim} is set aside{_until(each)}; to erase it now: "
+                    f"an earlier volume {each.claim} is still kept{_until(each)}; to erase it now: "
                     f"podling volume discard {self._project}/{each.claim}"
                 )
 
@@ -86,7 +88,7 @@ class DeletedVolumes:
         latest = {each.claim: each for each in retained if each.claim in new}
         return [
             f"the volume {each.claim} starts empty, because its claim was deleted. The former data "
-            f"is set aside{_until(each)}; to go back to it: "
+            f"is still kept{_until(each)}; to go back to it: "
             f"podling volume undelete {self._project}/{each.claim}"
             for each in latest.values()
         ]
@@ -99,7 +101,7 @@ class DeletedVolumes:
         if found:
             choices = ", ".join(each.name + _until(each) for each in found)
             raise ProjectError(
-                f"{len(found)} volumes of {claim} are set aside; choose with --volume: {choices}"
+                f"{len(found)} deleted volumes of {claim} are kept; choose with --volume: {choices}"
             )
         others = ", ".join(f"{each.claim} ({each.name})" for each in deleted)
         hint = "if its namespace was deleted, use an administrator's kubeconfig"

@@ -28,6 +28,7 @@ from podling.node.images.image_store import ImageStore
 from podling.node.images.packed_format import PIECE_BYTES, PIECES_MAX, Bundle, Item
 
 MAX_BYTES: Final = 2 << 30
+"""The largest size of a packed layer, which is less than an image store is willing to unpack."""
 MAX_FILES: Final = 300_000
 """The most files that a packed layer may have, which is less than an image store is willing to
 unpack.

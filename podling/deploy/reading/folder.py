@@ -34,7 +34,11 @@ class Choices(NamedTuple):
     include: Sequence[Path] = ()
     install: bool | None = None
     build: bool | None = None
+    """Whether to build images from Dockerfiles, or None to keep the setting of the last deploy."""
     domains: Sequence[str] | None = None
+    """The domains that replace those of the compose file, or None to keep the choice of the last
+    deploy.
+    """
     behind_proxy: bool | None = None
     """Whether another proxy terminates TLS for the project's domains, or None to keep the setting
     of the last deploy.

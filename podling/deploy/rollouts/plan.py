@@ -213,7 +213,7 @@ class _Forward:
             if is_in_the_way and key(other) != key(workload) and name not in self.changed:
                 labels = {**meta.labels(other), **self._pending_labels(name)}
                 changes = {"/metadata/labels": labels, "/spec/replicas": 0}
-                yield Say(f"{name}: stopping, as {meta.name(workload)} gets its volume")
+                yield Say(f"{name}: stopping, as {meta.name(workload)} takes over its volume")
                 yield Patch(name, [release_labels.setting(*each) for each in changes.items()])
                 self._running[name] = other | {"spec": other["spec"] | {"replicas": 0}}
 

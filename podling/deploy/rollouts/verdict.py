@@ -88,7 +88,7 @@ class Verdict:
         if any(pod_state.is_ready(each) and not _has_ended_well(each) for each in pods):
             return State(
                 "ended",
-                failure=f"{name} ends with 0, but it kept running before this release",
+                failure=f"{name} exits with status 0, but it kept running before this release",
             )
         return State("completed", is_usable=True, is_done=True)
 

@@ -199,7 +199,7 @@ class DiskRoutes:
         groups, token = self._authorize(request, MACHINES), request.match_info["token"]
         if token not in self._awaited or self._awaited[token].owner not in groups:
             raise PermissionError(
-                "the controller has not ordered the calling machine to send this copy"
+                "the controller has not asked the calling machine to send this copy"
             )
         awaited = self._awaited.pop(token)
         request[DEADLINE].reschedule(None)

@@ -141,7 +141,7 @@ class Records:
             )
         except WaitTimeout:
             raise VolumeError(
-                f"the cluster has not recorded {volume}; see: podling status"
+                f"the controller has not registered the volume {volume}; see: podling status"
             ) from None
 
     def ask(self, volume: Volume, request: Request, destination: str = "") -> None:

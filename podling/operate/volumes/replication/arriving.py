@@ -34,14 +34,14 @@ def arrive(layout: Layout, arrival: Arrival) -> Version:
         if found.mark and found.mark.identity == arrival.identity and found.mark.version >= least:
             if found.mark.version.epoch > least.epoch:
                 raise OSError(
-                    "the volume's directory here is newer than the order to move it expects"
+                    "this machine already has a newer version of the volume than the move expects"
                 )
             is_unfinished = head and head.is_tree and _fits(head.replica, arrival)
             if found.exists and not is_unfinished:
                 return found.mark.version
         if head is None or not _fits(head.replica, arrival):
             raise OSError(
-                "this machine does not have the copy of the volume that the cluster has recorded"
+                "this machine does not have the copy of the volume that the controller expects"
             )
         durable_files.make_folder(path.parent, 0o755)
         if path.parent.stat().st_dev != store.path.stat().st_dev:

@@ -112,7 +112,9 @@ def admit(layout: Layout, sources: Sequence[Source], raised: Collection[str] = (
             if reason := volume_state.mismatch(record, found):
                 raise OSError(reason)
             if not (mark := found.mark) or not mark.identity:
-                raise OSError("the volume was restored, and the cluster has not noticed that yet")
+                raise OSError(
+                    "the controller has not noticed yet that the volume was restored from a backup"
+                )
             version = mark.version
             if source.folder in raised:
                 version = Version(version.epoch, version.serial + 1)

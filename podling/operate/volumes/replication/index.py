@@ -25,10 +25,9 @@ class File(msgspec.Struct, array_like=True, gc=False):
     number: int
     size: int
     stamp: tuple[int, int, int] | None
+    """The file's size and times if they can prove that its copy is current, or else None."""
     skipped: int
-    """The bytes of the file that did not have to be read, because they lie in holes of a sparse
-    file.
-    """
+    """The bytes of the file that did not have to be read, such as the holes of a sparse file."""
     sums: dict[int, bytes]
 
 

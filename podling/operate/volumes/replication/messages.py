@@ -1,5 +1,6 @@
-"""The JSON messages with which the controller has a machine copy, move or remove volumes, by `POST
-/v1/disk/ORDER`.
+"""The JSON messages with which the controller has a machine copy, move or remove volumes.
+
+Each is the body of a `POST /v1/disk/ORDER`, where ORDER is one of these:
 
     adopt            Adoption
     receive          Order          -> Ticket, and then the versions that were committed

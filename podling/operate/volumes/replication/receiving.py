@@ -61,7 +61,7 @@ def receive(
             if isinstance(change, Commit):
                 break
             if change.volume >= len(volumes):
-                raise ValueError("the received changes are for a volume that was not in the order")
+                raise ValueError("the received changes are for a volume that was not requested")
             volumes[change.volume].take(change)
         else:
             raise OSError("the transfer was cut off")
@@ -136,11 +136,11 @@ class _Volume:
         any, and return the copy's new version.
         """
         if not (self._start and self._finish):
-            raise ValueError("the transfer has left out one of the ordered volumes")
+            raise ValueError("the transfer has left out one of the requested volumes")
         source, version = self._source, self._finish.version
         replica = Replica(order.cluster, source.identity, version)
         if version.epoch != source.version.epoch or version < source.version:
-            raise ValueError("the received volume has another version than was ordered")
+            raise ValueError("the received volume has another version than was requested")
         if self.base and self.base.replica.identity == replica.identity:
             if self.base.replica == replica and self._start.base and not self.is_staged:
                 return version

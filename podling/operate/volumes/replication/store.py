@@ -236,7 +236,11 @@ def _logged(name: str, failed: list[str]) -> Iterator[None]:
     try:
         yield
     except (OSError, ValueError) as error:
-        log.warning("cannot tidy the copy of %s: %s", name, os_errors.describe(error))
+        log.warning(
+            "cannot clean up after an interrupted operation on the volume %s: %s",
+            name,
+            os_errors.describe(error),
+        )
         failed.append(name)
 
 

@@ -43,7 +43,7 @@ def test_a_move_preserves_an_outdated_or_unrelated_directory_that_is_at_its_dest
 
 def test_a_delayed_request_to_move_a_volume_does_not_replace_a_newer_directory(pair, order):
     path = earlier_directory(pair, Mark("id", Version(3, 0)))
-    with pytest.raises(OSError, match="newer than the order"):
+    with pytest.raises(OSError, match="already has a newer version"):
         arriving.arrive(pair.holder, order)
     assert (path / "file").read_text() == "earlier"
 
