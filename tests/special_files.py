@@ -17,7 +17,8 @@ every_kind = pytest.mark.parametrize("kind", KINDS)
 def special(kind, folder, expected, beginning=b""):
     """Yield such a path. Then check that it is what it was, and that `expected` arrived behind it.
 
-    The old content has that `beginning`. The pipe holds 64 KiB. The device is a null device of the test's own.
+    The old content has that `beginning`. The pipe holds 64 KiB.
+    The device is a null device of the test's own.
     """
     with contextlib.ExitStack() as stack:
         if kind in ("bind mount", "device"):
