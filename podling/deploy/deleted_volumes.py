@@ -32,9 +32,10 @@ class DeletedVolumes:
         self._say = say
 
     async def undelete(self, claim: str, volume: str, seconds: float) -> None:
-        """Bind a claim to its deleted volume again.
+        """Give a claim back the volume that it had before the claim was deleted.
 
-        If the claim has got a new volume since, that one is retained as a deleted volume instead.
+        If a new volume has been bound to that name since, the new one is detached, and is retained
+        for a while like any deleted volume.
         """
         retained = await self._retained()
         chosen = self._choose(retained, claim, volume)
@@ -43,8 +44,8 @@ class DeletedVolumes:
         if present and (meta.is_deleting(present) or _volume_of(present) != chosen.name):
             if _volume_of(present) not in ("", *(each.name for each in retained)):
                 raise ProjectError(
-                    f"the claim {meta.key(present)} has another volume, which would not be set "
-                    "aside; save its data, delete that claim, and try again"
+                    f"the claim {meta.key(present)} has another volume, which would not be "
+                    "kept; save its data, delete that claim, and try again"
                 )
             if running := live.migrations():
                 raise ProjectError(
@@ -52,7 +53,9 @@ class DeletedVolumes:
                 )
             await self._remove(present, seconds)
             if (other := _volume_of(present)) not in ("", chosen.name):
-                self._say(f"the volume that {claim} had until now, {other}, is set aside")
+                self._say(
+                    f"the volume that {claim} had until now, {other}, is kept as a deleted volume"
+                )
         await self._send(chosen.name, "undelete")
 
     async def discard(self, claim: str, volume: str) -> None:
@@ -69,13 +72,13 @@ class DeletedVolumes:
                 await self._send(each.name, "discard")
             elif each.is_deleted:
                 self._say(
-                    f"an earlier volume {each.claim} is set aside{_until(each)}; to erase it now: "
+                    f"an earlier volume {each.claim} is still kept{_until(each)}; to erase it now: "
                     f"podling volume discard {self._project}/{each.claim}"
                 )
 
     async def notes(self, live: Live, release: Release) -> list[str]:
-        """Return a note for each claim that the release creates empty, although a deleted volume of
-        that name still has data.
+        """Return a warning for each claim that the release will create empty, although the volume
+        of a deleted claim of that name is still retained.
         """
         new = {name for kind, name in map(key, release.objects) if kind == CLAIM}
         new -= live.own(CLAIM).keys()
@@ -85,7 +88,7 @@ class DeletedVolumes:
         latest = {each.claim: each for each in retained if each.claim in new}
         return [
             f"the volume {each.claim} starts empty, because its claim was deleted. The former data "
-            f"is set aside{_until(each)}; to go back to it: "
+            f"is still kept{_until(each)}; to go back to it: "
             f"podling volume undelete {self._project}/{each.claim}"
             for each in latest.values()
         ]
@@ -98,7 +101,7 @@ class DeletedVolumes:
         if found:
             choices = ", ".join(each.name + _until(each) for each in found)
             raise ProjectError(
-                f"{len(found)} volumes of {claim} are set aside; choose with --volume: {choices}"
+                f"{len(found)} deleted volumes of {claim} are kept; choose with --volume: {choices}"
             )
         others = ", ".join(f"{each.claim} ({each.name})" for each in deleted)
         hint = "if its namespace was deleted, use an administrator's kubeconfig"
@@ -134,7 +137,9 @@ class DeletedVolumes:
                     await self._client.delete(kinds.POD, meta.name(pod), self._project)
 
     async def _retained(self) -> list[RetainedVolume]:
-        """Return the project's retained volumes, ordered by when they will be erased."""
+        """Return the project's volumes that outlive their claims, ordered by when they will be
+        erased.
+        """
         try:
             answer = await self._client.raw("GET", project_api.path(self._project, "volumes"))
         except NotFound:  # An older API server retains no volumes.

@@ -1,9 +1,9 @@
 """Turns a stored copy into the volume's directory, without copying any file's content.
 
-The tree is built from hard links to the copy's files. Once that tree is durable, it counts as the
-copy, and the copy's own files are removed. Then the mark is written, and one rename makes the tree
-the volume's directory. So after a power cut there is either a copy or a marked directory. These
-functions raise OSError.
+A directory tree is built from hard links to the copy's files. Once that tree is durable, it counts
+as the copy, and the copy's own files are removed. Then the directory's metadata file (its `Mark`)
+is written, and one rename makes the tree the volume's directory. So a power cut leaves either a
+copy, or a volume directory with its metadata. These functions raise OSError.
 """
 
 import contextlib
@@ -34,14 +34,14 @@ def arrive(layout: Layout, arrival: Arrival) -> Version:
         if found.mark and found.mark.identity == arrival.identity and found.mark.version >= least:
             if found.mark.version.epoch > least.epoch:
                 raise OSError(
-                    "the volume's directory here is newer than the order to move it expects"
+                    "this machine already has a newer version of the volume than the move expects"
                 )
             is_unfinished = head and head.is_tree and _fits(head.replica, arrival)
             if found.exists and not is_unfinished:
                 return found.mark.version
         if head is None or not _fits(head.replica, arrival):
             raise OSError(
-                "this machine does not have the copy of the volume that the cluster has recorded"
+                "this machine does not have the copy of the volume that the controller expects"
             )
         durable_files.make_folder(path.parent, 0o755)
         if path.parent.stat().st_dev != store.path.stat().st_dev:
@@ -62,7 +62,11 @@ def arrive(layout: Layout, arrival: Arrival) -> Version:
 
 
 def drop(layout: Layout, name: str, replica: Replica, *, sets_aside: bool) -> None:
-    """Delete a copy, or set its files aside, unless it has changed since it was `replica`."""
+    """Remove this machine's copy of a volume, but only if its data ID and version still equal
+    `replica`.
+
+    With `sets_aside`, the files are kept in the `set-aside` directory instead of being deleted.
+    """
     store = Store(layout, messages.checked_name(name))
     with locks.acquired(layout, "copies", [name]):
         if (head := store.head()) and head.replica == replica:
@@ -75,7 +79,10 @@ def drop(layout: Layout, name: str, replica: Replica, *, sets_aside: bool) -> No
 
 
 def set_aside(layout: Layout, store: Store) -> None:
-    """Turn a copy into an ordinary directory in `set-aside`. It must have no pending changes."""
+    """Keep a copy's files for the user, as an ordinary directory tree below `set-aside`.
+
+    The copy must have no committed changes that are still to be applied.
+    """
     _make_tree(store)
     directories.set_aside(layout, store.tree, store.name)
 
