@@ -6,7 +6,7 @@ MACHINE: Final = "Machine"
 
 
 class Trouble(NamedTuple):
-    """What is wrong, and with what. It quotes nothing, and stays the same while that lasts."""
+    """The cause and the object of a problem, which identify an alert and contain no secret."""
 
     cause: str
     kind: str = "Cluster"
@@ -21,7 +21,7 @@ OTHER: Final = Trouble("cluster-problem")
 
 
 class Problem(str):
-    """A sentence that knows its trouble. It can stand wherever a plain one does."""
+    """A sentence of `podling status`, with the `Trouble` by which alerts identify it."""
 
     trouble: Trouble = OTHER
 

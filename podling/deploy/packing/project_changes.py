@@ -145,7 +145,9 @@ class _Project:
             paths -= own_output.piped_files()
         for path in sorted(paths):
             if self._output.is_in(path, before.get(str(path)), self._stamps.get(str(path))):
-                self._tell(f"not watching {self._relative(path)}, which gets this output")
+                self._tell(
+                    f"not watching {self._relative(path)}, because this command writes to it"
+                )
                 paths.remove(path)
         return paths
 

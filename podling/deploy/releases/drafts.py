@@ -109,8 +109,8 @@ class Drafts:
                 ignored=sorted(goal.settings.overrides),
             )
             notes.append(
-                f"{name} stays as it is, because {image} has written to its volume; "
-                f"--downgrade {name} would roll it back too"
+                f"{name} stays as it is, because an older image may not read the data that {image} "
+                f"has written to its volume; --downgrade {name} would roll its image back anyway"
             )
         current = self.history.need_current().settings
         settings = msgspec.structs.replace(

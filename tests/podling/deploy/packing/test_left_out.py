@@ -152,10 +152,9 @@ def test_the_only_venv_in_a_project_is_used_by_default_even_if_it_is_not_active(
     assert mapping_checks.default_venv(tmp_path) == tmp_path / "env"
 
 
+@pytest.mark.skipif(os.geteuid() == 0, reason="root can read every file")
 def test_packing_a_data_folder_names_the_file_that_it_cannot_read(layout, tmp_path):
     (write(tmp_path / "data", {"closed": "x"}) / "closed").chmod(0)
-    if os.access(tmp_path / "data/closed", os.R_OK):
-        return  # Root reads everything.
     with pytest.raises(OSError, match="data/closed"):
         pack_whole(layout, "data", str(tmp_path / "data"))
 

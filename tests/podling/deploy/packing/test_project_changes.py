@@ -112,7 +112,7 @@ async def test_a_changed_file_whose_name_is_not_utf_8_is_reported():
 async def test_a_log_file_with_the_watch_s_own_output_causes_no_restart():
     async with watching() as watch:
         sh("echo '12:00 shop: a changed; restarting web' >../log; mv ../log .")
-        await watch.hear("not watching log, which gets this output")
+        await watch.hear("not watching log, because this command writes to it")
         assert await watch.after("echo '[web/app] hello' >>log; echo >z") == "z"
 
 
