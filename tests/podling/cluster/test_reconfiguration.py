@@ -25,12 +25,6 @@ def test_the_stored_version_and_gates_are_read():
     assert cluster_file.load(FIXTURE).kubernetes == Version(33, 1, (("ImageVolume", True),))
 
 
-def test_a_cluster_without_them_stores_neither_key(tmp_path):
-    cluster_file.save(CLUSTER, tmp_path / "cluster.yaml")
-    text = (tmp_path / "cluster.yaml").read_text()
-    assert ("kubernetes_version" in text, "feature_gates" in text) == (False, False)
-
-
 def test_raising_restarts_replicas_and_nodes():
     raised, restarted = reconfiguration.plan(OLD, {"kubernetes_version": "1.35"})
     assert raised == replace(OLD, kubernetes_version="1.35")

@@ -47,7 +47,7 @@ def test_every_stored_row_is_a_key_of_the_cluster_file(tmp_path):
     assert lines[0] == "version: 1"
     absent = {row.name for row in settings.STORED} - {line.partition(":")[0] for line in lines}
     absent -= {row.name for row in settings.INHERITED}
-    assert absent == {"kubernetes_version", "feature_gates", "publish", "tls_san"}  # while empty
+    assert not absent
     assert cluster_file.load(tmp_path / "cluster.yaml") == CLUSTER
 
 
