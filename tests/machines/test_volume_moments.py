@@ -97,7 +97,7 @@ class Database:
         with tempfile.TemporaryDirectory() as top:
             os.chmod(top, 0o777)
             with locks.acquired(holder.layout, "copies", [volume]):
-                if (version := store.head().held.version) in self.counts:
+                if (version := store.head().replica.version) in self.counts:
                     return self.counts[version]
                 unpack(store, folder := Path(top, "copy"))
             folder = next((each.parent for each in folder.rglob("postmaster.pid")), folder)
