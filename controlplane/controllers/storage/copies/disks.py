@@ -35,25 +35,6 @@ class Owned(msgspec.Struct, frozen=True):
     """
 
 
-class Disk(msgspec.Struct, frozen=True):
-    """A machine's report on the volume directories and the copies that it stores."""
-
-    node_runs: bool = True
-    """Whether the machine's node process is running."""
-    free: int = 0
-    """The bytes of free disk space that are available for copies of volumes."""
-    owned: dict[str, Owned] = {}
-    """The state of each volume directory on the machine, by its relative path DRIVER/NODE/NAME."""
-    copies: dict[str, Replica] = {}
-    """The copies that the machine stores, by the names of their PersistentVolumes."""
-    aside: tuple[str, ...] = ()
-    """The absolute paths of obsolete volume data that was moved to the `set-aside` directory
-    instead of being deleted, and that the user has not removed yet.
-    """
-    moments: dict[str, float] = {}
-    """For each stored copy, the Unix time at which its latest update was requested."""
-
-
 class Source(msgspec.Struct, frozen=True):
     """One of the volumes in a request to copy: its directory, and the data that it is expected to
     hold.
@@ -90,6 +71,47 @@ class Order(msgspec.Struct, frozen=True):
     """
     began: float = 0.0
     """The Unix time at which the controller requested the copy."""
+    interval: float = 0.0
+    """If this is not 0, the copies *follow* the volumes: after the answer, the owner sends further
+    changes at this interval in seconds, without being asked.
+
+    That ends at any failure, and at any other request that changes one of the volumes' directories
+    or copies.
+    """
+    is_optional: bool = False
+    """Whether the copy only shortens a move's outage. It then never pauses pods, and fails soon if
+    the volumes do not stop changing. What it has sent is not sent again.
+    """
+
+
+class Disk(msgspec.Struct, frozen=True):
+    """A machine's report on the volume directories and the copies that it stores."""
+
+    node_runs: bool = True
+    """Whether the machine's node process is running."""
+    free: int = 0
+    """The bytes of free disk space that are available for copies of volumes."""
+    owned: dict[str, Owned] = {}
+    """The state of each volume directory on the machine, by its relative path DRIVER/NODE/NAME."""
+    copies: dict[str, Replica] = {}
+    """The copies that the machine stores, by the names of their PersistentVolumes."""
+    aside: tuple[str, ...] = ()
+    """The absolute paths of obsolete volume data that was moved to the `set-aside` directory
+    instead of being deleted, and that the user has not removed yet.
+    """
+    moments: dict[str, float] = {}
+    """For each stored copy, the Unix time at which its latest update was requested."""
+    ages: dict[str, float] = {}
+    """For each stored copy, the seconds since it was last known to equal its volume.
+
+    A machine of the previous release does not report this.
+    """
+    sizes: dict[str, int] = {}
+    """The bytes in each volume directory that the machine has read for a copy since its agent
+    started, even if that copy failed.
+    """
+    following: dict[str, Order] = {}
+    """For each volume directory whose changes the machine keeps sending, the request for that."""
 
 
 class Copied(msgspec.Struct, frozen=True):
@@ -108,6 +130,8 @@ class Copied(msgspec.Struct, frozen=True):
     The controller adds this to the time of its request. If the machine reported the copy's age
     instead, the unknown travel time of its response would make the copy look newer than it is.
     """
+    is_following: bool = False
+    """Whether the copies now follow the volumes, which machines of the previous release cannot."""
 
 
 class Arrival(msgspec.Struct, frozen=True):
@@ -182,6 +206,10 @@ class Disks(Protocol):
 
         This fails within a minute if either machine stops answering.
         """
+        ...
+
+    async def stop_following(self, node: str, folder: str) -> None:
+        """Have a machine stop sending the changes of a volume, and of those that go with it."""
         ...
 
     async def arrive(self, node: str, arrival: Arrival) -> Version:

@@ -47,6 +47,7 @@ FOLDERS_AT_ONCE: Final = 200
 """The most volume directories that one request asks about."""
 BLAME_SECONDS: Final = 1.0
 """When one side of a transfer fails, how long to wait for the other side's error too."""
+_BY_VOLUME: Final = ("owned", "copies", "moments", "ages", "sizes", "following")
 
 
 class _UnknownRequest(DiskError):
@@ -77,8 +78,8 @@ class RemoteDisks:
             async with self._request(machine, "", batch, LOOK_SECONDS) as answers:
                 part = await answers.whole(Disk)
             if disk is not None:
-                owned, copies = disk.owned | part.owned, disk.copies | part.copies
-                part = msgspec.structs.replace(part, owned=owned, copies=copies)
+                merged = {each: getattr(disk, each) | getattr(part, each) for each in _BY_VOLUME}
+                part = msgspec.structs.replace(part, **merged)
             disk = part
         assert disk is not None
         return disk
@@ -125,6 +126,9 @@ class RemoteDisks:
                 f"machine {holder.name}: the stored copy is not the version that was sent"
             )
         return sent
+
+    async def stop_following(self, node: str, folder: str) -> None:
+        await self._order(node, "/stop-following", folder)
 
     async def arrive(self, node: str, arrival: Arrival) -> Version:
         async with self._request(self._machine(node), "/arrive", arrival) as answers:
