@@ -111,6 +111,7 @@ class AgentServer:
         await self._server.start(self._address, AGENT_PORT, tls)
 
     async def stop(self) -> None:
+        self._disks.stop_following()
         await self._server.stop()
         await self._disks.stop()
 

@@ -60,6 +60,10 @@ type Record = Begin | Entry | Block | End | Failed | Working
 _DECODER: Final = msgspec.msgpack.Decoder(Begin | Entry | Block | End | Failed | Working)
 
 
+class CutOff(ValueError):
+    """A stream has ended within a record."""
+
+
 def encode(record: msgspec.Struct) -> bytes:
     content = msgspec.msgpack.encode(record)
     return len(content).to_bytes(4) + content
@@ -70,10 +74,11 @@ def decode(read: Callable[[int], bytes]) -> Iterator[Record]:
     return map(_DECODER.decode, frames(read))
 
 
-def frames(read: Callable[[int], bytes]) -> Iterator[bytes]:
+def frames(read: Callable[[int], bytes], longest: int = RECORD_MAX) -> Iterator[bytes]:
     """Like `decode`, but leave each record as MessagePack."""
     while head := read(4):
-        size = int.from_bytes(head)
-        if size > RECORD_MAX or len(content := read(size)) < size:
-            raise ValueError("a record is cut off or too large")
+        if (size := int.from_bytes(head)) > longest:
+            raise ValueError("a record is too large")
+        if len(head) < 4 or len(content := read(size)) < size:
+            raise CutOff("a record is cut off")
         yield content

@@ -7,36 +7,33 @@ processes, because this event loop forwards the API's traffic.
 import asyncio
 import contextlib
 import socket
-from collections.abc import Awaitable, Callable, Iterator
-from dataclasses import dataclass, field
+from collections.abc import Callable
 from functools import cached_property, partial
 from typing import Final
 
 import msgspec
 from aiohttp import web
 
-from podling.aiokit.concurrency.own_threads import OwnThreads, in_own_thread
+from podling.aiokit.concurrency.own_threads import in_own_thread
 from podling.aiokit.concurrency.tasks import TaskSet
-from podling.aiokit.system import ids
 from podling.cluster.errors import LauncherError
-from podling.cluster.identity.credentials import MACHINE_UID, MACHINES, MASTERS
+from podling.cluster.identity.credentials import MACHINES, MASTERS
 from podling.cluster.layout import Layout
-from podling.cluster.machines import membership, roster
+from podling.cluster.machines import membership
 from podling.cluster.state import cluster_file
 from podling.controlplane.controllers.storage.copies.disks import Arrival, Order
 from podling.controlplane.controllers.storage.copies.needs import Needs
+from podling.operate.volumes.agent.receivers import Receivers
 from podling.operate.volumes.agent.senders import Senders
+from podling.operate.volumes.capture import writers
 from podling.operate.volumes.replication import (
     arriving,
-    changes,
     directories,
     messages,
-    receiving,
     store,
 )
 from podling.operate.volumes.replication.messages import (
     Adoption,
-    Base,
     CopyDrop,
     DirectoryDrop,
     Dispatch,
@@ -54,19 +51,9 @@ SIGN_SECONDS: Final = 0.25
 If writing one fails, the caller has disconnected.
 """
 
+RECOVERY_SECONDS: Final = 3600.0
+
 type _Say = Callable[[object], None]
-
-
-@dataclass(slots=True)
-class _Awaited:
-    """A transfer of a copy that the controller has announced, and for which this machine waits."""
-
-    owner: str
-    """The group in the client certificate that identifies the only machine which may send this
-    copy.
-    """
-    write_end: socket.socket
-    tasks: TaskSet = field(default_factory=lambda: TaskSet("copy"))
 
 
 class DiskRoutes:
@@ -79,30 +66,46 @@ class DiskRoutes:
         self._layout = layout
         self._authorize, self._authorize_administrator = authorize, authorize_administrator
         self._senders = Senders(layout)
-        self._awaited: dict[str, _Awaited] = {}
+        self._receivers = Receivers(layout)
+        self._tasks = TaskSet("disks")
 
     @cached_property
     def _node(self) -> str:
         return f"node-{membership.entry(cluster_file.load(self._layout.cluster_file)).name}"
 
     def routes(self) -> list[web.RouteDef]:
-        orders = "examine|adopt|receive|send|arrive|drop-copy|drop-directory"
+        orders = "examine|adopt|receive|send|stop-following|arrive|drop-copy|drop-directory"
         return [
             web.post("/v1/disk", self._look),
             web.post(f"/v1/disk/{{order:{orders}}}", self._order),
+            web.get("/v1/copies/{token}", self._describe, allow_head=False),
             web.put("/v1/copies/{token}", self._changes),
         ]
 
     async def start(self) -> None:
-        OwnThreads().submit(store.recover, self._layout)
+        writers.raise_file_limit()
+        self._tasks.spawn(self._keep_recovering(), name="recover")
+
+    def stop_following(self) -> None:
+        """End the requests that would otherwise stay open, and delay the server's shutdown."""
+        self._receivers.following.end(self._receivers.following.orders)
 
     async def stop(self) -> None:
+        await self._tasks.close()
         await self._senders.close()
+        await self._receivers.close()
 
     async def _look(self, request: web.Request) -> web.Response:
         self._authorize(request, MASTERS)
         folders = msgspec.json.decode(await request.read() or b"null", type=list[str] | None)
         disk = await in_own_thread(partial(directories.look, self._layout, self._node, folders))
+        orders = self._senders.following.orders.values()
+        following = {each.folder: order for order in orders for each in order.sources}
+        disk = msgspec.structs.replace(
+            disk,
+            sizes={each: size for each, size in self._senders.sizes.items() if each in disk.owned},
+            following={each: order for each, order in following.items() if each in disk.owned},
+        )
         return web.json_response(body=msgspec.json.encode(disk))
 
     async def _order(self, request: web.Request) -> web.StreamResponse:
@@ -136,87 +139,62 @@ class DiskRoutes:
                     await response.write(line + b"\n")
         return response
 
-    def _carry_out(self, order: str, body: bytes, say: _Say) -> Awaitable[object]:
+    async def _carry_out(self, order: str, body: bytes, say: _Say) -> object:
         layout, decode = self._layout, partial(msgspec.json.decode, body)
+        directory, copy = self._senders.following, self._receivers.following
         match order:
             case "examine":
                 # This loads the kubelet's code, which only a move needs.
                 from podling.operate.volumes.agent import pod_needs
 
-                return pod_needs.examine(layout, self._node, decode(type=Needs))
+                return await pod_needs.examine(layout, self._node, decode(type=Needs))
             case "receive":
-                return self._receive(decode(type=Order), say)
+                with copy.ended(messages.names_in(ordered := decode(type=Order))):
+                    return await self._receive(ordered, say)
             case "send":
-                return self._senders.send(decode(type=Dispatch))
+                with directory.ended(messages.names_in((dispatch := decode(type=Dispatch)).order)):
+                    return await self._senders.send(dispatch)
+            case "stop-following":
+                return directory.end([messages.name_of(decode(type=str))])
             case "arrive":
-                return in_own_thread(partial(arriving.arrive, layout, decode(type=Arrival)))
+                names = [messages.name_of((arrival := decode(type=Arrival)).folder)]
+                with copy.ended(names), directory.ended(names):
+                    return await in_own_thread(partial(arriving.arrive, layout, arrival))
             case "adopt":
-                new = decode(type=Adoption)
-                return in_own_thread(lambda: directories.adopt(layout, new.folder, new.identity))
+                with directory.ended([messages.name_of((new := decode(type=Adoption)).folder)]):
+                    adopt = partial(directories.adopt, layout, new.folder, new.identity)
+                    return await in_own_thread(adopt)
             case "drop-copy":
-                copy = decode(type=CopyDrop)
-                return in_own_thread(
-                    lambda: arriving.drop(
-                        layout, copy.name, copy.replica, sets_aside=copy.sets_aside
-                    )
-                )
+                with copy.ended([(held := decode(type=CopyDrop)).name]):
+                    drop = partial(arriving.drop, layout, held.name, held.replica)
+                    return await in_own_thread(partial(drop, sets_aside=held.sets_aside))
             case _:
-                old = decode(type=DirectoryDrop)
-                return in_own_thread(
-                    lambda: directories.drop(
-                        layout, old.folder, old.mark, sets_aside=old.sets_aside
-                    )
-                )
+                with directory.ended(
+                    [messages.name_of((old := decode(type=DirectoryDrop)).folder)]
+                ):
+                    remove = partial(directories.drop, layout, old.folder, old.mark)
+                    return await in_own_thread(partial(remove, sets_aside=old.sets_aside))
 
     async def _receive(self, order: Order, say: _Say) -> object:
-        loop, token = asyncio.get_running_loop(), ids.random_word(24)
-        owner = roster.load(self._layout).named(order.owner.removeprefix("node-"))
-        write_end, read_end = socket.socketpair()
-
-        def receive() -> object:
-            with read_end, read_end.makefile("rb") as stream:
-
-                def ask(bases: dict[str, Base]) -> Iterator[changes.Change]:
-                    loop.call_soon_threadsafe(announce, Ticket(token, bases))
-                    return changes.decode(stream.read)
-
-                return receiving.receive(self._layout, order, token, ask)
-
         def announce(ticket: Ticket) -> None:
             with contextlib.suppress(asyncio.QueueShutDown):
                 say(Reply(ticket))
 
-        with write_end:
-            write_end.setblocking(False)
-            awaited = self._awaited[token] = _Awaited(MACHINE_UID + owner.uid, write_end)
-            async with awaited.tasks:
-                try:
-                    return await in_own_thread(receive)
-                finally:
-                    self._awaited.pop(token, None)
+        return await self._receivers.receive(order, announce)
+
+    async def _describe(self, request: web.Request) -> web.Response:
+        groups, token = self._authorize(request, MACHINES), request.match_info["token"]
+        # The body is sent after this returns, so the request's deadline does not limit it.
+        return web.Response(body=self._receivers.describe(token, groups))
 
     async def _changes(self, request: web.Request) -> web.Response:
         groups, token = self._authorize(request, MACHINES), request.match_info["token"]
-        if token not in self._awaited or self._awaited[token].owner not in groups:
-            raise PermissionError(
-                "the controller has not asked the calling machine to send this copy"
-            )
-        awaited = self._awaited.pop(token)
         request[DEADLINE].reschedule(None)
-        await asyncio.wait(
-            [awaited.tasks.spawn(_pass_on(request, awaited.write_end), name="changes")]
-        )
+        if await self._receivers.pass_on(token, groups, request.content) and request.transport:
+            request.transport.abort()  # Its sender reads no answer, and learns of the end by this.
         return web.json_response({})
 
-
-async def _pass_on(request: web.Request, write_end: socket.socket) -> None:
-    """Forward the body of an upload to the thread that stores the copy.
-
-    Errors are ignored here, because that thread reports them to the controller.
-    """
-    with contextlib.suppress(OSError):
-        try:
-            while data := await request.content.readany():
-                await asyncio.get_running_loop().sock_sendall(write_end, data)
-        finally:
-            write_end.shutdown(socket.SHUT_WR)
+    async def _keep_recovering(self) -> None:
+        while True:
+            await in_own_thread(partial(store.recover, self._layout))
+            await asyncio.sleep(RECOVERY_SECONDS)

@@ -1,103 +1,112 @@
-"""Runs the child processes with which the machine agent sends copies of volumes.
+"""Runs the child process with which the machine agent sends copies of volumes.
 
-Starting a process takes longer than most copies, so one is kept for the next copy unless it uses
-too much memory. The processes run `operate.volumes.replication.sender`.
+The process runs `operate.volumes.replication.process`. It keeps the volumes' journals between
+transfers, and is ended when it has had none for a while.
 """
 
 import asyncio
 import contextlib
+import itertools
+import logging
 from asyncio.subprocess import PIPE, Process
-from pathlib import Path
+from functools import partial
 from typing import Final
 
 import msgspec
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.cluster.layout import Layout
-from podling.controlplane.controllers.storage.copies.disks import Copied
+from podling.controlplane.controllers.storage.copies.disks import Copied, Order
+from podling.operate.volumes.agent.following import Following
 from podling.operate.volumes.replication import sender_command
-from podling.operate.volumes.replication.messages import Dispatch, Reply
+from podling.operate.volumes.replication.messages import Dispatch, Job, Reply, Report
 
-ROUTINE_COPIES: Final = 2
-IDLE_SECONDS: Final = 100.0
-IDLE_KIB: Final = 64 << 10
-"""The most private memory, in KiB, that a process which has sent a copy may use and still be kept
-for the next one.
-"""
+log = logging.getLogger(__name__)
+
+IDLE_SECONDS: Final = 300.0
 
 
 class Senders:
-    """The pool of processes that send copies of volumes. Call `close` to end the idle one."""
+    """Call `close` after use."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
-        self._routine = asyncio.Semaphore(ROUTINE_COPIES)
-        self._idle: Process | None = None
+        self._process: Process | None = None
+        self._starting = asyncio.Lock()
+        self._numbers = itertools.count()
         self._tasks = TaskSet("senders")
+        self._waiting: dict[int, asyncio.Future[Reply[Copied]]] = {}
+        self._orders: dict[int, Order] = {}
+        """The jobs that have not ended."""
+        self.following = Following()
+        self.sizes: dict[str, int] = {}
 
     async def close(self) -> None:
         await self._tasks.close()
-        await self._end_idle()
 
     async def send(self, dispatch: Dispatch) -> Copied:
-        """Have a process send the volumes' changes, and return the result. Raises OSError.
+        """Have the process send the volumes' changes, and return the result of the first commit.
 
-        Periodic copies wait for their turn. The last copy before a move or shutdown starts at once,
-        because the volumes' pods are stopped until it ends.
+        Raises OSError.
         """
-        is_complete = any(each.closed for each in dispatch.order.sources)
-        clock = asyncio.get_running_loop().time
-        asked = clock()
-        async with contextlib.nullcontext() if is_complete else self._routine:
-            process = await self._process()
-            waited = clock() - asked
-            assert process.stdin is not None and process.stdout is not None
-            try:
-                process.stdin.write(msgspec.json.encode(dispatch) + b"\n")
-                if not (line := await process.stdout.readline()):
-                    raise OSError("the process that sends the copy has ended")
-                if self._idle is None and _private_kib(process.pid) < IDLE_KIB:
-                    self._idle = process
-                    self._tasks.spawn(self._expire(), name="expire")
-            finally:
-                if process is not self._idle:
-                    await _end(process)
-        reply = msgspec.json.decode(line, type=Reply[Copied])
+        async with self._starting:
+            if self._process is None:
+                command = sender_command(self._layout.root)
+                self._process = await asyncio.create_subprocess_exec(
+                    *command, stdin=PIPE, stdout=PIPE, start_new_session=True, limit=1 << 20
+                )
+                self._tasks.spawn(self._read(self._process), name="read")
+        self._orders[number := next(self._numbers)] = dispatch.order
+        self._waiting[number] = answer = asyncio.get_running_loop().create_future()
+        self._write(Job(number, dispatch))
+        try:
+            reply = await answer
+        except asyncio.CancelledError:
+            self._write(Job(number, None))
+            raise
+        finally:
+            del self._waiting[number]
         if reply.result is None:
             raise reply.error()
-        return msgspec.structs.replace(reply.result, delay=waited + reply.result.delay)
+        if number in self._orders:
+            self.following.add(dispatch.order, partial(self._write, Job(number, None)))
+        return reply.result
 
-    async def _process(self) -> Process:
-        if self._idle is not None:
-            self._tasks.cancel()
-            process, self._idle = self._idle, None
-            if process.returncode is None:
-                return process
-            await _end(process)
-        command = sender_command(self._layout.root)
-        return await asyncio.create_subprocess_exec(
-            *command, stdin=PIPE, stdout=PIPE, start_new_session=True, limit=1 << 20
-        )
+    def _write(self, job: Job) -> None:
+        if self._process is not None and self._process.stdin is not None:
+            self._process.stdin.write(msgspec.json.encode(job) + b"\n")
 
-    async def _expire(self) -> None:
-        await asyncio.sleep(IDLE_SECONDS)
-        await self._end_idle()
+    async def _read(self, process: Process) -> None:
+        assert process.stdin is not None and process.stdout is not None
+        try:
+            while True:
+                try:
+                    async with asyncio.timeout(IDLE_SECONDS):
+                        line = await process.stdout.readline()
+                except TimeoutError:
+                    if self._orders:
+                        continue
+                    return
+                if not line:
+                    return
+                self._note(msgspec.json.decode(line, type=Report))
+        finally:
+            self._process = None
+            for number in list(self._orders):
+                ended = Reply[Copied](message="the process that sends the copy has ended")
+                self._note(Report(number, ended, {}))
+            with contextlib.suppress(ProcessLookupError):
+                process.kill()
+            process.stdin.close()
+            await process.wait()
 
-    async def _end_idle(self) -> None:
-        process, self._idle = self._idle, None
-        if process is not None:
-            await _end(process)
-
-
-async def _end(process: Process) -> None:
-    with contextlib.suppress(ProcessLookupError):
-        process.kill()
-    if process.stdin is not None:
-        process.stdin.close()
-    await process.wait()
-
-
-def _private_kib(pid: int) -> int:
-    with contextlib.suppress(OSError, IndexError):
-        return int(Path(f"/proc/{pid}/status").read_bytes().partition(b"RssAnon:")[2].split()[0])
-    return 0
+    def _note(self, report: Report) -> None:
+        self.sizes |= report.sizes
+        reply, answer = report.reply, self._waiting.get(report.number)
+        if answer and not answer.done():
+            answer.set_result(reply)
+        if not (reply.result and reply.result.is_following):
+            order = self._orders.pop(report.number)
+            if any(each is order for each in self.following.orders.values()):
+                log.info("stopped sending %s: %s", order.sources[0].folder, reply.message)
+            self.following.remove(order)

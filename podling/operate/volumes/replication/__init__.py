@@ -6,18 +6,18 @@ control plane. The *owner* is the node that has the volume, and the *holder* is 
 the copy. These modules carry out the orders of `controllers.storage.copies.disks`. They block, and
 run in a thread or a child process of the machine agent.
 
-messages       the orders and their answers, and the sequence of a transfer
-changes        the messages in which a volume's changes are sent
-locks          allow one operation at a time on a volume's directory, and one on its copy
-directories    the owner's side: marks directories, finds their pods, and sets files aside
-index          the sizes and hashes from which the owner finds what has changed
-difference     a capture that sends only what differs from that index
-change_stream  sends the changes, and buffers them while pods are paused
-sender         the process that brings these together
-store          the holder's side: the copies' files, and their recovery after a power cut
-receiving      checks and stages the changes, and commits them
-arriving       turns a copy into the volume's directory
-attributes     extended attributes, and whether this machine can store them and the owners
+messages     the orders and their answers, and the sequence of a transfer
+locks        allow one operation at a time on a volume's directory, and one on its copy
+directories  the owner's side: marks directories, finds their pods, and sets files aside
+sender       captures a group of volumes, and gives each moment its version
+holder       the owner's connections to the holder
+process      runs the senders of a machine
+store        the holder's side: the copies' metadata, their commits, and recovery after a power cut
+content      the files of a copy, and the database that names them
+format_1     migrates the copies of the previous format
+staging      checks the incoming changes of one volume
+receiving    commits those of a group
+arriving     turns a copy into the volume's directory
 """
 
 import sys
@@ -28,4 +28,4 @@ def sender_command(root: Path) -> list[str]:
     """Return the command line that starts the process which sends copies of volumes, for the
     cluster in the directory `root`.
     """
-    return [sys.executable, "-I", "-m", "podling.operate.volumes.replication.sender", str(root)]
+    return [sys.executable, "-I", "-m", "podling.operate.volumes.replication.process", str(root)]

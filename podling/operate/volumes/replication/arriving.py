@@ -8,19 +8,20 @@ copy, or a volume directory with its metadata. These functions raise OSError.
 
 import contextlib
 import os
+from pathlib import Path
 
 from msgspec.structs import replace
 
 from podling.aiokit.files import durable_files, room
-from podling.aiokit.files.file_trees import remove_tree
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Arrival, InUse, Replica
 from podling.kube.objects.volume_state import Mark, Version
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from podling.node.volume_marks import VolumeMarks
-from podling.operate.volumes import unpacking
-from podling.operate.volumes.replication import attributes, directories, index, locks, messages
-from podling.operate.volumes.replication.store import Store
+from podling.operate.volumes import attributes, unpacking
+from podling.operate.volumes.replication import content, directories, locks, messages
+from podling.operate.volumes.replication.content import Content
+from podling.operate.volumes.replication.store import SLOTS, Store
 from podling.operate.volumes.trees import Tree
 
 
@@ -47,8 +48,9 @@ def arrive(layout: Layout, arrival: Arrival) -> Version:
         if path.parent.stat().st_dev != store.path.stat().st_dev:
             raise OSError(f"{path.parent} and {store.path} are on different file systems")
         _make_tree(store)
-        has_files = len(store.items()) > 1
-        index.keep_only(layout, folder)
+        for slot in SLOTS:
+            content.remove(store.path, slot)
+        has_files = _has_entries(store.tree)
         version = Version(least.epoch, head.replica.version.serial)
         with marks.locked():
             if directories.used(layout, [folder]):
@@ -92,27 +94,38 @@ def _fits(replica: Replica, arrival: Arrival) -> bool:
     return is_same and replica.version >= arrival.version
 
 
+def _has_entries(folder: Path) -> bool:
+    with contextlib.suppress(PermissionError), os.scandir(folder) as entries:
+        return next(entries, None) is not None
+    return True
+
+
 def _make_tree(store: Store) -> None:
     head = store.head()
     assert head is not None
     if not head.is_tree:
-        items = store.items()
-        room.check(store.path, 0)
-        store.write_head(head := replace(head, token=""))
-        store.tree.mkdir(0o700)
-        with contextlib.closing(Tree(store.tree)) as tree:
-            for item in items:
-                if item.file:
-                    parent, name = tree.parent(item.entry.path)
-                    os.link(f"{store.files}/{item.file}", name, dst_dir_fd=parent)
-                else:
-                    room.check(store.path, 0)
-                    unpacking.create(tree, item.entry)
-            for item in reversed(items):  # A directory's mode may close it.
-                unpacking.describe(tree, item.entry)
-                if item.attributes:
-                    attributes.write(tree, item)
+        with store.opened() as found:
+            found.discard()
+            room.check(store.path, 0)
+            head = store.head() or head  # Opening it may have migrated it.
+            store.write_head(head := replace(head, token=""))
+            store.tree.mkdir(0o700)
+            with contextlib.closing(Tree(store.tree)) as tree:
+                _fill(tree, found)
         durable_files.sync_file_system(store.path)
         store.write_head(replace(head, is_tree=True))
-    remove_tree(store.files)
-    durable_files.sync_folder(store.path)
+    content.remove(store.path, head.slot)
+
+
+def _fill(tree: Tree, found: Content) -> None:
+    for item in found.items():
+        if item.file:
+            parent, name = tree.parent(item.entry.path)
+            os.link(f"{found.files}/{item.file}", name, dst_dir_fd=parent)
+        else:
+            room.check(found.files, 0)
+            unpacking.create(tree, item.entry)
+    for item in found.items(reverse=True):  # A directory's mode may close it.
+        unpacking.describe(tree, item.entry)
+        if item.attributes:
+            attributes.write(tree, item)

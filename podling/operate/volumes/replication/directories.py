@@ -24,8 +24,8 @@ from podling.kube.objects import volume_state
 from podling.kube.objects.volume_state import Mark, State, Version, VolumeRecord
 from podling.launcher.forking import process_lock
 from podling.node.volume_marks import VolumeMarks
-from podling.operate.volumes import writers
-from podling.operate.volumes.replication import index, locks, messages, store
+from podling.operate.volumes.capture import writers
+from podling.operate.volumes.replication import locks, messages, store
 
 ASIDE: Final = "set-aside"
 
@@ -40,6 +40,7 @@ def look(layout: Layout, node: str, folders: Sequence[str] | None) -> Disk:
     names = store.names(layout) if folders is None else list(map(messages.name_of, folders))
     # An arrival writes the mark before the copy goes, so in this order one of them is seen.
     heads = {name: store.Store(layout, name).head() for name in names}
+    ages = {name: store.Store(layout, name).age() for name, head in heads.items() if head}
     folders = marks.folders() if folders is None else folders
     in_use = used(layout, folders)
     for folder in folders:
@@ -57,6 +58,7 @@ def look(layout: Layout, node: str, folders: Sequence[str] | None) -> Disk:
         copies={name: head.replica for name, head in heads.items() if head},
         aside=tuple(sorted(map(str, (layout.volumes / ASIDE).glob("*")))),
         moments={name: head.began for name, head in heads.items() if head},
+        ages={name: age for name, age in ages.items() if age is not None},
     )
 
 
@@ -85,21 +87,26 @@ def adopt(layout: Layout, folder: str, identity: str) -> None:
             return
         if not found.exists:
             raise OSError("the volume's directory is missing")
-        index.keep_only(layout, folder)
         expects_data = not found.is_empty and not used(layout, [folder])
         marks.write(folder, Mark(identity, expects_data=expects_data))
 
 
-def admit(layout: Layout, sources: Sequence[Source], raised: Collection[str] = ()) -> list[Mark]:
+def admit(
+    layout: Layout,
+    sources: Sequence[Source],
+    raised: Collection[str] = (),
+    known_used: Collection[str] = (),
+) -> list[Mark]:
     """Check that each directory holds the data that the controller expects to copy, and return its
     updated metadata.
 
     For the last copy before a move or shutdown, new pods are barred from the volume. The
-    directories in `raised` get the next serial number. The caller must hold the directories' locks.
+    directories in `raised` get the next serial number. No pods are sought for those in
+    `known_used`. The caller must hold the directories' locks.
     """
     marks, admitted = VolumeMarks(layout.volumes), []
     with marks.locked():
-        in_use = used(layout, [each.folder for each in sources])
+        in_use = {*known_used, *used(layout, {each.folder for each in sources} - {*known_used})}
         for source in sources:
             found = marks.directory(source.folder)
             record = VolumeRecord(
@@ -149,7 +156,6 @@ def drop(layout: Layout, folder: str, mark: Mark, *, sets_aside: bool) -> None:
                 set_aside(layout, path, name)
             elif os.path.lexists(path):
                 _discard(layout, path, trash)
-            index.keep_only(layout, folder)
             marks.remove(folder)
         if trash.is_symlink():
             trash.unlink()

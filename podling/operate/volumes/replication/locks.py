@@ -14,12 +14,20 @@ from podling.cluster.layout import Layout
 
 @contextlib.contextmanager
 def acquired(
-    layout: Layout, side: Literal["directories", "copies"], names: Iterable[str]
+    layout: Layout,
+    side: Literal["directories", "copies"],
+    names: Iterable[str],
+    *,
+    waits: bool = True,
 ) -> Iterator[None]:
-    """Hold the locks of these volumes' directories or copies. The names must be safe file names."""
+    """Hold the locks of these volumes' directories or copies. The names must be safe file names.
+
+    Without `waits`, this raises BlockingIOError if one is taken.
+    """
     folder = layout.root / "run" / f"volume-{side}"
     folder.mkdir(0o700, exist_ok=True)
+    mode = fcntl.LOCK_EX | (0 if waits else fcntl.LOCK_NB)
     with contextlib.ExitStack() as stack:
         for name in sorted(names):
-            fcntl.flock(stack.enter_context((folder / name).open("a")), fcntl.LOCK_EX)
+            fcntl.flock(stack.enter_context((folder / name).open("a")), mode)
         yield

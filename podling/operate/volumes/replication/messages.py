@@ -5,6 +5,7 @@ Each is the body of a `POST /v1/disk/ORDER`, where ORDER is one of these:
     adopt            Adoption
     receive          Order          -> Ticket, and then the versions that were committed
     send             Dispatch       -> Copied
+    stop-following   a directory
     arrive           Arrival        -> Version
     drop-copy        CopyDrop
     drop-directory   DirectoryDrop
@@ -14,7 +15,8 @@ Each answer is a line with a `Reply`, and empty lines show that the machine is s
 To make a copy, the controller sends `receive` to the machine that will store it, and gets a ticket.
 It passes that ticket in `send` to the machine that has the volumes, which then streams their
 `changes` to the first machine. That one accepts them once, only from the expected machine, and only
-while `receive` is still open. Closing either request ends the work.
+while `receive` is still open. Closing either request ends the work. But if the order has an
+interval, both are answered at the first commit, and the stream of changes then goes on by itself.
 """
 
 import re
@@ -32,6 +34,7 @@ from podling.controlplane.controllers.storage.copies.disks import (
 )
 from podling.kube.objects import own_volumes
 from podling.kube.objects.volume_state import Mark
+from podling.operate.volumes.changes import WrittenBy
 
 SILENCE_SECONDS: Final = 30.0
 """The seconds after which a machine that neither sends nor receives counts as gone."""
@@ -61,27 +64,50 @@ class Base(msgspec.Struct, frozen=True):
 
     replica: Replica = msgspec.field(name="held")
     token: str
-    """The ID of the sender's index of block hashes for this copy, or "" if the whole volume must be
-    sent again.
-    """
+    """The token of the transfer that wrote this copy, or "" if the whole volume must be sent."""
+
+
+class Draft(msgspec.Struct, frozen=True):
+    """All that the receiving machine has of a volume, with the changes that were not committed."""
+
+    token: str
+    """The name of that state, or "" if it has nothing."""
+    written_by: WrittenBy | None
+    """What the copy's last `Finish` has said, or None if the draft differs from the copy."""
 
 
 class Ticket(msgspec.Struct, frozen=True):
     """The permission that a receiving machine gives for one transfer of volumes' changes to it."""
 
     token: str
-    """The secret that authorizes the transfer.
-
-    Each copy that the transfer changes also stores it, as the ID of the sender's matching index of
-    block hashes.
-    """
+    """The secret that authorizes the transfer once, and then names the states that it leaves."""
     bases: dict[str, Base]
     """The copies that the receiving machine already has, by the volume's directory."""
+    drafts: dict[str, Draft] | None = None
+    """None if the machine is of the previous release, which neither describes its copies, nor
+    takes more than one commit.
+    """
 
 
 class Dispatch(msgspec.Struct, frozen=True):
     order: Order
     ticket: Ticket
+
+
+class Job(msgspec.Struct, frozen=True):
+    """A line that the agent writes to its sending process."""
+
+    number: int
+    dispatch: Dispatch | None
+    """None ends the earlier job with this number."""
+
+
+class Report(msgspec.Struct, frozen=True):
+    """A line that the sending process writes after a job's commit or failure."""
+
+    number: int
+    reply: Reply[Copied]
+    sizes: dict[str, int]
 
 
 class Reply[T](msgspec.Struct, frozen=True, omit_defaults=True):
@@ -94,7 +120,12 @@ class Reply[T](msgspec.Struct, frozen=True, omit_defaults=True):
         return _KINDS.get(self.kind, DiskError)(prefix + self.message)
 
 
-def error_reply(error: Exception) -> Reply[None]:
+def state_after(token: str, count: int) -> str:
+    """Return the name that both machines give a draft after so many changes of one transfer."""
+    return f"{token}:{count}"
+
+
+def error_reply[T](error: Exception) -> Reply[T]:
     kind = next((name for name, each in _KINDS.items() if isinstance(error, each)), "")
     return Reply(message=os_errors.describe(error) or repr(error), kind=kind)
 

@@ -1,163 +1,262 @@
-"""The process that sends the changes of this machine's volumes to the machines that store their
-copies.
-
-Each line of its input is a JSON `Dispatch`, which it answers with a line of JSON `Reply`. It exits
-as soon as its input is closed. `operate.volumes.sending` explains why this needs a separate
-process.
-"""
+"""Sends moments of a group of volumes to the machine that stores their copies."""
 
 import contextlib
-import gc
-import os
-import queue
-import sys
 import threading
 import time
-from collections.abc import Callable
-from pathlib import Path
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+from typing import Final, Protocol
 
-import msgspec
-
-from podling.aiokit.files import file_trees
-from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
-from podling.cluster.machines import roster
-from podling.controlplane.controllers.storage.copies.disks import Copied, Replica, Source
-from podling.kube.objects.volume_state import OUTDATED, Mark
+from podling.controlplane.controllers.storage.copies.disks import Copied, HolderError, Order
+from podling.kube.objects.volume_state import OUTDATED, Version
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
-from podling.operate.volumes import sending
-from podling.operate.volumes.capture import Writers
-from podling.operate.volumes.replication import change_stream, directories, index, locks, messages
-from podling.operate.volumes.replication.change_stream import ChangeStream
-from podling.operate.volumes.replication.changes import Commit, Finish, Start
-from podling.operate.volumes.replication.difference import Difference
-from podling.operate.volumes.replication.index import Index
-from podling.operate.volumes.replication.messages import Base, Dispatch, Reply
+from podling.node.runtime.shim import process_table
+from podling.operate.volumes import trees
+from podling.operate.volumes.capture.change_stream import ChangeStream
+from podling.operate.volumes.capture.journal import Watches
+from podling.operate.volumes.capture.moments import PATIENCE, Capture, NoMoment, Stopped, Writers
+from podling.operate.volumes.changes import Commit, Finish, Known, Put, Start, WrittenBy
+from podling.operate.volumes.replication import directories, messages, store
+from podling.operate.volumes.replication.messages import Dispatch, Draft, Ticket
 
-type Connect = Callable[[], contextlib.AbstractContextManager[Callable[[bytes], None]]]
+CHECK_SECONDS: Final = 30.0
+"""The longest time between two checks of an unchanged volume's metadata."""
+CLOSED_PATIENCE: Final = 5.0
+STILL_SECONDS: Final = 0.5
+"""For how long a volume without pods must stay unchanged, so that a person who is emptying it does
+not first empty most of its copy.
+"""
 
 
-def send(layout: Layout, dispatch: Dispatch, connect: Connect, writers: Writers) -> Copied:
-    """Send the changes of the requested volumes, as of one point in time, to the machine that
-    stores their copies.
+class Holder(Protocol):
+    """The other side of one transfer; see `holder.RemoteHolder`."""
 
-    Raises OSError, and ValueError for an invalid order.
-    """
-    began = time.clock_gettime(time.CLOCK_MONOTONIC)
-    order, ticket = dispatch.order, dispatch.ticket
-    messages.checked_name(ticket.token)
-    with locks.acquired(layout, "directories", messages.names_in(order)):
-        marks, found = directories.admit(layout, order.sources), {}
-        for source, mark in zip(order.sources, marks, strict=True):
-            if known := _index(layout, source, mark, ticket.bases.get(source.folder)):
-                found[source.folder] = known
-        with (
-            connect() as send_bytes,
-            contextlib.closing(ChangeStream(send_bytes, layout.volumes, writers)) as out,
+    def describe(self) -> Iterable[Known | Put | Commit]: ...
+
+    def connected(self) -> AbstractContextManager[Callable[[bytes], None]]: ...
+
+
+@dataclass(slots=True)
+class _Copy:
+    """What the holder has of one volume, if it has got all that was sent."""
+
+    token: str = ""
+    version: Version | None = None
+    """Its committed version, or None if the next commit needs a new one."""
+    written_by: WrittenBy | None = None
+    committed: int = 0
+    """The value of `Difference.sent` at the last commit."""
+
+
+class Sender:
+    """Keeps the journals of some volumes between their transfers. Call `close` after use."""
+
+    def __init__(
+        self, layout: Layout, folders: Sequence[str], writers: Writers, watches: Watches
+    ) -> None:
+        self._layout, self._folders = layout, folders
+        self._writers, self._watches = writers, watches
+        self._capture: Capture | None = None
+        self._copies: list[_Copy] = []
+        self.sizes: dict[str, int] = {}
+
+    def close(self) -> None:
+        if self._capture is not None:
+            self._capture.close()
+            self._capture = None
+
+    def send(self, dispatch: Dispatch, holder: Holder, stop: threading.Event) -> Iterator[Copied]:
+        """Carry out an order, and yield the result of each commit that changes a copy, and of the
+        first. Following copies end when `stop` is set.
+
+        The caller must hold the directories' locks. Raises OSError, and ValueError for an invalid
+        order.
+        """
+        began, order, ticket = time.monotonic(), dispatch.order, dispatch.ticket
+        messages.checked_name(ticket.token)
+        for source, mark in zip(
+            order.sources, directories.admit(self._layout, order.sources), strict=True
         ):
-            copied, moment = _transfer(layout, dispatch, found, out)
-    return msgspec.structs.replace(copied, delay=moment - began)
+            base = ticket.bases.get(source.folder)
+            if (
+                base
+                and base.replica.identity == mark.identity
+                and base.replica.version > mark.version
+            ):
+                raise OSError(OUTDATED)
+        try:
+            with store.database_errors():
+                capture = self._resume(order, ticket, holder)
+                with holder.connected() as send_bytes:
+                    out = ChangeStream(send_bytes, self._layout.volumes)
+                    with self._counted(capture, ticket, out):
+                        copied = self._first(capture, dispatch, out, stop, began)
+                        if copied.is_following:
+                            yield copied
+                            yield from self._follow(capture, order, out, stop, began)
+        except NoMoment, Stopped, HolderError:
+            raise
+        except OSError:
+            self.close()  # Its index may no longer say what was sent.
+            raise
+        yield copied
 
+    def _resume(self, order: Order, ticket: Ticket, holder: Holder) -> Capture:
+        """Return a capture whose indexes describe what the holder has."""
+        drafts = []
+        for position, folder in enumerate(self._folders):
+            if ticket.drafts is not None:
+                drafts.append(ticket.drafts[folder])
+            elif self._capture is not None and folder in ticket.bases:
+                drafts.append(Draft(ticket.bases[folder].token, self._copies[position].written_by))
+            else:
+                drafts.append(Draft("", None))
+        capture = self._capture
+        if (
+            capture is None
+            or any(each.tree.is_replaced() for each in capture.volumes)
+            or [each.token or None for each in self._copies] != [each.token for each in drafts]
+        ):
+            self.close()
+            drafts = drafts if ticket.drafts is not None else [Draft("", None)] * len(drafts)
+            self._capture = capture = self._described(holder, any(each.token for each in drafts))
+        self._copies = []
+        for source, draft, volume in zip(order.sources, drafts, capture.volumes, strict=True):
+            base, version = ticket.bases.get(source.folder), None
+            # An unchanged copy keeps its version if this cluster made it, and expects no later one.
+            if (
+                base
+                and base.replica.cluster == order.cluster
+                and base.replica.version >= source.version
+            ):
+                version = base.replica.version
+            self._copies.append(_Copy(draft.token, version, draft.written_by, volume.sent))
+        return capture
 
-def _index(layout: Layout, source: Source, mark: Mark, base: Base | None) -> Index | None:
-    """Return the index of block hashes that matches the receiving machine's copy, or None. Delete
-    the volume's other indexes.
-    """
-    if base is None or base.replica.identity != source.identity:
-        index.keep_only(layout, source.folder)
-        return None
-    if base.replica.version > mark.version:
-        raise OSError(OUTDATED)
-    index.keep_only(layout, source.folder, base.token and messages.checked_name(base.token))
-    return index.load(layout, source.folder, base.token) if base.token else None
+    def _described(self, holder: Holder, has_drafts: bool) -> Capture:
+        roots = [self._layout.volumes / each for each in self._folders]
+        with contextlib.ExitStack() as closing:
+            capture = Capture(roots, self._writers, self._watches, process_table.boot_id())
+            closing.callback(capture.close)
+            for fact in holder.describe() if has_drafts else [Commit()]:
+                if isinstance(fact, Commit):
+                    closing.pop_all()
+                    return capture
+                if fact.volume < len(roots):
+                    capture.volumes[fact.volume].learn(fact)
+        raise HolderError("the description of the stored copy was cut off")
 
+    @contextlib.contextmanager
+    def _counted(self, capture: Capture, ticket: Ticket, out: ChangeStream) -> Iterator[None]:
+        """Name the state in which the block leaves each draft, as the holder does if it gets all."""
+        before = [each.sent for each in capture.volumes]
+        try:
+            yield
+        except NoMoment, Stopped:
+            with contextlib.suppress(HolderError):
+                out.flush()
+            raise
+        finally:
+            for copy, volume, earlier in zip(self._copies, capture.volumes, before, strict=True):
+                is_committed = ticket.drafts is None and copy.committed == volume.sent
+                if volume.sent > earlier and not is_committed:
+                    copy.token = messages.state_after(ticket.token, volume.sent - earlier)
 
-def _transfer(
-    layout: Layout, dispatch: Dispatch, found: dict[str, Index], out: ChangeStream
-) -> tuple[Copied, float]:
-    order, bases = dispatch.order, dispatch.ticket.bases
-    paths = {each.folder: layout.volumes / each.folder for each in order.sources}
-    indexes = {folder: found.get(folder) or Index() for folder in paths}
-    for position, (folder, path) in enumerate(paths.items()):
-        is_known = folder in found
-        out.write(Start(position, bases[folder].token) if is_known else _first(position, path))
-    out.flush()
-    changed, difference = set(), Difference(paths, indexes, out.write, out, order.pause)
-    with contextlib.closing(difference):
-        if not (is_idle := difference.is_idle()):
-            difference.take()
-        for source in order.sources:
-            folder, old = source.folder, indexes[source.folder]
-            new, has_sent = (old, False) if is_idle else difference.describe(folder)
-            written_by = tuple(WrittenVolumes(layout.volumes).within(paths[folder]))
-            indexes[folder] = new = msgspec.structs.replace(new, written_by=written_by)
-            is_same = not has_sent and written_by == old.written_by
-            if not (is_same and _is_current(bases[folder].replica, source, order.cluster)):
-                changed.add(folder)
-            if folder in changed or new != old:
-                token = dispatch.ticket.token if folder in changed else bases[folder].token
-                # A volume must be able to leave a full disk, and then needs no index.
-                with contextlib.suppress(OSError) if source.closed else contextlib.nullcontext():
-                    index.save(layout, folder, token, new)
-    marks, versions = directories.admit(layout, order.sources, changed), {}
-    for position, (folder, mark) in enumerate(zip(paths, marks, strict=True)):
-        versions[folder] = mark.version if folder in changed else bases[folder].replica.version
-        out.write(Finish(position, versions[folder], indexes[folder].written_by))
-    out.write(Commit())
-    out.flush()
-    sizes = {name: sum(f.size - f.skipped for f in each.files) for name, each in indexes.items()}
-    return Copied(versions, sizes, 0.0), difference.moment
+    def _first(
+        self,
+        capture: Capture,
+        dispatch: Dispatch,
+        out: ChangeStream,
+        stop: threading.Event,
+        began: float,
+    ) -> Copied:
+        order, ticket = dispatch.order, dispatch.ticket
+        for position, (folder, copy) in enumerate(zip(self._folders, self._copies, strict=True)):
+            size = 0 if copy.token else trees.size(self._layout.volumes / folder)
+            out.write(Start(position, copy.token, size))
+            self.sizes[folder] = size or self.sizes.get(folder, 0)
+        out.flush()
+        is_closed = any(each.closed for each in order.sources)
+        if is_closed:
+            capture.audit()
+        elif not order.is_optional:
+            stop.wait(capture.rest_until - time.monotonic())
+        versions = [each.version for each in self._copies]
+        patience = CLOSED_PATIENCE if is_closed else 0.0 if order.is_optional else PATIENCE
+        moment = self._take(capture, 0.0 if order.is_optional else order.pause, out, stop, patience)
+        copied = self._commit(capture, order, out, moment - began, checks=True)
+        for copy, version in zip(self._copies, versions, strict=True):
+            if ticket.drafts is None and copy.version != version:
+                copy.token = ticket.token
+        is_following = bool(order.interval) and ticket.drafts is not None and not is_closed
+        return Copied(copied.versions, copied.sizes, copied.delay, is_following)
 
+    def _follow(
+        self, capture: Capture, order: Order, out: ChangeStream, stop: threading.Event, began: float
+    ) -> Iterator[Copied]:
+        started = checked = committed = time.monotonic()
+        while True:
+            stop.wait(max(started + order.interval, capture.rest_until) - time.monotonic())
+            started, had_processes = time.monotonic(), capture.has_processes
+            if any(each.tree.is_replaced() for each in capture.volumes):
+                raise OSError("its directory was replaced")
+            moment = self._take(capture, order.pause, out, stop, PATIENCE)
+            if has_changed := self._has_sent(capture):
+                if not capture.has_processes and started < committed + CHECK_SECONDS:
+                    stop.wait(STILL_SECONDS)
+                    if not capture.is_still():
+                        continue
+            checks = started > checked + CHECK_SECONDS or had_processes != capture.has_processes
+            checked = started if checks or has_changed else checked
+            copied = self._commit(capture, order, out, moment - began, checks=checks or has_changed)
+            committed = started
+            if has_changed:
+                yield Copied(copied.versions, copied.sizes, copied.delay, is_following=True)
 
-def _is_current(replica: Replica, source: Source, cluster: int) -> bool:
-    """Return whether a copy without changes may keep its version number: this cluster made it, and
-    it is at least the version that the controller expects.
-    """
-    return replica.cluster == cluster and replica.version >= source.version
+    def _take(
+        self,
+        capture: Capture,
+        pause: float,
+        out: ChangeStream,
+        stop: threading.Event,
+        patience: float,
+    ) -> float:
+        try:
+            return capture.take(out, pause, stop, patience)
+        finally:
+            for folder, volume in zip(self._folders, capture.volumes, strict=True):
+                if b"" not in volume.pending or folder not in self.sizes:
+                    self.sizes[folder] = volume.index.size
 
+    def _has_sent(self, capture: Capture) -> bool:
+        pairs = zip(self._copies, capture.volumes, strict=True)
+        return any(copy.committed != volume.sent for copy, volume in pairs)
 
-def _first(position: int, path: Path) -> Start:
-    """Return the first message of a transfer of a whole volume. It has the volume's size, so that a
-    receiver without enough space can refuse at once.
-    """
-    sizes = {}
-    with contextlib.suppress(OSError):  # Its pods are changing it.
-        for parent, name, _ in file_trees.walk(path):
-            status = os.lstat(name, dir_fd=parent)
-            sizes[status.st_ino] = min(status.st_size, status.st_blocks * 512)
-    return Start(position, "", sum(sizes.values()))
-
-
-def _answer(layout: Layout, line: bytes) -> Reply[Copied] | Reply[None]:
-    try:
-        dispatch = msgspec.json.decode(line, type=Dispatch)
-        order = dispatch.order
-        holder = roster.load(layout).named(order.holder.removeprefix("node-"))
-        writers = sending.PodWriters(layout, [each.folder for each in order.sources], order.pause)
-        token = dispatch.ticket.token
-        return Reply(
-            send(layout, dispatch, lambda: change_stream.connected(layout, holder, token), writers)
-        )
-    except (OSError, ValueError, LauncherError) as error:
-        return messages.error_reply(error)
-
-
-def _main() -> None:
-    layout, lines = Layout(Path(sys.argv[1])), queue.SimpleQueue[bytes]()
-
-    def read() -> None:
-        with open(0, "rb", closefd=False) as given:
-            for line in given:
-                lines.put(line)
-        os._exit(0)
-
-    gc.set_threshold(100_000)  # A listing has many objects and no cycles.
-    sending.prepare_process()
-    threading.Thread(target=read, daemon=True).start()
-    while True:
-        sys.stdout.buffer.write(msgspec.json.encode(_answer(layout, lines.get())) + b"\n")
-        sys.stdout.buffer.flush()
-
-
-if __name__ == "__main__":
-    _main()
+    def _commit(
+        self, capture: Capture, order: Order, out: ChangeStream, delay: float, *, checks: bool
+    ) -> Copied:
+        """Commit the last moment. With `checks`, which any change needs, first see that the
+        directories still hold the volumes, and give those that have changed a new version.
+        """
+        copies = dict(zip(self._folders, self._copies, strict=True))
+        if checks:
+            written = WrittenVolumes(self._layout.volumes)
+            for (folder, copy), volume in zip(copies.items(), capture.volumes, strict=True):
+                written_by = tuple(written.within(self._layout.volumes / folder))
+                if (copy.committed, copy.written_by) != (volume.sent, written_by):
+                    copy.version, copy.written_by = None, written_by
+            raised = [folder for folder, copy in copies.items() if copy.version is None]
+            used = () if any(each.closed for each in order.sources) else self._writers.used
+            marks = directories.admit(self._layout, order.sources, raised, used)
+            for copy, volume, mark in zip(self._copies, capture.volumes, marks, strict=True):
+                copy.version, copy.committed = copy.version or mark.version, volume.sent
+        versions = {}
+        for position, (folder, copy) in enumerate(copies.items()):
+            assert copy.version is not None and copy.written_by is not None
+            out.write(Finish(position, copy.version, copy.written_by))
+            versions[folder] = copy.version
+        out.write(Commit(delay))
+        out.flush()
+        return Copied(versions, dict(self.sizes), delay)

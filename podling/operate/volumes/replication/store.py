@@ -2,41 +2,48 @@
 which only the cluster's user can enter.
 
     NAME/head          a `Head` in JSON
-    NAME/items         the volume's `Item`s in MessagePack, sorted by path
     NAME/files/N       the content of each file, with mode 0600
-    NAME/next/         the next `head` and `items`, new `files`, and a `journal` for the other files
+    NAME/index         the database of `content`, which names these files and stages changes
+    NAME/files-2/      with `index-2`, the other *slot*; a whole volume is sent to the unused one
+    NAME/equal         has as its mtime the last time at which the copy equalled its volume
+    NAME/next/head     the next `head`, while several volumes are committed together
     NAME/tree/         the volume's directory, while `arriving` makes it
-    .commits/TOKEN     says that each `next` whose head has this token counts
+    .commits/ID        says that each `next/head` with this ID counts
     .trash/NAME        a volume's directory that is being removed
 
-Creating the file in `.commits` commits the changes of all volumes in one transfer. Applying `next`
-can be repeated from its beginning, and ends with the rename of its `head`. So whenever the power is
-cut, `Store.settle` later leaves either the whole old copy or the whole new one.
+Staged changes are committed by a `head` that names their state, and are merged after that. So
+whenever the power is cut, `Store.settle` later leaves either the whole old copy or the whole new
+one. What was staged and not committed is kept for the next transfer.
 """
 
 import contextlib
-import errno
 import logging
 import os
-from collections.abc import Collection, Iterator
+import sqlite3
+import time
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
-from podling.aiokit.files import durable_files, room
+from podling.aiokit.files import durable_files
 from podling.aiokit.files.file_trees import remove_tree
-from podling.aiokit.system import os_errors, portable
+from podling.aiokit.system import ids, os_errors
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Replica
-from podling.operate.volumes.replication import changes, locks
-from podling.operate.volumes.replication.changes import Data, Item, Resize, WrittenBy
+from podling.operate.volumes.changes import WrittenBy
+from podling.operate.volumes.replication import content, format_1, locks
+from podling.operate.volumes.replication.content import Content, Damaged
 
 log = logging.getLogger(__name__)
 
 FOLDER: Final = ".copies.1"
-FEW_FILES: Final = 64
-"""Up to this many changed files are synced one by one. For more, the file system is synced."""
+FORMAT: Final = 2
+SLOTS: Final = ("", "-2")
+STAGED_SECONDS: Final = 24 * 3600.0
+"""For this long, the changes of a transfer that has failed are kept for the next one."""
 
 
 class Head(msgspec.Struct, frozen=True):
@@ -44,8 +51,8 @@ class Head(msgspec.Struct, frozen=True):
 
     replica: Replica = msgspec.field(name="held")
     token: str
-    """The ID of the sender's index of block hashes for this copy, or "" if the next transfer must
-    send the whole volume.
+    """The token of the transfer that wrote this copy, or "" if the next must send the whole
+    volume.
     """
     written_by: WrittenBy = ()
     is_tree: bool = False
@@ -53,64 +60,28 @@ class Head(msgspec.Struct, frozen=True):
     volume's directory.
     """
     began: float = 0.0
-    """The Unix time at which this version of the copy was requested.
+    """The Unix time of this version's moment, on the controller's clock.
 
     The volume's annotation has a time too, but that is lost when the cluster is restored from a
     backup.
     """
-
-
-class Files:
-    """Resizes and writes the numbered content files of a copy.
-
-    Call `close` after use. Its methods raise OSError.
-    """
-
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        self._open: tuple[int, int] | None = None
-        self._changed: set[int] = set()
-
-    def close(self) -> None:
-        if self._open is not None:
-            os.close(self._open[1])
-            self._open = None
-
-    def apply(self, change: Resize | Data) -> None:
-        if self._open is None or self._open[0] != change.file:
-            self.close()
-            path = f"{self._folder}/{change.file}"
-            self._open = change.file, os.open(path, os.O_WRONLY | os.O_CREAT, 0o600)
-            self._changed.add(change.file)
-        file = self._open[1]
-        if isinstance(change, Resize):
-            room.check(file, 0)
-            os.ftruncate(file, change.size)
-            return
-        room.check(file, len(change.data))
-        if os.pwrite(file, change.data, change.offset) < len(change.data):
-            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-
-    def sync(self) -> None:
-        if len(self._changed) > FEW_FILES:
-            durable_files.sync_file_system(self._folder)
-            return
-        for number in self._changed:
-            with open(f"{self._folder}/{number}", "rb", buffering=0) as file:
-                portable.sync(file.fileno())
-        durable_files.sync_folder(self._folder)
+    format: int = 1
+    slot: str = ""
+    state: str = ""
+    commit: str = ""
+    """The name in `.commits` of a commit of several volumes. In format 1, that is `token`."""
 
 
 class Store:
     """The files of one volume's copy on this machine.
 
-    All methods but `head` need the copy's lock. They raise OSError.
+    All methods but `head` and `age` need the copy's lock. They raise OSError.
     """
 
     def __init__(self, layout: Layout, name: str) -> None:
         self.name = name
         self.path = layout.volumes / FOLDER / name
-        self.files, self.next, self.tree = (self.path / each for each in ("files", "next", "tree"))
+        self.next, self.tree = self.path / "next", self.path / "tree"
         self._commits = self.path.parent / ".commits"
 
     def head(self) -> Head | None:
@@ -118,35 +89,83 @@ class Store:
         head = self._committed() or _read_head(self.path)
         return None if head and head.is_tree and not os.path.lexists(self.tree) else head
 
-    def items(self) -> list[Item]:
-        """Return the copy's directory entries.
-
-        If the copy is damaged, this raises OSError, and makes the next transfer a full one.
-        """
-        head = _read_head(self.path)
-        assert head is not None
-        try:
-            items = _read_items(self.path)
-            if not head.is_tree:
-                self._check_sizes(items)
-        except (FileNotFoundError, ValueError) as error:
-            self.write_head(msgspec.structs.replace(head, token=""))
-            raise OSError(f"its copy is damaged: {os_errors.describe(error)}") from None
-        return items
-
     def write_head(self, head: Head) -> None:
         durable_files.write(self.path / "head", msgspec.json.encode(head))
 
+    def age(self) -> float | None:
+        """Return the seconds since the copy last equalled its volume, if that is known."""
+        with contextlib.suppress(FileNotFoundError):
+            return max(0.0, time.time() - os.stat(self.path / "equal").st_mtime)
+        return None
+
+    def set_age(self, age: float) -> None:
+        """Note the copy's age. A power cut can only make it look older."""
+        times = (time.time() - max(age, 0.0),) * 2
+        with contextlib.suppress(FileNotFoundError):
+            return os.utime(self.path / "equal", times)
+        (new := self.path / "equal.new").touch(0o600)
+        os.utime(new, times)
+        new.rename(self.path / "equal")
+
     def settle(self) -> Head | None:
-        """Apply committed changes, discard uncommitted ones, and return the copy's metadata."""
-        if self._committed():
-            self._apply()
+        """Finish what was committed, and return the copy's metadata."""
+        if head := self._committed():
+            if head.format < FORMAT:
+                format_1.apply_journal(self.path)
+            self.promote_head()
         remove_tree(self.next)
         if (head := self.head()) is None:
-            remove_tree(self.path)
+            if os.path.lexists(self.path / "head") or not content.exists(self.path, SLOTS[0]):
+                remove_tree(self.path)
         elif not head.is_tree:
             remove_tree(self.tree)
-        return head
+            with contextlib.suppress(Damaged), self.opened():
+                pass
+        return self.head()
+
+    def promote_head(self) -> None:
+        (self.next / "head").rename(self.path / "head")
+        durable_files.sync_folder(self.path)
+
+    @contextlib.contextmanager
+    def opened(self) -> Iterator[Content]:
+        """Yield the content that the copy's `head` names, with all commits merged.
+
+        If it is found damaged, this raises Damaged, and makes the next transfer a full one.
+        """
+        head = self.head()
+        assert head is not None
+        try:
+            with database_errors():
+                if head.format < FORMAT:
+                    format_1.make_index(self.path)
+                    self.write_head(head := replace(head, format=FORMAT, state=format_1.STATE))
+                    (self.path / "items").unlink()
+                with contextlib.closing(Content(self.path, head.slot)) as found:
+                    if head.state not in (found.committed, found.staged):
+                        raise Damaged("its index does not describe it")
+                    if head.state != found.committed:
+                        found.merge()
+                    yield found
+        except Damaged:
+            if (head := self.head()) and head.token:
+                self.write_head(replace(head, token=""))
+            raise
+
+    def spare_slot(self) -> str:
+        """Return the slot that does not hold the committed copy."""
+        head = _read_head(self.path)
+        return SLOTS[head is not None and head.slot == SLOTS[0]]
+
+    def discard_staged(self) -> None:
+        """Free the space of all changes that were not committed."""
+        if (head := self.settle()) is None:
+            remove_tree(self.path)
+            return
+        content.remove(self.path, self.spare_slot())
+        if not head.is_tree:
+            with contextlib.suppress(Damaged), self.opened() as found:
+                found.discard()
 
     def remove(self) -> None:
         """Remove the copy without applying its pending changes, so that this works on
@@ -156,51 +175,42 @@ class Store:
         for folder in (self.path, self.next) if committed else (self.path,):
             (folder / "head").unlink(missing_ok=True)
             durable_files.sync_folder(folder)
+        for slot in SLOTS:
+            content.remove(self.path, slot)
         remove_tree(self.path)
-
-    def _check_sizes(self, items: list[Item]) -> None:
-        for item in items:
-            if item.file and os.stat(f"{self.files}/{item.file}").st_size != item.entry.size:
-                raise ValueError(f"the file {item.entry.path!r} has the wrong size")
 
     def _committed(self) -> Head | None:
         head = _read_head(self.next)
-        return head if head and (self._commits / head.token).exists() else None
-
-    def _apply(self) -> None:
-        self.files.mkdir(0o700, exist_ok=True)
-        for name in os.listdir(self.next / "files"):
-            os.rename(f"{self.next}/files/{name}", f"{self.files}/{name}")
-        with (
-            contextlib.closing(Files(self.files)) as files,
-            (self.next / "journal").open("rb") as journal,
-        ):
-            for change in changes.decode(journal.read):
-                assert isinstance(change, Resize | Data)
-                files.apply(change)
-            files.sync()
-        with contextlib.suppress(FileNotFoundError):
-            (self.next / "items").rename(self.path / "items")
-        for name in set(os.listdir(self.files)) - {
-            str(each.file) for each in _read_items(self.path)
-        }:
-            os.unlink(f"{self.files}/{name}")
-        durable_files.sync_folder(self.path)
-        (self.next / "head").rename(self.path / "head")
-        durable_files.sync_folder(self.path)
+        return head if head and (self._commits / (head.commit or head.token)).exists() else None
 
 
-def commit(layout: Layout, token: str, stores: Collection[Store]) -> None:
-    """Commit the staged changes of these copies atomically, and apply them.
-
-    The staged files must already have been synced to disk.
-    """
+def commit(layout: Layout, heads: Mapping[Store, Head]) -> None:
+    """Replace the heads of these copies atomically. The states that they name must be durable."""
+    if len(heads) <= 1:
+        for each, head in heads.items():
+            each.write_head(head)
+        return
+    name = ids.random_word(24)
+    for each, head in heads.items():
+        durable_files.make_folder(each.next, 0o700)
+        durable_files.write(each.next / "head", msgspec.json.encode(replace(head, commit=name)))
     durable_files.make_folder(commits := layout.volumes / FOLDER / ".commits", 0o700)
-    (commits / token).touch(0o600)
+    (commits / name).touch(0o600)
     durable_files.sync_folder(commits)
-    for each in stores:
-        each.settle()
-    (commits / token).unlink(missing_ok=True)
+    for each in heads:
+        each.promote_head()
+    (commits / name).unlink(missing_ok=True)
+
+
+@contextlib.contextmanager
+def database_errors() -> Iterator[None]:
+    """Turn the errors of SQLite into Damaged or another OSError."""
+    try:
+        yield
+    except sqlite3.Error as error:
+        if getattr(error, "sqlite_errorname", "").startswith(("SQLITE_CORRUPT", "SQLITE_NOTADB")):
+            raise Damaged(error) from None
+        raise OSError(f"cannot use the index of its files: {error}") from None
 
 
 def names(layout: Layout) -> list[str]:
@@ -216,18 +226,27 @@ def make_folder(layout: Layout) -> None:
 
 
 def recover(layout: Layout) -> None:
-    """After a crash, finish or undo the pending changes of all copies. Failures are only logged."""
+    """Finish all commits that a crash has interrupted, and discard staged changes for which no
+    transfer has come. Copies that are in use are skipped, and failures are only logged.
+    """
     folder, failed = layout.volumes / FOLDER, list[str]()
     commits = list(folder.glob(".commits/*"))
     for name in names(layout):
-        with _logged(name, failed), locks.acquired(layout, "copies", [name]):
-            Store(layout, name).settle()
+        with _logged(name, failed), locks.acquired(layout, "copies", [name], waits=False):
+            store = Store(layout, name)
+            written = (each.stat().st_mtime for each in store.path.glob("index*"))
+            if max(written, default=time.time()) < time.time() - STAGED_SECONDS:
+                store.discard_staged()
+            store.settle()
     if not failed:  # A commit that could not be applied must still count at the next attempt.
         for each in commits:
             with _logged(each.name, failed):
                 each.unlink(missing_ok=True)
     for each in trash(layout).glob("*"):
-        with _logged(each.name, failed), locks.acquired(layout, "directories", [each.name]):
+        with (
+            _logged(each.name, failed),
+            locks.acquired(layout, "directories", [each.name], waits=False),
+        ):
             remove_tree(each)
 
 
@@ -235,6 +254,8 @@ def recover(layout: Layout) -> None:
 def _logged(name: str, failed: list[str]) -> Iterator[None]:
     try:
         yield
+    except BlockingIOError:
+        failed.append(name)
     except (OSError, ValueError) as error:
         log.warning(
             "cannot clean up after an interrupted operation on the volume %s: %s",
@@ -242,10 +263,6 @@ def _logged(name: str, failed: list[str]) -> Iterator[None]:
             os_errors.describe(error),
         )
         failed.append(name)
-
-
-def _read_items(folder: Path) -> list[Item]:
-    return msgspec.msgpack.decode((folder / "items").read_bytes(), type=list[Item])
 
 
 def _read_head(folder: Path) -> Head | None:

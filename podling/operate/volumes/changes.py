@@ -1,8 +1,11 @@
-"""The messages in which a volume's changes are sent to its copy, and stored in the copy's journal.
+"""The messages in which a volume's changes are sent to its copy.
 
 A volume is identified by its position in the request to copy, and a file by a number that the
 sending machine has chosen. Each volume's changes lie between a `Start` and a `Finish`, and none
-takes effect without the `Commit` after them all. The messages are framed by the module `records`.
+takes effect without the `Commit` after them all. More changes may follow, again with a `Finish` for
+each volume and a `Commit`. A commit deletes the files that have no name.
+
+The messages are framed by the module `records`. A reader ignores fields after those that it knows.
 """
 
 from collections.abc import Callable, Iterator
@@ -36,7 +39,7 @@ class _Change(msgspec.Struct, array_like=True, tag=True, frozen=True, gc=False):
 
 class Start(_Change, frozen=True):
     base: str
-    """The ID of the stored copy to which the changes apply, or "" if the whole volume follows."""
+    """The token of the stored state to which the changes apply, or "" if the whole volume follows."""
     size: Size = 0
     """About how many bytes will follow, if that is known."""
 
@@ -53,11 +56,14 @@ class Resize(_Change, frozen=True):
 class Data(_Change, frozen=True):
     file: _Number
     offset: Size
+    """The start of a block."""
     data: bytes
 
 
 class Put(_Change, frozen=True):
     item: Item
+    stamp: Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)] = 0
+    """The sender's proof that its file is unchanged, which the copy keeps for the next sender."""
 
 
 class Gone(_Change, frozen=True):
@@ -71,13 +77,33 @@ class Finish(_Change, frozen=True):
 
 
 class Commit(msgspec.Struct, array_like=True, tag=True, frozen=True):
-    pass
+    delay: Annotated[float, msgspec.Meta(ge=0, le=1e12)] = 0.0
+    """The seconds from the request for the transfer to the moment that is committed."""
 
 
-type Change = Start | Resize | Data | Put | Gone | Finish | Commit
-_DECODER: Final = msgspec.msgpack.Decoder(Start | Resize | Data | Put | Gone | Finish | Commit)
+class Describe(msgspec.Struct, array_like=True, tag=True, frozen=True):
+    """Asks for all that the copies have. The answer is `Known`s and `Put`s, and a `Commit`."""
+
+
+class Known(_Change, frozen=True):
+    """A file that a copy has, with the hashes of its blocks."""
+
+    file: _Number
+    size: Size
+    sums: bytes
+
+
+type Edit = Resize | Data | Put | Gone
+type Change = Start | Edit | Finish | Commit | Describe
+_DECODER: Final = msgspec.msgpack.Decoder(Change.__value__)
+_FACTS: Final = msgspec.msgpack.Decoder(Known | Put | Commit)
 
 
 def decode(read: Callable[[int], bytes]) -> Iterator[Change]:
     """Yield the changes in a stream. Raises ValueError if it is damaged."""
     return map(_DECODER.decode, records.frames(read))
+
+
+def decode_description(read: Callable[[int], bytes]) -> Iterator[Known | Put | Commit]:
+    """Yield the answer to `Describe`. Raises ValueError if it is damaged."""
+    return map(_FACTS.decode, records.frames(read, 1 << 30))

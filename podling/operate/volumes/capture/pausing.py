@@ -17,10 +17,11 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from podling.node.runtime.shim import inspection, process_table
+from podling.node.runtime.shim import linux, process_table
 from podling.node.runtime.shim.process_table import Stat
 
 _F_SETSIG: Final = 10
+_SETRESUID: Final = 117 if os.uname().machine == "x86_64" else 147
 _POLL_SECONDS: Final = 0.0005
 
 
@@ -49,21 +50,6 @@ def paused(
                             _resume_on_close(pid, now, resuming)
             check_time()
         yield seen
-
-
-def shared_mappings(pids: set[int]) -> set[int] | None:
-    """Return the inodes that the processes have mapped shared, or None if one hides that."""
-    inodes = set[int]()
-    for pid in pids:
-        try:
-            lines = inspection.read_proc(pid, "maps", lambda path: Path(path).read_bytes())
-        except FileNotFoundError, ProcessLookupError:
-            continue
-        except PermissionError:
-            return None
-        rows = (line.split(maxsplit=5) for line in lines.splitlines())
-        inodes.update(int(row[4]) for row in rows if row[1].endswith(b"s"))
-    return inodes
 
 
 def _stop(process: Stat, resuming: contextlib.ExitStack) -> int | None:
@@ -96,7 +82,7 @@ def _resume_on_close(pid: int, owner: int, closing: contextlib.ExitStack) -> Non
         closing.callback(os.close, end)
     # The kernel checks the user who set the owner, and grants the root of a namespace nothing.
     if owner != own:
-        os.seteuid(owner)
+        _set_thread_user(owner)
     try:
         for end in ends:  # Whichever is closed first makes the other one send the signal.
             fcntl.fcntl(end, _F_SETSIG, signal.SIGCONT)
@@ -104,7 +90,12 @@ def _resume_on_close(pid: int, owner: int, closing: contextlib.ExitStack) -> Non
             fcntl.fcntl(end, fcntl.F_SETFL, os.O_ASYNC)
     finally:
         if owner != own:
-            os.seteuid(own)
+            _set_thread_user(own)
+
+
+def _set_thread_user(user: int) -> None:
+    """Change the effective user of this thread alone, since the others are reading volumes."""
+    linux.syscall(_SETRESUID, -1, user, -1)
 
 
 def check_kernel() -> None:
