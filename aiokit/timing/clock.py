@@ -40,3 +40,8 @@ def system_stopwatch() -> float:
     callback.
     """
     return time.perf_counter()
+
+
+def steady_clock() -> float:
+    """Return the machine's monotonic time, for threads and processes without an event loop."""
+    return time.clock_gettime(time.CLOCK_MONOTONIC)

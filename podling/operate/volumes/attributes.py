@@ -54,7 +54,8 @@ def check(item: Item, probe: Path) -> None:
             _try(probe, name, value)
         with contextlib.suppress(OSError):
             if os.geteuid() == 0:
-                return os.chown(probe, uid, gid)
+                os.chown(probe, uid, gid)
+                return
     if uid or gid:
         raise OSError(
             f"this machine cannot keep files of the user {uid} and the group {gid}, because "

@@ -39,7 +39,7 @@ class _Change(msgspec.Struct, array_like=True, tag=True, frozen=True, gc=False):
 
 class Start(_Change, frozen=True):
     base: str
-    """The token of the stored state to which the changes apply, or "" if the whole volume follows."""
+    """The token of the state to which the changes apply, or "" if the whole volume follows."""
     size: Size = 0
     """About how many bytes will follow, if that is known."""
 

@@ -5,12 +5,12 @@ So a slow network never makes a pause longer.
 
 import contextlib
 import tempfile
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import IO, Final
 
 from podling.aiokit.files import room
+from podling.aiokit.timing.clock import steady_clock
 from podling.operate.volumes import records
 from podling.operate.volumes.changes import Change
 
@@ -44,8 +44,8 @@ class ChangeStream:
 
         def check_time() -> None:
             nonlocal deadline
-            deadline = deadline or time.monotonic() + limit
-            if time.monotonic() > deadline:
+            deadline = deadline or steady_clock() + limit
+            if steady_clock() > deadline:
                 raise _TooLong
 
         self.flush()

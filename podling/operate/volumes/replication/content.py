@@ -142,7 +142,8 @@ class Content:
             p for (p,) in run(former).fetchall() if run(below, (p + b"/", p + b"0")).fetchall()
         )
         kind = """SELECT coalesce(
-            (SELECT kind FROM new_items WHERE path = ?1), (SELECT kind FROM items WHERE path = ?1))"""
+            (SELECT kind FROM new_items WHERE path = ?1),
+            (SELECT kind FROM items WHERE path = ?1))"""
         for path in parents:
             if run(kind, [path]).fetchall() != [(stat.S_IFDIR,)]:
                 raise ValueError(f"the received volume lacks the directory {path!r}")
@@ -170,9 +171,8 @@ class Content:
         replaced = "SELECT items.file FROM new_items CROSS JOIN items USING (path) WHERE items.file"
         unnamed = [number for (number,) in run(replaced)]
         run("DELETE FROM items WHERE path IN (SELECT path FROM new_items WHERE NOT kind)")
-        run(
-            "REPLACE INTO items SELECT path, kind, file, size, stamp, item FROM new_items WHERE kind"
-        )
+        run("""REPLACE INTO items
+            SELECT path, kind, file, size, stamp, item FROM new_items WHERE kind""")
         run("REPLACE INTO files SELECT file, size, sums FROM new_files")
         lonely = """SELECT file FROM new_files
             WHERE NOT EXISTS (SELECT 1 FROM items WHERE items.file = +new_files.file)"""

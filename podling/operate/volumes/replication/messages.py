@@ -26,6 +26,7 @@ import msgspec
 
 from podling.aiokit.system import os_errors
 from podling.controlplane.controllers.storage.copies.disks import (
+    Copied,
     DiskError,
     HolderError,
     InUse,

@@ -11,7 +11,6 @@ import gc
 import os
 import sys
 import threading
-import time
 import traceback
 from collections.abc import Iterator
 from pathlib import Path
@@ -20,6 +19,7 @@ from typing import Final
 import msgspec
 
 from podling.aiokit.files.file_trees import remove_tree
+from podling.aiokit.timing.clock import steady_clock
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
@@ -59,7 +59,7 @@ class _Jobs:
         """Close the idle senders that have expired, or that have some of the `wanted` volumes."""
         with self._lock:
             for folders, (sender, expiry) in list(self._idle.items()):
-                if expiry < time.monotonic() or {*folders} & {*wanted}:
+                if expiry < steady_clock() or {*folders} & {*wanted}:
                     del self._idle[folders]
                     sender.close()
 
@@ -79,7 +79,7 @@ class _Jobs:
             self._report(Report(number, Reply(copied), sizes))
         except (OSError, ValueError, LauncherError) as error:
             self._report(Report(number, messages.error_reply(error), sizes))
-        except Exception as error:  # One volume's fault must not end the copies of the others.
+        except Exception as error:  # noqa: BLE001 (one volume must not end the others' copies)
             traceback.print_exc()
             self._report(Report(number, messages.error_reply(error), sizes))
         finally:
@@ -101,7 +101,7 @@ class _Jobs:
                 if any(each.closed for each in order.sources):
                     sender.close()
                 with self._lock:
-                    self._idle[folders] = sender, time.monotonic() + KEPT_SECONDS
+                    self._idle[folders] = sender, steady_clock() + KEPT_SECONDS
 
     def _report(self, report: Report) -> None:
         with self._lock:

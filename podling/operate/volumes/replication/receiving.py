@@ -1,10 +1,10 @@
-"""Receives the changes of some volumes from the machine that has them, and commits them together."""
+"""Receives the changes of some volumes from their machine, and commits them together."""
 
 import contextlib
-import time
 from collections.abc import Iterator
 
 from podling.aiokit.files import room
+from podling.aiokit.timing.clock import steady_clock
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Order
 from podling.kube.objects.volume_state import Version
@@ -51,7 +51,7 @@ class Transfer:
         self._layout, self._order, self._volumes = layout, order, volumes
         bases = {each.folder: Base(h.replica, h.token) for each in volumes if (h := each.head)}
         self.ticket = Ticket(token, bases, {each.folder: each.draft() for each in volumes})
-        self._began = time.monotonic()
+        self._began = steady_clock()
 
     def describe(self) -> Iterator[Known | Put | Commit]:
         """Yield the content of the ticket's drafts, and a `Commit` to show that this was all."""
@@ -61,7 +61,7 @@ class Transfer:
         yield Commit()
 
     def commit_next(self, changes: Iterator[Change]) -> dict[str, Version]:
-        """Read changes up to a `Commit`, update all copies atomically, and return their versions."""
+        """Read changes up to a `Commit`, update the copies at once, and return their versions."""
         with contextlib.suppress(records.CutOff, ConnectionError):
             for change in changes:
                 if isinstance(change, Commit):
@@ -74,7 +74,7 @@ class Transfer:
         raise CutOff("the transfer was cut off")
 
     def _commit(self, delay: float) -> dict[str, Version]:
-        order, age = self._order, time.monotonic() - self._began - delay
+        order, age = self._order, steady_clock() - self._began - delay
         heads = {each: each.next_head(order.cluster, order.began + delay) for each in self._volumes}
         if changed := {each: head for each, head in heads.items() if head is not each.head}:
             room.check(self._layout.volumes, sum(each.validate() for each in changed))

@@ -2,12 +2,12 @@
 
 import contextlib
 import threading
-import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from typing import Final, Protocol
 
+from podling.aiokit.timing.clock import steady_clock
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Copied, HolderError, Order
 from podling.kube.objects.volume_state import OUTDATED, Version
@@ -74,7 +74,7 @@ class Sender:
         The caller must hold the directories' locks. Raises OSError, and ValueError for an invalid
         order.
         """
-        began, order, ticket = time.monotonic(), dispatch.order, dispatch.ticket
+        began, order, ticket = steady_clock(), dispatch.order, dispatch.ticket
         messages.checked_name(ticket.token)
         for source, mark in zip(
             order.sources, directories.admit(self._layout, order.sources), strict=True
@@ -96,9 +96,9 @@ class Sender:
                         if copied.is_following:
                             yield copied
                             yield from self._follow(capture, order, out, stop, began)
-        except NoMoment, Stopped, HolderError:
+        except NoMoment, Stopped:
             raise
-        except OSError:
+        except Exception:
             self.close()  # Its index may no longer say what was sent.
             raise
         yield copied
@@ -150,7 +150,7 @@ class Sender:
 
     @contextlib.contextmanager
     def _counted(self, capture: Capture, ticket: Ticket, out: ChangeStream) -> Iterator[None]:
-        """Name the state in which the block leaves each draft, as the holder does if it gets all."""
+        """Name the state in which the block leaves each draft, as the holder does."""
         before = [each.sent for each in capture.volumes]
         try:
             yield
@@ -182,7 +182,7 @@ class Sender:
         if is_closed:
             capture.audit()
         elif not order.is_optional:
-            stop.wait(capture.rest_until - time.monotonic())
+            stop.wait(capture.rest_until - steady_clock())
         versions = [each.version for each in self._copies]
         patience = CLOSED_PATIENCE if is_closed else 0.0 if order.is_optional else PATIENCE
         moment = self._take(capture, 0.0 if order.is_optional else order.pause, out, stop, patience)
@@ -196,18 +196,18 @@ class Sender:
     def _follow(
         self, capture: Capture, order: Order, out: ChangeStream, stop: threading.Event, began: float
     ) -> Iterator[Copied]:
-        started = checked = committed = time.monotonic()
+        started = checked = committed = steady_clock()
         while True:
-            stop.wait(max(started + order.interval, capture.rest_until) - time.monotonic())
-            started, had_processes = time.monotonic(), capture.has_processes
+            stop.wait(max(started + order.interval, capture.rest_until) - steady_clock())
+            started, had_processes = steady_clock(), capture.has_processes
             if any(each.tree.is_replaced() for each in capture.volumes):
                 raise OSError("its directory was replaced")
             moment = self._take(capture, order.pause, out, stop, PATIENCE)
-            if has_changed := self._has_sent(capture):
-                if not capture.has_processes and started < committed + CHECK_SECONDS:
-                    stop.wait(STILL_SECONDS)
-                    if not capture.is_still():
-                        continue
+            has_changed = self._has_sent(capture)
+            if has_changed and not capture.has_processes and started < committed + CHECK_SECONDS:
+                stop.wait(STILL_SECONDS)
+                if not capture.is_still():
+                    continue
             checks = started > checked + CHECK_SECONDS or had_processes != capture.has_processes
             checked = started if checks or has_changed else checked
             copied = self._commit(capture, order, out, moment - began, checks=checks or has_changed)

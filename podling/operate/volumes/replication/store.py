@@ -20,7 +20,6 @@ import contextlib
 import logging
 import os
 import sqlite3
-import time
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
@@ -31,6 +30,7 @@ from msgspec.structs import replace
 from podling.aiokit.files import durable_files
 from podling.aiokit.files.file_trees import remove_tree
 from podling.aiokit.system import ids, os_errors
+from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Replica
 from podling.operate.volumes.changes import WrittenBy
@@ -95,17 +95,18 @@ class Store:
     def age(self) -> float | None:
         """Return the seconds since the copy last equalled its volume, if that is known."""
         with contextlib.suppress(FileNotFoundError):
-            return max(0.0, time.time() - os.stat(self.path / "equal").st_mtime)
+            return max(0.0, system_wall_clock() - os.stat(self.path / "equal").st_mtime)
         return None
 
     def set_age(self, age: float) -> None:
         """Note the copy's age. A power cut can only make it look older."""
-        times = (time.time() - max(age, 0.0),) * 2
-        with contextlib.suppress(FileNotFoundError):
-            return os.utime(self.path / "equal", times)
-        (new := self.path / "equal.new").touch(0o600)
-        os.utime(new, times)
-        new.rename(self.path / "equal")
+        times = (system_wall_clock() - max(age, 0.0),) * 2
+        try:
+            os.utime(self.path / "equal", times)
+        except FileNotFoundError:
+            (new := self.path / "equal.new").touch(0o600)
+            os.utime(new, times)
+            new.rename(self.path / "equal")
 
     def settle(self) -> Head | None:
         """Finish what was committed, and return the copy's metadata."""
@@ -235,7 +236,7 @@ def recover(layout: Layout) -> None:
         with _logged(name, failed), locks.acquired(layout, "copies", [name], waits=False):
             store = Store(layout, name)
             written = (each.stat().st_mtime for each in store.path.glob("index*"))
-            if max(written, default=time.time()) < time.time() - STAGED_SECONDS:
+            if max(written, default=system_wall_clock()) < system_wall_clock() - STAGED_SECONDS:
                 store.discard_staged()
             store.settle()
     if not failed:  # A commit that could not be applied must still count at the next attempt.

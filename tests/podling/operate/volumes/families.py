@@ -5,7 +5,7 @@ import subprocess
 import time
 
 from podling.node.runtime.shim import process_table
-from podling.operate.volumes import pausing, unpacking
+from podling.operate.volumes.capture import pausing
 
 IDLE = "sh", "-c", "echo; read line"
 
@@ -25,29 +25,20 @@ class Family:
     """Some processes with their descendants. It notes how long each pause has lasted."""
 
     def __init__(self, *pids):
-        self._pids = pids
-        self.pauses = []
+        self.pids, self.used, self.pauses = pids, set(), []
 
-    def are_running(self):
-        return bool(self._pids)
+    def processes(self):
+        return [each for pid in self.pids for each in (pid, *process_table.descendants(pid))]
 
     @contextlib.contextmanager
-    def paused(self, check_time):
+    def paused(self, limit, check_time):
         began = time.clock_gettime(time.CLOCK_MONOTONIC)
         try:
+            check_time()
             with pausing.paused(self._find, check_time) as pids:
-                yield pausing.shared_mappings(pids)
+                yield pids
         finally:
             self.pauses.append(time.clock_gettime(time.CLOCK_MONOTONIC) - began)
 
     def _find(self):
-        pids = [each for pid in self._pids for each in (pid, *process_table.descendants(pid))]
-        return list(filter(None, map(process_table.stat, pids)))
-
-
-def restored(capture, folder):
-    """Make `folder` from the volume `v` of a capture."""
-    stream = capture.records("v")
-    next(stream)
-    assert unpacking.unpack(stream, folder)
-    return folder
+        return list(filter(None, map(process_table.stat, self.processes())))

@@ -30,8 +30,8 @@ from podling.node.runtime.shim import process_table
 from podling.operate.machines import agent_client
 from podling.operate.volumes import records
 from podling.operate.volumes.agent import remote_disks
-from podling.operate.volumes.replication import locks
 from podling.operate.volumes.changes import Resize, Start
+from podling.operate.volumes.replication import locks
 from podling.operate.volumes.replication.messages import Reply, Ticket
 from tests.contract.disks import A, B, C, DisksContract, adopted, at, copied, copies, order
 from tests.podling.operate.volumes.agent import disk_rig

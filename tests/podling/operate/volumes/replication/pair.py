@@ -6,6 +6,8 @@ import io
 import os
 import stat
 import tarfile
+import threading
+import time
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -13,15 +15,11 @@ from msgspec.structs import replace
 from podling.aiokit.system import ids
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Arrival
-from podling.operate.volumes.replication import (
-    arriving,
-    changes,
-    directories,
-    index,
-    receiving,
-    sender,
-)
-from podling.operate.volumes.replication.messages import Dispatch, Ticket
+from podling.operate.volumes import changes
+from podling.operate.volumes.capture.journal import Watches
+from podling.operate.volumes.replication import arriving, directories, locks, messages, receiving
+from podling.operate.volumes.replication.messages import Dispatch
+from podling.operate.volumes.replication.sender import Sender
 from tests.contract.disks import A, B, at, order
 from tests.podling.operate.volumes.families import Family
 from tests.waiting import eventually
@@ -32,42 +30,78 @@ def machine(root):
     return Layout(root)
 
 
-def transfer(owner, holder, ordered, writers, alter=iter):
-    """Carry out an order, and return the owner's answer with the versions that were committed."""
-    token, stream, answers = ids.random_word(8), io.BytesIO(), []
+class DirectHolder:
+    """A `sender.Holder` that collects the changes for a transfer in this process."""
 
-    def ask(bases):
-        dispatch = Dispatch(ordered, Ticket(token, bases))
-        connection = contextlib.nullcontext(stream.write)
-        answers.append(sender.send(owner, dispatch, lambda: connection, writers))
-        stream.seek(0)
-        return alter(list(changes.decode(stream.read)))
+    def __init__(self, opened):
+        self.describe, self.stream = opened.describe, io.BytesIO()
 
-    versions = receiving.receive(holder, ordered, token, ask)
-    return replace(answers[0], versions=versions)
+    def connected(self):
+        return contextlib.nullcontext(self.stream.write)
+
+
+def transfer(owner, holder, ordered, its_sender, alter=iter):
+    """Carry out an order, and return the owner's answer with the versions that were committed.
+
+    The holder gets what was sent even if the sender fails.
+    """
+    names = messages.names_in(ordered)
+    with receiving.opened(holder, ordered, ids.random_word(8)) as opened:
+        direct, failure = DirectHolder(opened), None
+        try:
+            with locks.acquired(owner, "directories", names):
+                dispatch = Dispatch(ordered, opened.ticket)
+                [copied] = its_sender.send(dispatch, direct, threading.Event())
+        except OSError as error:
+            failure = error
+        direct.stream.seek(0)
+        try:
+            versions = opened.commit_next(iter(alter(list(changes.decode(direct.stream.read)))))
+        except receiving.CutOff:
+            if failure is None:
+                raise
+    if failure is not None:
+        raise failure
+    return replace(copied, versions=versions)
 
 
 class Pair:
-    def __init__(self, owner, holder, names=("v",)):
+    """Its owner keeps one sender, and so one journal, until `restart`. Call `close` after use."""
+
+    def __init__(self, owner, holder, names=("v",), watches=None):
         self.owner, self.holder, self.names = machine(owner), machine(holder), names
         self.volumes = [self.owner.volumes / at(A, name) for name in names]
         self.volume = self.volumes[0]
         self.sent = []
         """The changes of the last copy."""
+        self.family, self.watches = Family(), Watches(watches)
+        folders = [at(A, name) for name in names]
+        self.sender = Sender(self.owner, folders, self.family, self.watches)
+        self.restart = self.sender.close
         for name, volume in zip(names, self.volumes, strict=True):
             volume.mkdir(parents=True, exist_ok=True)
             directories.adopt(self.owner, at(A, name), "id")
 
-    def copy(self, writers=None, alter=iter, **options):
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
+
+    def close(self):
+        self.sender.close()
+        self.watches.close()
+
+    def copy(self, alter=iter, ordered=None, **options):
         """Make a copy and return its version. `alter` may change what the holder gets."""
 
         def note(sent):
             self.sent = sent
             return alter(sent)
 
-        ordered = order(*self.names, **options)
-        copied = transfer(self.owner, self.holder, ordered, writers or Family(), note)
-        return copied.versions[at(A, self.names[0])]
+        ordered = ordered or order(*self.names, **options)
+        self.copied = transfer(self.owner, self.holder, ordered, self.sender, note)
+        return self.copied.versions[at(A, self.names[0])]
 
     def sent_bytes(self):
         return sum(len(each.data) for each in self.sent if isinstance(each, changes.Data))
@@ -100,16 +134,10 @@ def described(top):
     return found
 
 
-def settled(pair):
-    """Copy until the times of all files are old enough to show the next change."""
-
-    def is_trusted():
-        pair.copy()
-        folder = index.place(pair.owner, at(A))
-        found = [index.load(pair.owner, at(A), each.name) for each in folder.iterdir()]
-        return len(found) == 1 and all(changed for _, changed in found[0].changed)
-
-    eventually(is_trusted, 30, lambda: "the files have aged")
+def aged(top):
+    """Wait until the times of all files are old enough to show the next change."""
+    newest = max(each.lstat().st_ctime_ns for each in (top, *top.rglob("*")))
+    eventually(lambda: time.time_ns() > newest + 30_000_000, 30, lambda: "the files have aged")
 
 
 def interrupted(top):

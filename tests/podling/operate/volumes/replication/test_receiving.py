@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from podling.aiokit.files import room
 from podling.kube.objects.volume_state import Version
+from podling.operate.volumes.changes import Data, Finish, Gone, Item, Put, Resize, Start
 from podling.operate.volumes.records import Entry
 from podling.operate.volumes.replication import attributes, directories, messages
-from podling.operate.volumes.changes import Data, Finish, Gone, Item, Put, Resize, Start
 from tests import abilities
 from tests.contract.disks import B
 from tests.node.runtime import threads
