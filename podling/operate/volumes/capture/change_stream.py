@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import IO, Final
 
 from podling.aiokit.files import room
-from podling.aiokit.timing.clock import steady_clock
+from podling.aiokit.timing.clock import system_stopwatch
 from podling.operate.volumes import records
 from podling.operate.volumes.changes import Change
 
@@ -44,8 +44,8 @@ class ChangeStream:
 
         def check_time() -> None:
             nonlocal deadline
-            deadline = deadline or steady_clock() + limit
-            if steady_clock() > deadline:
+            deadline = deadline or system_stopwatch() + limit
+            if system_stopwatch() > deadline:
                 raise _TooLong
 
         self.flush()

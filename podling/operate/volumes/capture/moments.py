@@ -15,7 +15,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Final, Protocol
 
-from podling.aiokit.timing.clock import steady_clock
+from podling.aiokit.timing.clock import system_stopwatch
 from podling.kube.objects import own_volumes
 from podling.operate.volumes.capture import open_files
 from podling.operate.volumes.capture.change_stream import ChangeStream
@@ -79,7 +79,7 @@ class Capture:
         self.rest_until = 0.0
         """Before this time on the monotonic clock, a `take` would exceed the capture's share."""
         self.has_processes = False
-        self._last = steady_clock()
+        self._last = system_stopwatch()
         """When there was last a moment, or a pause was due."""
         self._sent: int | None = None
         """How many changes had been sent by the last moment."""
@@ -102,17 +102,17 @@ class Capture:
                 raise Stopped("the copy was cancelled")
 
         out.check = check
-        due = max(self._last + patience, steady_clock() + patience / 3)
+        due = max(self._last + patience, system_stopwatch() + patience / 3)
         while True:
             check()
             self._look(self.writers.processes())
-            is_due = steady_clock() >= due
+            is_due = system_stopwatch() >= due
             # With a mapped file, an attempt succeeds only if the volumes are idle.
             if is_due or self._sent is None or not self._is_mapped():
                 moment = self._paced(lambda: self._attempt(out))
-                is_due = steady_clock() >= due or (self._sent is None and self._is_mapped())
+                is_due = system_stopwatch() >= due or (self._sent is None and self._is_mapped())
                 if moment is None and is_due:
-                    self._last = steady_clock()
+                    self._last = system_stopwatch()
                     moment = self._paced(lambda: self._take_in_pause(out, limit))
                 if moment is not None:
                     break
@@ -121,8 +121,8 @@ class Capture:
                 out.flush()
                 if is_due:
                     raise NoMoment(self._advice(limit))
-            rest = MAPPING_POLL if self._is_mapped() else self.rest_until - steady_clock()
-            stop.wait(min(rest, due - steady_clock()))
+            rest = MAPPING_POLL if self._is_mapped() else self.rest_until - system_stopwatch()
+            stop.wait(min(rest, due - system_stopwatch()))
         for each in self.volumes:
             each.prune(None)
         self._last, self._sent = moment, sum(each.sent for each in self.volumes)
@@ -134,7 +134,7 @@ class Capture:
 
     def _paced(self, work: Callable[[], float | None]) -> float | None:
         """Do the work, and put off the next by as long as its cost requires."""
-        began, used = steady_clock(), time.thread_time()
+        began, used = system_stopwatch(), time.thread_time()
         is_audit = began >= self._audit
         for each in self.volumes:
             each.read_bytes = each.sent_bytes = 0
@@ -142,7 +142,7 @@ class Capture:
         moment = work()
         cost = time.thread_time() - used
         if is_audit:
-            self._audit = steady_clock() + max(AUDIT_SECONDS, min(cost * 1000, 3600))
+            self._audit = system_stopwatch() + max(AUDIT_SECONDS, min(cost * 1000, 3600))
             return moment
         read = sum(each.read_bytes for each in self.volumes)
         unchanged = read - sum(each.sent_bytes for each in self.volumes)
@@ -167,7 +167,7 @@ class Capture:
         """Examine what is pending, and return the time at the end if that was a moment."""
         for each in self.volumes:
             each.update(out)
-        moment = steady_clock()
+        moment = system_stopwatch()
         if not self.is_still():
             return None
         if not is_paused:

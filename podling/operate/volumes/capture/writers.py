@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from podling.aiokit.timing.clock import steady_clock
+from podling.aiokit.timing.clock import system_stopwatch
 from podling.cluster.layout import Layout
 from podling.launcher import other_hosts
 from podling.node.pause_record import PauseRecord
@@ -57,14 +57,14 @@ class PodWriters:
             present.update(_names(layout.shim_state(node.partition("/")[0]) / "processes"))
         present.update(*map(process_table.children_of_all_threads, self._shims))
         is_same = present <= self._seen and present.issuperset(self._roots)
-        if not is_same or steady_clock() > self._expiry:
+        if not is_same or system_stopwatch() > self._expiry:
             users = pods(layout, self._folders)
             if users and (elsewhere := other_hosts.find(layout)):
                 raise OSError(f"its pods cannot be paused from here, because {elsewhere}")
             found = {each.pid: each for each in finder(layout, users)()}
             roots = [each for each in found.values() if each.parent not in found]
             self._roots, self._shims = [each.pid for each in roots], {e.parent for e in roots}
-            self._seen, self._expiry = present, steady_clock() + SEARCH_SECONDS
+            self._seen, self._expiry = present, system_stopwatch() + SEARCH_SECONDS
             self.used = set().union(*users.values()) if roots else set()
         for root in self._roots:
             yield root

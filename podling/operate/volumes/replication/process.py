@@ -19,7 +19,7 @@ from typing import Final
 import msgspec
 
 from podling.aiokit.files.file_trees import remove_tree
-from podling.aiokit.timing.clock import steady_clock
+from podling.aiokit.timing.clock import system_stopwatch
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
@@ -59,7 +59,7 @@ class _Jobs:
         """Close the idle senders that have expired, or that have some of the `wanted` volumes."""
         with self._lock:
             for folders, (sender, expiry) in list(self._idle.items()):
-                if expiry < steady_clock() or {*folders} & {*wanted}:
+                if expiry < system_stopwatch() or {*folders} & {*wanted}:
                     del self._idle[folders]
                     sender.close()
 
@@ -101,7 +101,7 @@ class _Jobs:
                 if any(each.closed for each in order.sources):
                     sender.close()
                 with self._lock:
-                    self._idle[folders] = sender, steady_clock() + KEPT_SECONDS
+                    self._idle[folders] = sender, system_stopwatch() + KEPT_SECONDS
 
     def _report(self, report: Report) -> None:
         with self._lock:

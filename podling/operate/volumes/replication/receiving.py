@@ -1,10 +1,11 @@
 """Receives the changes of some volumes from their machine, and commits them together."""
 
 import contextlib
+import math
 from collections.abc import Iterator
 
 from podling.aiokit.files import room
-from podling.aiokit.timing.clock import steady_clock
+from podling.aiokit.timing.clock import system_stopwatch
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Order
 from podling.kube.objects.volume_state import Version
@@ -51,7 +52,7 @@ class Transfer:
         self._layout, self._order, self._volumes = layout, order, volumes
         bases = {each.folder: Base(h.replica, h.token) for each in volumes if (h := each.head)}
         self.ticket = Ticket(token, bases, {each.folder: each.draft() for each in volumes})
-        self._began = steady_clock()
+        self._began, self._first_delay = system_stopwatch(), math.inf
 
     def describe(self) -> Iterator[Known | Put | Commit]:
         """Yield the content of the ticket's drafts, and a `Commit` to show that this was all."""
@@ -74,8 +75,10 @@ class Transfer:
         raise CutOff("the transfer was cut off")
 
     def _commit(self, delay: float) -> dict[str, Version]:
-        order, age = self._order, steady_clock() - self._began - delay
-        heads = {each: each.next_head(order.cluster, order.began + delay) for each in self._volumes}
+        order, age = self._order, system_stopwatch() - self._began - delay
+        self._first_delay = min(self._first_delay, delay)
+        began = order.began + (delay - self._first_delay)
+        heads = {each: each.next_head(order.cluster, began) for each in self._volumes}
         if changed := {each: head for each, head in heads.items() if head is not each.head}:
             room.check(self._layout.volumes, sum(each.validate() for each in changed))
             for each in changed:

@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from podling.aiokit.timing.clock import steady_clock
+from podling.aiokit.timing.clock import system_stopwatch
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Copied, HolderError, Order
 from podling.kube.objects.volume_state import OUTDATED, Version
@@ -74,7 +74,7 @@ class Sender:
         The caller must hold the directories' locks. Raises OSError, and ValueError for an invalid
         order.
         """
-        began, order, ticket = steady_clock(), dispatch.order, dispatch.ticket
+        began, order, ticket = system_stopwatch(), dispatch.order, dispatch.ticket
         messages.checked_name(ticket.token)
         for source, mark in zip(
             order.sources, directories.admit(self._layout, order.sources), strict=True
@@ -182,7 +182,7 @@ class Sender:
         if is_closed:
             capture.audit()
         elif not order.is_optional:
-            stop.wait(capture.rest_until - steady_clock())
+            stop.wait(capture.rest_until - system_stopwatch())
         versions = [each.version for each in self._copies]
         patience = CLOSED_PATIENCE if is_closed else 0.0 if order.is_optional else PATIENCE
         moment = self._take(capture, 0.0 if order.is_optional else order.pause, out, stop, patience)
@@ -196,10 +196,10 @@ class Sender:
     def _follow(
         self, capture: Capture, order: Order, out: ChangeStream, stop: threading.Event, began: float
     ) -> Iterator[Copied]:
-        started = checked = committed = steady_clock()
+        started = checked = committed = system_stopwatch()
         while True:
-            stop.wait(max(started + order.interval, capture.rest_until) - steady_clock())
-            started, had_processes = steady_clock(), capture.has_processes
+            stop.wait(max(started + order.interval, capture.rest_until) - system_stopwatch())
+            started, had_processes = system_stopwatch(), capture.has_processes
             if any(each.tree.is_replaced() for each in capture.volumes):
                 raise OSError("its directory was replaced")
             moment = self._take(capture, order.pause, out, stop, PATIENCE)

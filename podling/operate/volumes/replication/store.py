@@ -60,7 +60,7 @@ class Head(msgspec.Struct, frozen=True):
     volume's directory.
     """
     began: float = 0.0
-    """The Unix time of this version's moment, on the controller's clock.
+    """The Unix time at which the copy was requested, plus the time for which it has followed.
 
     The volume's annotation has a time too, but that is lost when the cluster is restored from a
     backup.
