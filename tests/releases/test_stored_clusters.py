@@ -140,9 +140,10 @@ def test_an_encrypted_backup_of_format_2_is_restored(podling, tmp_path):
 
 
 @pytest.mark.ci
-def test_a_backup_of_format_3_brings_back_a_volume_and_an_image(podling, tmp_path):
+@pytest.mark.parametrize("number", [3, 4])
+def test_a_backup_with_data_brings_back_a_volume_and_an_image(podling, tmp_path, number):
     (tmp_path / "passphrase").write_text("fixture")
-    backup = record.HERE / "formats" / "backup-3.tar.gz.enc"
+    backup = record.HERE / "formats" / f"backup-{number}.tar.gz.enc"
     podling("up", f"--restore={backup}", f"--passphrase-file={tmp_path}/passphrase", "--relocate")
     (note,) = podling.root.glob("data/volumes/*/node-1/pvc-*/note")
     assert note.read_text() == "kept\n"

@@ -29,6 +29,7 @@ from podling.operate.agent import final_sync
 from podling.operate.agent.registrar import Registrar
 from podling.operate.agent.reporter import Reporter
 from podling.operate.encryption.key_file import KeyFile
+from podling.operate.volumes import backup_stream
 from podling.operate.volumes.agent import capture_stream
 from podling.operate.volumes.agent.disk_routes import DEADLINE, DiskRoutes
 
@@ -181,7 +182,9 @@ class AgentServer:
 
     async def _capture(self, request: web.Request) -> web.Response:
         self._authorize_administrator(request)
-        msgspec.json.decode(limits := await request.read(), type=dict[str, float])
+        folders = msgspec.json.decode(limits := await request.read(), type=dict[str, float])
+        if request.query.get("format") != str(backup_stream.FORMAT):
+            return web.Response(body=capture_stream.refusal(folders))
         # The body is sent after this returns, so IDLE_SECONDS does not limit it.
         return web.Response(body=capture_stream.read(self._layout, limits))
 

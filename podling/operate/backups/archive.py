@@ -10,8 +10,9 @@
     pki/           the CA, the signing key of service account tokens, and the keys of Secrets
 
 Format 2 added the last of these, without which a reader of format 1 would lose all Secrets. Format
-3 adds the members that `contents` describes, and a backup without those still has format 2. The
-whole file may be encrypted (see `passphrases`). For `restic`, it is not compressed.
+3 adds the members that `contents` describes, and a backup without those still has format 2.
+Format 4 stores volumes as the changes that build them. The whole file may be encrypted (see
+`passphrases`). For `restic`, it is not compressed.
 """
 
 import asyncio

@@ -25,8 +25,9 @@ from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal.disk import OsDisk
 from podling.operate.backups import contents, passphrases
 from podling.operate.backups.contents import Contents
+from podling.operate.volumes import backup_stream
 
-FORMAT, FORMAT_WITHOUT_DATA = 3, 2
+FORMAT, FORMAT_WITHOUT_DATA = backup_stream.FORMAT, 2
 VERSION = "version"
 SNAPSHOT = "snapshot"
 _SCRATCH = "backup-scratch-"

@@ -1,6 +1,6 @@
 """The members of a backup that hold volumes and images.
 
-volumes/NUMBER   the records of all volumes (`operate.volumes.records`), in pieces of whole ones
+volumes/NUMBER   all volumes (`operate.volumes.backup_stream`), in pieces of whole records
 blobs/DIGEST     the manifests, configurations and layers of images
 contents.json    the volumes and images that are complete
 """
@@ -23,8 +23,8 @@ from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.shared_store import SharedStore
 from podling.operate.backups import saved_images, saved_volumes
 from podling.operate.backups.saved_volumes import Volume
-from podling.operate.volumes import records
-from podling.operate.volumes.records import Begin, End, Record
+from podling.operate.volumes import backup_stream, records
+from podling.operate.volumes.backup_stream import EDITS, Begin, End, Group, Record
 
 NAME: Final = "contents.json"
 VOLUMES, BLOBS = "volumes/", "blobs/"
@@ -70,18 +70,25 @@ class Writer:
                     failed |= {volumes[folder].name: why for folder in lacking}
                     break
                 self._add(f"{VOLUMES}{number:06}", io.BytesIO(piece))
-                if ended:
-                    contents.volumes[ended] = volumes[ended].name
+                for folder in ended:
+                    if volumes[folder].name not in failed:
+                        contents.volumes[folder] = volumes[folder].name
         self._add(NAME, io.BytesIO(msgspec.json.encode(contents)))
         return contents
 
     def _fitting(self, stream: Iterable[Record], volumes: Mapping[str, Volume]) -> Iterator[Record]:
         """Leave out each volume that may not fit, so that no part of it takes the others' room."""
-        why = ""
+        fitting = set[int]()
         for record in stream:
-            if isinstance(record, Begin) and (why := self._lack_of_room(record.size)):
-                self._contents.failed_volumes[volumes[record.folder].name] = why
-            if not why:
+            if isinstance(record, Group | Begin):
+                fitting, needed = set(), 0
+                for position, (folder, size) in enumerate(record.volumes):
+                    if why := self._lack_of_room(needed + size):
+                        self._contents.failed_volumes[volumes[folder].name] = why
+                    else:
+                        fitting.add(position)
+                        needed += size
+            if record.volume in fitting if isinstance(record, EDITS) else fitting:
                 yield record
 
     def _lack_of_room(self, size: int) -> str:
@@ -113,14 +120,15 @@ class Writer:
         self._archive.addfile(member, file)
 
 
-def _pieces(stream: Iterable[Record]) -> Iterator[tuple[bytearray, str]]:
-    """Yield each piece, with the directory of the volume that it completes, or ""."""
-    piece, folder = bytearray(), ""
+def _pieces(stream: Iterable[Record]) -> Iterator[tuple[bytearray, list[str]]]:
+    """Yield each piece, with the directories of the volumes that end in it."""
+    piece, folders = bytearray(), list[str]()
     for record in stream:
-        folder = record.folder if isinstance(record, Begin) else folder
+        if isinstance(record, Group | Begin):
+            folders = [folder for folder, _ in record.volumes]
         piece += records.encode(record)
         if (is_last := isinstance(record, End)) or len(piece) >= PIECE:
-            yield piece, folder if is_last else ""
+            yield piece, folders if is_last else []
             piece = bytearray()
 
 
@@ -135,5 +143,5 @@ def members(archive: tarfile.TarFile, prefix: str) -> Iterator[tuple[str, IO[byt
 
 def volume_records(archive: tarfile.TarFile) -> Iterator[Record]:
     return itertools.chain.from_iterable(
-        records.decode(file.read) for _, file in members(archive, VOLUMES)
+        backup_stream.decode(file.read) for _, file in members(archive, VOLUMES)
     )

@@ -16,8 +16,8 @@ from podling.cluster.errors import LauncherError
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.shared_store import OFFERED, SharedStore
 from podling.operate.backups import backup_files, contents
-from podling.operate.volumes import unpacking
-from podling.operate.volumes.records import Begin
+from podling.operate.volumes import restoring
+from podling.operate.volumes.backup_stream import Begin, Group
 
 _STAGE: Final = ".restoring-"
 
@@ -31,14 +31,17 @@ def fill_volumes(backup: Path, targets: Mapping[str, Path]) -> None:
         staged: dict[str, Path] = {}
         stream = contents.volume_records(archive)
         for record in stream:
-            if (
-                isinstance(record, Begin)
-                and record.folder in targets
-                and record.folder not in staged
-            ):
-                stage = _stage(targets[record.folder], cleaning)
-                if unpacking.unpack(stream, stage / "volume"):
-                    staged[record.folder] = stage
+            if not isinstance(record, Group | Begin):
+                continue
+            wanted = {
+                folder: position
+                for position, (folder, _) in enumerate(record.volumes)
+                if folder in targets and folder not in staged
+            }
+            stages = {folder: _stage(targets[folder], cleaning) for folder in wanted}
+            places = {wanted[folder]: stage / "volume" for folder, stage in stages.items()}
+            if places and restoring.restore(record, stream, places):
+                staged |= stages
         if lacking := targets.keys() - staged.keys():
             raise ValueError(f"the volume {min(lacking)} is incomplete")
         for stage in staged.values():

@@ -22,8 +22,8 @@ from podling.controlplane.apiserver.storage import encoded, interface
 from podling.controlplane.store.key_values import KeyValue
 from podling.kube import kinds
 from podling.kube.objects import meta, own_volumes, volume_retention
-from podling.operate.volumes import records, sender_command
-from podling.operate.volumes.records import Begin, End, Failed, Record, Working
+from podling.operate.volumes import backup_stream, sender_command
+from podling.operate.volumes.backup_stream import Begin, End, Failed, Group, Record, Working
 
 VOLUMES: Final = b"/registry/persistentvolumes/"
 CLAIMS: Final = b"/registry/persistentvolumeclaims/"
@@ -93,7 +93,7 @@ def collect(
             with (
                 _remote(layout, machines[node], limits) if node else _local(layout, limits) as read
             ):
-                yield from _checked(records.decode(read), lacking, failed)
+                yield from _checked(backup_stream.decode(read), lacking, failed)
         except (OSError, ValueError, http.client.HTTPException) as error:
             why = os_errors.describe(error)
             why = f"machine {machines[node].name}: {why}" if node in machines else why
@@ -104,18 +104,19 @@ def _checked(
     stream: Iterator[Record], lacking: dict[str, Volume], failed: dict[str, str]
 ) -> Iterator[Record]:
     """Pass on only the volumes that a machine was asked for, and take them out of `lacking`."""
-    current = ""
+    current = set[str]()
     for record in stream:
         if isinstance(record, Failed):
             if volume := lacking.pop(record.folder, None):
                 failed[volume.name] = terminal_text.printable(record.reason[:500])
         elif not isinstance(record, Working):
-            current = record.folder if isinstance(record, Begin) else current
-            if current not in lacking:
+            if isinstance(record, Group | Begin):
+                current = {folder for folder, _ in record.volumes}
+            if not (current and current <= lacking.keys()):
                 raise ValueError("it sent a volume that it was not asked for")
             yield record
-            if isinstance(record, End):
-                del lacking[current]
+            for folder in current if isinstance(record, End) else ():
+                del lacking[folder]
 
 
 @contextlib.contextmanager
@@ -139,7 +140,9 @@ def _remote(
     context = tls.client_context(layout, ADMIN)
     connection = AgentConnection(machine.address, context, CONNECT_SECONDS, SILENCE_SECONDS)
     with contextlib.closing(connection):
-        connection.request("POST", "/v1/captures", msgspec.json.encode(limits))
+        # An agent of an older release ignores the query, and answers in format 3.
+        path = f"/v1/captures?format={backup_stream.FORMAT}"
+        connection.request("POST", path, msgspec.json.encode(limits))
         with connection.getresponse() as response:
             if response.status != HTTPStatus.OK:
                 raise OSError(f"its agent refuses with status {response.status}")

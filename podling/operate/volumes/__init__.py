@@ -2,19 +2,24 @@
 
 commands     what `podling volume` does, by writing requests into the volumes' records
 agent        the machine agent's routes for volumes, and their clients
+capture      captures moments of volumes while their pods run, for replicas and for backups
 replication  keeps a volume's replica on another machine, and makes the volume from it
 
-The controller in `controlplane.controllers.storage.copies` decides what is copied where. The
-modules here capture one moment of volumes while their pods run, for replicas and for backups:
+The controller in `controlplane.controllers.storage.copies` decides what is copied where. Replicas
+and backups share these modules:
 
-trees       lists and opens a volume's files without following its symbolic links
-writers     finds the pods and processes that use volumes
-pausing     stops those processes, so that the kernel resumes them if we die
-spool       the private copies of the files, which are updated block by block
-capture     brings these together; its docstring describes the interface
-records     the stream in which captures travel and are stored
-sending     the process that captures a machine's volumes, and writes that stream
-unpacking   makes directories from the stream
+trees       opens a volume's files without following its symbolic links
+attributes  reads and writes their extended attributes
+records     frames the messages
+changes     the messages that a capture sends
+unpacking   checks the entries of a volume, and creates them
+
+These are for backups alone:
+
+backup_stream  the stream in which volumes travel to a backup and are stored
+sending        the process that captures a machine's volumes, and writes that stream
+restoring      makes directories from the stream
+last_backups   the record of the last backups
 """
 
 import sys

@@ -1,46 +1,33 @@
-"""Makes a volume's directory from its records, which may come from anybody."""
+"""Checks the entries of a volume, which may come from anybody, and creates them."""
 
 import contextlib
 import os
 import stat
-from collections.abc import Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 from podling.aiokit.files import room
-from podling.operate.volumes.records import Block, End, Entry, Record
-from podling.operate.volumes.trees import Tree
+from podling.operate.volumes.changes import Item
+from podling.operate.volumes.records import Entry
+from podling.operate.volumes.replication.content import Content
+from podling.operate.volumes.trees import KINDS, Tree
 
 
-def unpack(stream: Iterator[Record], folder: Path) -> bool:
-    """Create `folder` from the records after a `Begin`, and return whether they were complete.
-
-    Raises OSError, and ValueError for records that no capture makes.
-    """
+def link_tree(folder: Path, found: Content, write_attributes: Callable[[Tree, Item], None]) -> None:
+    """Create `folder` with the committed entries of a content, whose files it links."""
     folder.mkdir(0o700)
-    entries: list[Entry] = []
-    with contextlib.closing(Tree(folder)) as tree, contextlib.ExitStack() as opened:
-        file = None
-        for record in stream:
-            if isinstance(record, Entry):
-                opened.close()
-                room.check(folder, 0)
-                if (file := create(tree, record)) is not None:
-                    opened.callback(os.close, file)
-                    os.ftruncate(file, record.size)
-                entries.append(record)
-            elif isinstance(record, Block):
-                if file is None or record.offset + len(record.data) > entries[-1].size:
-                    raise ValueError("a block is outside its file")
-                room.check(file, len(record.data))
-                if os.pwrite(file, record.data, record.offset) < len(record.data):
-                    raise OSError("the disk is full")
-            elif isinstance(record, End):
-                for entry in reversed(entries):  # A directory's mode may close it.
-                    describe(tree, entry)
-                return True
+    with contextlib.closing(Tree(folder)) as tree:
+        for item in found.items():
+            if item.file:
+                parent, name = tree.parent(item.entry.path)
+                os.link(f"{found.files}/{item.file}", name, dst_dir_fd=parent)
             else:
-                break
-    return False
+                room.check(found.files, 0)
+                create(tree, item.entry)
+        for item in found.items(reverse=True):  # A directory's mode may close it.
+            describe(tree, item.entry)
+            if item.attributes:
+                write_attributes(tree, item)
 
 
 def create(tree: Tree, entry: Entry) -> int | None:
@@ -77,6 +64,23 @@ def _link(tree: Tree, entry: Entry) -> None:
         os.link(original, name, src_dir_fd=source, dst_dir_fd=parent)
     finally:
         os.close(source)
+
+
+def check_item(item: Item) -> None:
+    """Raise ValueError unless a capture can have made this item."""
+    entry, kind = item.entry, stat.S_IFMT(item.entry.mode)
+    if entry.path:
+        check_path(entry.path)
+    if (
+        kind not in KINDS
+        or b"\0" in entry.path + entry.link
+        or len(entry.path.rpartition(b"/")[2]) > 255
+        or not (0 < len(entry.link) < 4096 if kind == stat.S_IFLNK else not entry.link)
+        or bool(item.file) != (kind == stat.S_IFREG)
+        or (item.attributes and kind not in (stat.S_IFREG, stat.S_IFDIR))
+        or abs(entry.modified) >= 1 << 63
+    ):
+        raise ValueError(f"{entry.path!r} has a name, type or attribute that copies do not allow")
 
 
 def check_path(path: bytes) -> None:

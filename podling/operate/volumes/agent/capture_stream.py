@@ -2,13 +2,25 @@
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable
 from typing import Final
 
 from podling.cluster.layout import Layout
-from podling.operate.volumes import sender_command
+from podling.operate.volumes import records, sender_command
+from podling.operate.volumes.backup_stream import Failed
 
 CHUNK: Final = 1 << 18
+
+
+def refusal(folders: Iterable[str]) -> bytes:
+    """Return the answer for a release that cannot read this one's stream. It reports each volume as
+    not saved.
+    """
+    why = (
+        "its machine runs another release of Podling; upgrade all machines, or make the backup on "
+        "one that is upgraded"
+    )
+    return b"".join(records.encode(Failed(folder, why)) for folder in folders)
 
 
 async def read(layout: Layout, limits: bytes) -> AsyncIterator[bytes]:

@@ -20,9 +20,7 @@ from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from podling.node.volume_marks import VolumeMarks
 from podling.operate.volumes import attributes, unpacking
 from podling.operate.volumes.replication import content, directories, locks, messages
-from podling.operate.volumes.replication.content import Content
 from podling.operate.volumes.replication.store import SLOTS, Store
-from podling.operate.volumes.trees import Tree
 
 
 def arrive(layout: Layout, arrival: Arrival) -> Version:
@@ -109,23 +107,7 @@ def _make_tree(store: Store) -> None:
             room.check(store.path, 0)
             head = store.head() or head  # Opening it may have migrated it.
             store.write_head(head := replace(head, token=""))
-            store.tree.mkdir(0o700)
-            with contextlib.closing(Tree(store.tree)) as tree:
-                _fill(tree, found)
+            unpacking.link_tree(store.tree, found, attributes.write)
         durable_files.sync_file_system(store.path)
         store.write_head(replace(head, is_tree=True))
     content.remove(store.path, head.slot)
-
-
-def _fill(tree: Tree, found: Content) -> None:
-    for item in found.items():
-        if item.file:
-            parent, name = tree.parent(item.entry.path)
-            os.link(f"{found.files}/{item.file}", name, dst_dir_fd=parent)
-        else:
-            room.check(found.files, 0)
-            unpacking.create(tree, item.entry)
-    for item in found.items(reverse=True):  # A directory's mode may close it.
-        unpacking.describe(tree, item.entry)
-        if item.attributes:
-            attributes.write(tree, item)

@@ -25,7 +25,6 @@ from podling.operate.volumes.replication import arriving, content, store
 from podling.operate.volumes.replication.content import Content, Damaged
 from podling.operate.volumes.replication.messages import Draft, state_after
 from podling.operate.volumes.replication.store import Head, Store
-from podling.operate.volumes.trees import KINDS
 
 CHECKPOINT_BYTES: Final = 32 << 20
 """The most that a crash of this machine loses of a transfer."""
@@ -212,20 +211,7 @@ class Staging:
 
     def _check_item(self, item: Item) -> None:
         entry, kind = item.entry, stat.S_IFMT(item.entry.mode)
-        if entry.path:
-            unpacking.check_path(entry.path)
-        if (
-            kind not in KINDS
-            or b"\0" in entry.path + entry.link
-            or len(entry.path.rpartition(b"/")[2]) > 255
-            or not (0 < len(entry.link) < 4096 if kind == stat.S_IFLNK else not entry.link)
-            or bool(item.file) != (kind == stat.S_IFREG)
-            or (item.attributes and kind not in (stat.S_IFREG, stat.S_IFDIR))
-            or abs(entry.modified) >= 1 << 63
-        ):
-            raise ValueError(
-                f"{entry.path!r} has a name, type or attribute that copies do not allow"
-            )
+        unpacking.check_item(item)
         key = (entry.uid, entry.gid, *((kind, item.attributes) if item.attributes else ()))
         if key not in self._storable:
             attributes.check(item, self.store.path / "probe")

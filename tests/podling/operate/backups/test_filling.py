@@ -13,20 +13,32 @@ from podling.operate.backups import archive, filling, replacement, saved_volumes
 from podling.operate.backups.saved_volumes import VOLUMES
 from tests.podling.diagnosis.placed_volumes import volume
 from tests.podling.operate.backups import stores
-from tests.podling.operate.backups.made_backups import backup, whole
+from tests.podling.operate.backups.made_backups import backup, whole, whole_in_format_3
 
 FOLDER = "local.podling.io/node-1/pv-data"
 
 
-def test_each_wanted_volume_is_made_from_its_own_records(tmp_path):
-    path = backup(tmp_path / "backup", [*whole("a"), *whole("b"), *whole("c", 0o500)])
+@pytest.mark.parametrize(
+    "stream",
+    [
+        [*whole("a"), *whole("b"), *whole("c", mode=0o500)],
+        whole("a", "b", "c", mode=0o500),
+        [*whole_in_format_3("a"), *whole_in_format_3("b"), *whole_in_format_3("c", 0o500)],
+        [*whole_in_format_3("a"), *whole("b")[:-1], *whole("c", mode=0o500)],
+    ],
+    ids=["apart", "one group", "format 3", "mixed"],
+)
+def test_each_wanted_volume_is_made_from_its_own_records(tmp_path, stream):
+    path = backup(tmp_path / "backup", stream)
     filling.fill_volumes(path, {name: tmp_path / "to" / name for name in "ac"})
     made = {each.name: (each / "file").read_text() for each in (tmp_path / "to").iterdir()}
     assert made == {"a": "a", "c": "c"}
     assert (tmp_path / "to/c").stat().st_mode & 0o777 == 0o500
 
 
-@pytest.mark.parametrize("rest", [[], whole("b")[:-1], [*whole("b")[:-1], *whole("c")]])
+@pytest.mark.parametrize(
+    "rest", [[], whole("b")[:-1], [*whole("b")[:-1], *whole("c")], whole_in_format_3("b")[:-1]]
+)
 def test_no_volume_is_made_if_one_is_incomplete(tmp_path, rest):
     path = backup(tmp_path / "backup", [*whole("a"), *rest])
     with pytest.raises(LauncherError, match="the volume b is incomplete"):

@@ -7,9 +7,9 @@ import pytest
 from podling.cluster.network.addresses import AGENT_PORT
 from podling.operate.backups import saved_volumes
 from podling.operate.backups.saved_volumes import Volume
-from podling.operate.volumes.records import Begin, Failed, Working
+from podling.operate.volumes.backup_stream import Failed, Group, Working
 from tests.podling.cluster.served import closed_port, machines
-from tests.podling.operate.backups.made_backups import as_bytes, whole
+from tests.podling.operate.backups.made_backups import as_bytes, whole, whole_in_format_3
 
 A, B, C = (f"local.podling.io/{each}" for each in ("node-b/a", "node-b/b", "node-c/c"))
 VOLUMES = [Volume(A, "a", pause=5), Volume(B, "b"), Volume(C, "c")]
@@ -31,20 +31,27 @@ def test_each_machine_is_asked_for_its_own_volumes_with_their_longest_pauses(ser
     assert asked == [{A: 5, B: 1}, {C: 1}]
 
 
+@pytest.mark.parametrize("stream", [whole(A, B), [*whole_in_format_3(A), *whole_in_format_3(B)]])
+def test_a_machine_may_answer_with_a_group_or_in_the_format_of_an_older_release(served, stream):
+    assert collect(served, (200, as_bytes(stream))) == ([*stream, *whole(C)], {})
+
+
 @pytest.mark.parametrize(
     ("rest", "why"),
     [
         (as_bytes(whole(B)[:-1]), "its capture was interrupted"),
-        (as_bytes(whole(B))[:-1], "machine b: a record is cut off or too large"),
+        (as_bytes(whole(B))[:-1], "machine b: a record is cut off"),
         (as_bytes([*whole(B)[:-1], Failed(B, "it keeps changing")]), "it keeps changing"),
         (as_bytes(whole(C)), "machine b: it sent a volume that it was not asked for"),
+        (as_bytes(whole(B, C)), "machine b: it sent a volume that it was not asked for"),
+        (as_bytes(whole(B)[1:]), "machine b: it sent a volume that it was not asked for"),
     ],
-    ids=["no end", "cut off", "failed", "foreign"],
+    ids=["no end", "cut off", "failed", "foreign", "partly foreign", "no group"],
 )
 def test_a_volume_that_does_not_arrive_whole_has_failed_alone(served, rest, why):
     found, failed = collect(served, (200, as_bytes(whole(A)) + rest))
     assert failed == {"b": why}
-    assert found[:5] == whole(A) and found.count(whole(C)[0]) == 1
+    assert found[:6] == whole(A) and found.count(whole(C)[0]) == 1
 
 
 @pytest.mark.parametrize(
@@ -76,4 +83,5 @@ def test_a_machine_captures_its_own_volumes_and_the_shared_ones_itself(served):
     for each in folders:
         (served.layout.volumes / each).mkdir(parents=True)
     found, failed = collect(served, None, [Volume(each, each) for each in folders])
-    assert ([each.folder for each in found if isinstance(each, Begin)], failed) == (folders, {})
+    groups = [each for each in found if isinstance(each, Group)]
+    assert (groups, failed) == ([Group(((each, 0),)) for each in folders], {})
