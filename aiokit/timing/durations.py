@@ -54,6 +54,18 @@ def parse(text: str) -> float:
     raise ValueError(f"{text!r} is not a duration such as 30m, 1h or 1h30m")
 
 
+def is_between(text: str, least: float, most: float) -> bool:
+    """Return whether `parse` reads a text as a number of seconds from `least` to `most`.
+
+    >>> is_between("1m", 0, 60), is_between("61s", 0, 60), is_between("soon", 0, 60)
+    (True, False, False)
+    """
+    try:
+        return len(text) <= LENGTH_MAX and least <= parse(text) <= most
+    except ValueError:
+        return False
+
+
 def parse_option(text: str) -> float:
     """Like `parse`, for a duration that a user gives to Podling itself.
 

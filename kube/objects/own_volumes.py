@@ -21,6 +21,7 @@ LOCAL_PATH: Final = "rancher.io/local-path"
 MAX_PAUSE: Final = "podling.io/max-pause"
 """The annotation of a claim that says for how long a backup or copy may pause its pods."""
 PAUSE: Final = 1.0
+PAUSE_MAX: Final = 3600.0
 HOSTNAME: Final = "kubernetes.io/hostname"
 
 
@@ -77,6 +78,6 @@ def relocated(volume: Object, node_name: str, hostname: str) -> Object:
 def longest_pause(claim: Object) -> float:
     """Return the seconds for which a capture may pause a claim's pods."""
     try:
-        return min(max(durations.parse(meta.annotations(claim)[MAX_PAUSE]), 0), 3600)
+        return min(max(durations.parse(meta.annotations(claim)[MAX_PAUSE]), 0), PAUSE_MAX)
     except KeyError, ValueError:
         return PAUSE

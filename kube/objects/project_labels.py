@@ -25,6 +25,10 @@ SEED: Final = "podling.io/seed"
 """The annotation of a claim with the image that has its initial data."""
 IMPLIED: Final = "podling.io/of-image"
 """The annotation of a claim that exists only because an image declares a `VOLUME`."""
+DECLARED: Final = "podling.io/declared"
+"""The annotation of a claim that lists the settings that are from the compose file, such as
+`copy-interval max-pause`. A deploy removes no others.
+"""
 FAILED_INIT: Final = "podling.io/failed-init"
 """The annotation of a claim whose database is only partly initialized."""
 

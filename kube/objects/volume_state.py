@@ -26,7 +26,8 @@ ANNOTATION: Final = "podling.io/placement"
 FORMAT: Final = 1
 INTERVAL: Final = "podling.io/copy-interval"
 """The annotation of a claim that says how often its volume is copied, or `off`."""
-DEFAULT_INTERVAL: Final = 30.0
+DEFAULT_INTERVAL: Final = 4.0
+INTERVAL_MIN: Final = 1.0
 FINALIZER: Final = "podling.io/volume-move"
 """The finalizer that keeps an evicted pod, and so makes a drain wait, until its volumes move."""
 OUTDATED: Final = "its directory is older than its copy"
@@ -99,7 +100,7 @@ class VolumeRecord(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True
     behalf.
     """
     version: Version = Version(1, 0)
-    """The volume's current epoch, and the serial number of its last successful copy."""
+    """The volume's current epoch, and a serial number that its copy has reached or passed."""
     state: State = State.NEW
     generation: int = msgspec.field(default=1, name="turn")
     """A counter that rises each time that pods may mount the volume again after a move or shutdown.
@@ -118,13 +119,14 @@ class VolumeRecord(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True
     holder: str = ""
     """The node that stores the volume's copy, or "" if there is no copy."""
     moment: float = 0.0
-    """The Unix time as of which the copy has the volume's content. Later writes are not in the
-    copy.
+    """A Unix time before which all writes are in the copy.
+
+    It is not updated while the volume is idle, so only the holder knows the copy's true age.
     """
     size: int = 0
-    """The bytes that the volume took on its node's disk when it was last copied."""
+    """The bytes that the volume took on its node's disk when it was last read for a copy."""
     tried: float = 0.0
-    """The Unix time at which the last attempt to copy the volume began."""
+    """The Unix time at which the last recorded attempt to copy the volume began."""
     took: float = 0.0
     """The seconds that the last attempt to copy the volume took."""
     refused: str = ""
@@ -310,4 +312,4 @@ def interval(claim: Object, *, default: float | None = DEFAULT_INTERVAL) -> floa
     text = meta.annotations(claim).get(INTERVAL)
     if text is None:
         return default
-    return None if text == "off" else max(durations.parse(text), 1.0)
+    return None if text == "off" else max(durations.parse(text), INTERVAL_MIN)

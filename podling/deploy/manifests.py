@@ -26,7 +26,7 @@ from podling.kube import kinds
 from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.kube.objects.project_labels import IMPLIED, SEED, VOLUME
+from podling.kube.objects.project_labels import DECLARED, IMPLIED, SEED, VOLUME
 
 _KEY = re.compile(r"[-.\w]+", re.ASCII)
 """The pattern of a valid key in a Secret's data."""
@@ -54,6 +54,8 @@ def _claims(project: Project, images: Mapping[str, str]) -> Iterator[Object]:
         made = own(kinds.PERSISTENT_VOLUME_CLAIM, project.name, name, spec=spec)
         notes = {VOLUME: claim.identity, SEED: images.get(model.seed_key(claim))}
         notes[IMPLIED] = "true" if claim.is_implied else ""
+        notes |= dict(claim.settings)
+        notes[DECLARED] = " ".join(key.partition("/")[2] for key, _ in claim.settings)
         made["metadata"] |= present(annotations=present(**notes))
         yield made
 

@@ -64,6 +64,8 @@ class Claim(NamedTuple):
     """The local directory that a new volume is first filled from, or "" for none."""
     is_implied: bool = False
     """Whether the claim exists only because the image declares a `VOLUME` at `target`."""
+    settings: tuple[tuple[str, str], ...] = ()
+    """The annotations, with their values, that say how the volume is copied."""
 
 
 class File(NamedTuple):

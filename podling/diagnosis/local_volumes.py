@@ -70,6 +70,8 @@ class Volume:
     def copy_age(self, now: float) -> float | None:
         """Return the age in seconds of the volume's copy. It is 0 if the copy is known to have all
         writes, and None if there is no copy.
+
+        This is only an upper bound, unless the record has the moment that the holder reports.
         """
         if self.record is None or not self.holder:
             return None

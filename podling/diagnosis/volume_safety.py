@@ -15,10 +15,13 @@ from podling.kube.objects import meta, volume_state
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import DEFAULT_INTERVAL, State, VolumeRecord
 
-SLACK = 60.0
-"""The seconds by which a volume's copy may always be overdue before `podling status` reports it as
-late.
+SLACK = 150.0
+"""The seconds by which a volume's copy may be overdue before `podling status` reports it as late.
+
+A busy volume's copy takes up to 80 seconds, and the controller needs 30 to notice an interruption.
 """
+FAILING_SLACK = 60.0
+"""The same for a volume whose last attempt to copy has failed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -215,10 +218,14 @@ def _lack(situation: Situation, volume: Volume, record: VolumeRecord) -> tuple[s
         return "copies-off", f"gets no copies; unless its application replicates it, run: {command}"
     if record.state is State.ARRIVING:
         return "moving", f"is starting on {machine_of(record.target)}, and gets a new copy then"
+    at_risk = f"would not survive the loss of {machine_of(volume.owner)}"
     if volume.holder not in situation.members:
         if record.problem:
             off = _setting_interval(volume, "off")
-            return "no-copy", f"has no copy: {record.problem}. If it needs none, run: {off}"
+            return "no-copy", (
+                f"has no copy: {record.problem}. Its data {at_risk}. If it needs no copy, run: "
+                f"{off}"
+            )
         return "first-copy", "has no copy yet; the first one is under way"
     holder = machine_of(volume.holder)
     if volume.holder in situation.unreached - situation.silent:
@@ -231,8 +238,11 @@ def _lack(situation: Situation, volume: Volume, record: VolumeRecord) -> tuple[s
         every = DEFAULT_INTERVAL
     age = volume.copy_age(situation.now) or 0
     # A copy that takes long is older when the next one arrives. A slow failure excuses nothing.
-    has_succeeded = record.moment >= record.tried
-    if age <= every + max(every, SLACK) + (2 * record.took if has_succeeded else 0):
+    is_failing = record.problem and record.moment < record.tried
+    if age <= every + max(every, FAILING_SLACK if is_failing else SLACK + 2 * record.took):
         return None
     why = record.problem or f"see `podling logs` on {machine_of(volume.owner)} and {holder}"
-    return "late-copy", f"has a copy on {holder} that is {seconds(age)} old: {why}"
+    return "late-copy", (
+        f"has a copy on {holder} that is {seconds(age)} old: {why}. What was written since then "
+        f"{at_risk}"
+    )

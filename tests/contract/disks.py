@@ -17,6 +17,7 @@ from podling.controlplane.controllers.storage.copies.disks import (
     Source,
 )
 from podling.kube.objects.volume_state import Directory, Mark, Version
+from tests.waiting import until
 
 A, B, C = NODES = "node-a", "node-b", "node-c"
 CLUSTER, FIRST = 7, Version(1, 0)
@@ -74,6 +75,20 @@ async def copies(rig, node=B):
 
 async def aside(rig, node):
     return [rig.read_aside(node, path) for path in (await rig.disks.look(node)).aside]
+
+
+async def followed(rig, *names):
+    """Request copies that follow their volumes, and return that request."""
+    asked = replace(order(*names), interval=0.1, began=12.5)
+    assert (await rig.disks.copy(asked)).is_following
+    return asked
+
+
+async def until_unfollowed(rig):
+    async def has_ended():
+        return not (await rig.disks.look(A)).following
+
+    await until(has_ended, "the following ends")
 
 
 class DisksContract:
@@ -267,3 +282,78 @@ class DisksContract:
         assert not isinstance(failure.value, HolderError)
         with pytest.raises(DiskError):
             await rig.disks.look(A)
+
+    async def test_a_following_copy_gets_changes_without_another_request(self, rig):
+        await adopted(rig)
+        asked = await followed(rig)
+        assert (await rig.disks.look(A, [at(A)])).following == {at(A): asked}
+        first = (await copies(rig))["v"].version
+        rig.write(at(A), "two")
+
+        async def has_risen():
+            return (await copies(rig))["v"].version > first
+
+        await until(has_risen, "the copy has a new version")
+        assert (await copies(rig))["v"].version <= (await mark(rig)).version
+
+    async def test_a_following_copy_of_an_idle_volume_stays_recent_and_keeps_its_version(self, rig):
+        await adopted(rig)
+        await followed(rig)
+        before, ages = await copies(rig), []
+
+        async def has_fallen():
+            ages.append((await rig.disks.look(B)).ages["v"])
+            return ages[-1] < max(ages)
+
+        await until(has_fallen, "the copy's age is reset")
+        assert await copies(rig) == before
+
+    async def test_a_copy_without_an_interval_does_not_follow_but_has_an_age_and_a_size(self, rig):
+        await adopted(rig)
+        answer = await rig.disks.copy(order())
+        own = await rig.disks.look(A)
+        assert (answer.is_following, own.following, own.sizes) == (False, {}, answer.sizes)
+        assert (await rig.disks.look(B)).ages["v"] >= 0
+
+    @pytest.mark.parametrize("cause", ["stop", "copy", "adopt", "arrive", "drop"])
+    async def test_a_request_about_one_volume_ends_the_following_of_all_that_go_with_it(
+        self, rig, cause
+    ):
+        await adopted(rig)
+        await adopted(rig, name="w")
+        await followed(rig, "v", "w")
+        replica = (await copies(rig))["v"]
+        match cause:
+            case "stop":
+                for _ in range(2):
+                    await rig.disks.stop_following(A, at(A))
+            case "copy":
+                await copied(rig, holder=C)
+            case "adopt":
+                await rig.disks.adopt(A, at(A), "other")
+            case "arrive":
+                await rig.disks.arrive(B, Arrival(at(B), "id", replica.version))
+            case "drop":
+                await rig.disks.drop_copy(B, "v", replica, sets_aside=False)
+        await until_unfollowed(rig)
+
+    @pytest.mark.parametrize("content", ["", None])
+    async def test_a_following_copy_is_not_replaced_by_an_emptied_or_missing_volume(
+        self, rig, content
+    ):
+        await adopted(rig)
+        await followed(rig)
+        version = (await copies(rig))["v"].version
+        rig.write(at(A), content)
+        await until_unfollowed(rig)
+        await rig.disks.arrive(B, Arrival(at(B), "id", version))
+        assert rig.read(at(B)) == "one"
+
+    async def test_the_last_copy_before_a_move_takes_over_from_a_following_one(self, rig):
+        await adopted(rig)
+        await followed(rig)
+        rig.write(at(A), "two")
+        version = await copied(rig, closed=3)
+        assert not (await rig.disks.look(A)).following
+        await rig.disks.arrive(B, Arrival(at(B), "id", version))
+        assert rig.read(at(B)) == "two"

@@ -132,7 +132,7 @@ def recover(layout: Layout, claim: str | None, takes_all: bool, yes: bool) -> No
     if (claim is not None) == takes_all:
         raise click.UsageError("give either NAMESPACE/CLAIM or --all")
     records = Records(layout, say)
-    plan = recoveries.plan(records, claim)
+    plan = recoveries.plan(records, claim, system_wall_clock())
     if not plan.asked:
         click.echo("no volume needs to be recovered")
         return

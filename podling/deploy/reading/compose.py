@@ -10,7 +10,7 @@ from typing import Any, Final
 from podling.aiokit.text.similar_names import nearest
 from podling.deploy import model, variables
 from podling.deploy.model import File, Mount, Service
-from podling.deploy.reading import compose_runtime
+from podling.deploy.reading import compose_runtime, volume_settings
 from podling.deploy.reading import compose_values as values
 from podling.deploy.reading.builds import Build
 from podling.deploy.reading.compose_files import SECTIONS, ComposeFiles
@@ -114,6 +114,8 @@ class ComposeProject:
                         raise ValueError(
                             "`external` is not supported, since projects share nothing; remove it"
                         )
+                    if key == "volumes":
+                        volume_settings.annotations(each)
         elif key in SECTIONS:
             values.mapping(value)
         elif key not in ("name", "version") and not key.startswith("x-"):

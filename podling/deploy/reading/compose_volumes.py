@@ -1,5 +1,6 @@
 """Decides whether each of a service's `volumes` becomes a claim, a tmpfs or read-only files."""
 
+import contextlib
 import hashlib
 import os
 import re
@@ -12,6 +13,7 @@ from podling.deploy.model import Claim, File, Mount, PackedMount, Service, is_wi
 from podling.deploy.packing import packing
 from podling.deploy.packing.ignored_files import without_ignored
 from podling.deploy.reading import compose_values as values
+from podling.deploy.reading import volume_settings
 from podling.deploy.reading.checkout import Checkout
 from podling.deploy.reading.compose_files import ComposeFiles
 
@@ -110,7 +112,7 @@ class Volumes:
                 f"declare {volume.source} under the file's own `volumes` key, at its top level"
             )
         elif not (self._has_packed_code(volume.target) and volume.target.endswith(model.INSTALLED)):
-            self._claim(volume, *self._identity(volume))
+            self._claim(volume, *self._identity(volume), settings=self._settings(volume))
 
     def imply(self, paths: Iterable[str] | None, own: Iterable[str]) -> None:
         """Add a claim for each `VOLUME` of the image (`paths`) and of the Dockerfile (`own`).
@@ -140,6 +142,11 @@ class Volumes:
             return f"{self._service.name}:{volume.target}", f"{self._service.name}-{volume.target}"
         name = values.mapping(self._file.section("volumes")[volume.source]).get("name")
         return str(name or f"{self._claims.project}_{volume.source}"), volume.source
+
+    def _settings(self, volume: _Volume) -> tuple[tuple[str, str], ...]:
+        with contextlib.suppress(ValueError):  # It is reported once, at the volume's declaration.
+            return volume_settings.annotations(self._file.section("volumes").get(volume.source))
+        return ()
 
     def _claim(self, volume: _Volume, identity: str, key: str, **more: Any) -> None:
         name = self._claims.name(identity, key)

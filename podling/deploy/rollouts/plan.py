@@ -18,9 +18,8 @@ from podling.deploy.model import ProjectError
 from podling.deploy.releases.drafts import Draft
 from podling.deploy.releases.history import pending_release
 from podling.deploy.releases.release import Release
-from podling.deploy.rollouts import preflight, transitions
+from podling.deploy.rollouts import claim_annotations, preflight, transitions
 from podling.deploy.rollouts.steps import (
-    Annotate,
     Await,
     AwaitGone,
     Delete,
@@ -100,6 +99,7 @@ def back(previous: Release, live: Live) -> list[Step]:
                 steps.append(Delete(obj))
             elif kind in (kinds.SERVICE, kinds.NETWORK_POLICY):
                 steps.append(Put(wanted[kind, name]))
+    steps += claim_annotations.restore(live, previous.objects)
     names = [name for name in deployments if (kinds.DEPLOYMENT, name) in wanted]
     return [*steps, Await(names, names, is_final=True), *afterwards]
 
@@ -129,12 +129,8 @@ class _Forward:
             stored = self._live.own(kind).get(name)
             if kind in (kinds.SECRET, CLAIM, *ADDRESSES) and stored is None:
                 yield Put(obj)
-            elif (
-                stored
-                and kind == CLAIM
-                and meta.annotations(obj).items() - meta.annotations(stored).items()
-            ):
-                yield Annotate(obj)
+            elif stored and kind == CLAIM:
+                yield from claim_annotations.update(stored, obj)
             elif stored and kind == kinds.NETWORK_POLICY and stored["spec"] != obj["spec"]:
                 yield Put(transitions.policy(stored, obj))
         workloads = {

@@ -15,7 +15,7 @@ class Put:
 @dataclass(frozen=True, slots=True)
 class Annotate:
     """A step that copies the annotations of `obj` to the stored object, and changes
-    nothing else.
+    nothing else. One whose value is None is removed.
     """
 
     obj: Object

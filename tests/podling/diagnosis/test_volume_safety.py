@@ -12,6 +12,7 @@ RECOVER = "podling volume recover shop/data"
 COMPLETE, UNFIT = {"state": State.COMPLETE}, {"state": State.UNFIT, "problem": "it was emptied"}
 NO_COPY, OLD = {"holder": ""}, {"moment": NOW - 600}
 SLOW_FAILURE = {"tried": NOW - 400, "took": 305, "problem": "too busy"}
+FAILING = {"moment": NOW - 70, "tried": NOW - 46, "took": 45, "problem": "too busy"}
 B_IS_DOWN = {"silent": {"node-b"}}
 
 
@@ -38,6 +39,8 @@ def claim(interval):
         (volume(**NO_COPY, problem="no room"), {}, "no-copy", f"pvc data {INTERVAL}=off"),
         (volume(**OLD, problem="too\nbusy"), {}, "late-copy", "that is 10m old: too busy"),
         (volume(**OLD, **SLOW_FAILURE), {}, "late-copy", "that is 10m old: too busy"),
+        (volume(**FAILING), {}, "late-copy", "since then would not survive the loss of b"),
+        (volume(**NO_COPY, problem="busy"), {}, "no-copy", "would not survive the loss of b"),
         (volume(**OLD), claim("soon"), "late-copy", "see `podling logs` on b and a"),
     ],
 )
@@ -54,7 +57,7 @@ def test_a_volume_that_cannot_be_mounted_or_lacks_its_copy_is_a_problem(
     [
         (volume(**NO_COPY), {}, "first-copy", "under way"),
         (volume(holder="node-c"), {}, "first-copy", "no copy yet"),
-        (volume(**NO_COPY, is_copied=False), {}, "copies-off", f"pvc data {INTERVAL}=30s"),
+        (volume(**NO_COPY, is_copied=False), {}, "copies-off", f"pvc data {INTERVAL}=4s"),
         (volume(), {"silent": {"node-a"}}, "holder-down", "on a, which is down"),
         (volume(), {"unreached": {"node-a"}}, "holder-down", "on a, which does not answer"),
         (volume(node="node-c", state=State.NEW), {}, "waits", "volume recover shop/data"),
@@ -74,6 +77,7 @@ def test_a_copy_that_is_pending_turned_off_or_unreachable_does_not_fail_the_stat
     [
         (volume(), {}, "10s"),
         (volume(failure="an old story"), {}, "10s"),
+        (volume(moment=NOW - 120), {}, "2m"),
         (volume(**OLD), claim("1h"), "10m"),
         (volume(**OLD, took=300), {}, "10m"),
         (volume(**OLD, **COMPLETE), {}, ""),

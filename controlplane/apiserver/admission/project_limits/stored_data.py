@@ -1,16 +1,24 @@
 """The limits of the claims, Secrets and ConfigMaps that a project's user writes. Pure."""
 
+import math
 from collections.abc import Iterator
 
+from podling.aiokit.timing import durations
 from podling.controlplane.apiserver.admission.project_limits import violations
 from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.kube.objects.project_labels import FAILED_INIT, IMPLIED, SEED, VOLUME
+from podling.kube.objects.own_volumes import MAX_PAUSE
+from podling.kube.objects.project_labels import DECLARED, FAILED_INIT, IMPLIED, SEED, VOLUME
 from podling.kube.objects.project_users import WRITTEN_BY
+from podling.kube.objects.volume_state import INTERVAL, INTERVAL_MIN
 
+PAUSE_MAX = 10.0
+"""The longest `max-pause` in seconds. A machine pauses one pod at a time, so a longer pause would
+delay the copies of other projects.
+"""
 _CLAIM_FIELDS = frozenset({"accessModes", "resources", "storageClassName", "volumeMode"})
-_CLAIM_KEYS = FAILED_INIT, IMPLIED, SEED, VOLUME
+_CLAIM_KEYS = DECLARED, FAILED_INIT, IMPLIED, INTERVAL, MAX_PAUSE, SEED, VOLUME
 _SECRET_TYPES = ("Opaque", "kubernetes.io/dockerconfigjson", "kubernetes.io/tls")
 
 
@@ -22,10 +30,22 @@ def of_claim(claim: Object, default_class: str | None) -> Iterator[Violation]:
     """
     spec = claim["spec"]
     yield from violations.of_metadata(claim, _CLAIM_KEYS)
+    yield from _of_copies(claim)
     for field in sorted(spec.keys() - _CLAIM_FIELDS):
         yield Violation(f"spec.{field}", f"choose a claim's volume or its content ({spec[field]})")
     if not default_class or spec.get("storageClassName") != default_class:
         yield Violation("spec.storageClassName", "use any but the default StorageClass")
+
+
+def _of_copies(claim: Object) -> Iterator[Violation]:
+    notes = meta.annotations(claim)
+    pause, interval = notes.get(MAX_PAUSE, "0"), notes.get(INTERVAL, "off")
+    if not durations.is_between(pause, 0, PAUSE_MAX):
+        action = f"set {MAX_PAUSE}={pause}, only a duration from 0 to {PAUSE_MAX:g}s"
+        yield Violation("metadata.annotations", action)
+    if interval != "off" and not durations.is_between(interval, INTERVAL_MIN, math.inf):
+        action = f"set {INTERVAL}={interval}, only `off` or a duration of {INTERVAL_MIN:g}s or more"
+        yield Violation("metadata.annotations", action)
 
 
 def of_secret(secret: Object) -> Iterator[Violation]:

@@ -10,6 +10,7 @@ needs          what pods need of a machine, such as images
 destinations   chooses the machine for a copy or a move
 steps          the steps that the plan can order
 plan           the next step for a group; it leaves moves and recoveries to `moves`
+routine        when to request a copy, and what to record about one that follows its volume
 leftovers      which copies and directories a machine no longer needs
 caches         finds a group's objects
 controller     carries out the steps

@@ -139,7 +139,10 @@ class Caches:
                 f"its claim's annotation {name} must be a duration such as 90s or 5m, or `off`"
             )
         folder, pause = own_volumes.folder(volume["spec"]["csi"]), own_volumes.longest_pause(claim)
-        return Volume(meta.name(volume), folder, record, interval, pause, annotation_error)
+        is_named = volume_state.INTERVAL in meta.annotations(claim) and not annotation_error
+        return Volume(
+            meta.name(volume), folder, record, interval, pause, annotation_error, is_named
+        )
 
     def _members(self, claim: Object) -> Iterator[tuple[str, int]]:
         """For each StatefulSet whose `volumeClaimTemplates` match this claim's name, yield the name

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import dataclasses
+import math
 from collections.abc import Iterable, Sequence
 from typing import Final
 
@@ -22,11 +23,13 @@ from podling.controlplane.controllers.storage.copies.groups import (
 from podling.controlplane.controllers.storage.copies.needs import Fitness, Needs
 from podling.controlplane.controllers.storage.copies.steps import (
     POLL,
+    RETRY,
     Adopt,
     Arrive,
     Attempt,
     Examine,
     Send,
+    StopFollowing,
     Write,
 )
 from podling.kube import kinds
@@ -60,9 +63,9 @@ class VolumeCopyController(KeyController):
         self._client = context.client
         self._config = config
         self._caches = Caches(context.informers, config)
-        self._checked: dict[str, float] = {}
-        """When the machines were last asked about each group's volume directories, on the event
-        loop's clock.
+        self._rests: dict[str, tuple[object, float]] = {}
+        """For each group, the `Group.settings` that were last acted on, and the time of its next
+        routine check on the event loop's clock.
         """
 
     async def _subscribe(self) -> None:
@@ -87,6 +90,7 @@ class VolumeCopyController(KeyController):
         await self._subscriptions.relate(caches.claims, of_claim, enqueue)
 
     def clock_jumped(self) -> None:
+        self._rests.clear()
         self._reconciler.expedite()
 
     async def _reconcile(self, key: str) -> Result:
@@ -97,7 +101,7 @@ class VolumeCopyController(KeyController):
         owner = volume_state.owner(self._caches.volumes.view(key) or {})
         own = [each for each in found if volume_state.owner(each) == owner]
         if not own or meta.name(own[0]) != key:
-            self._checked.pop(key, None)
+            self._rests.pop(key, None)
             self._caches.promised.pop(key, None)
             if own:
                 self._reconciler.enqueue(meta.name(own[0]))
@@ -109,18 +113,19 @@ class VolumeCopyController(KeyController):
         has_settled = cached.writers or self._context.clock() > cached.arrived + STRANDING_SECONDS
         if has_settled and not cached.is_changing:
             self._caches.promised.pop(key, None)
-        now = asyncio.get_running_loop().time()
-        unchecked = self._checked.get(key, -plan.UNCOPIED_CHECK) + plan.UNCOPIED_CHECK - now
-        if (idle := min(plan.idle_seconds(cached, self._context.clock()), unchecked)) > 0:
+        settings, until = self._rests.setdefault(key, (cached.settings, -math.inf))
+        idle = until - asyncio.get_running_loop().time()
+        if idle > 0 and settings == cached.settings and not plan.is_urgent(cached):
             return RequeueAfter(idle, repeats=True)
-        self._checked[key] = now
-        return await self._advance(key, cached, found)
+        return await self._advance(key, cached, found, settings)
 
-    async def _advance(self, key: str, cached: Group, found: Sequence[Object]) -> Result:
+    async def _advance(
+        self, key: str, cached: Group, found: Sequence[Object], settings: object
+    ) -> Result:
         """Decide and carry out the next step in copying or moving a group of volumes.
 
         A step may stop pods or turn a copy into a volume, so it is decided from fresh API reads
-        instead of caches.
+        instead of caches. `settings` are those that were last acted on.
         """
         live = [await self._client.get(kinds.PERSISTENT_VOLUME, meta.name(each)) for each in found]
         if [*map(meta.resource_version, live)] != [*map(meta.resource_version, found)]:
@@ -130,6 +135,7 @@ class VolumeCopyController(KeyController):
             spaces = sorted({meta.namespace(self._caches.claim_of(each)) for each in live} - {""})
             pods = [p for s in spaces for p in (await self._client.list(kinds.POD, s)).items]
         group = self._caches.group(cached.owner, live, pods)
+        group = dataclasses.replace(group, is_reconfigured=group.settings != settings)
         seen = await self._look(group)
         while isinstance(step := plan.decide(group, seen), Examine):
             unmet_needs = {**seen.unmet_needs, step.node: await self._unmet_need(group, step.node)}
@@ -142,6 +148,9 @@ class VolumeCopyController(KeyController):
             if record.target:
                 self._caches.promised[key] = record.target, group.followers
         await self._write(live, write)
+        if isinstance(step, Send) or (isinstance(step, Write) and step.wait):
+            settings = group.settings  # Other steps only prepare for one of these.
+        self._rests[key] = settings, asyncio.get_running_loop().time() + write.wait
         return RequeueAfter(write.wait, repeats=True)
 
     def _record_of(self, volume: Object) -> VolumeRecord | None:
@@ -155,7 +164,7 @@ class VolumeCopyController(KeyController):
         config = self._config
         is_alone = [*config.disks.members()] == [volume_state.owner(own[0])]
         if config.is_on and is_alone and not any(map(self._record_of, own)):
-            return RequeueAfter(plan.RETRY, repeats=True)
+            return RequeueAfter(RETRY, repeats=True)
         for volume in own:
             identity = f"{self._context.rng.getrandbits(96):024x}"
             new = VolumeRecord(
@@ -163,18 +172,29 @@ class VolumeCopyController(KeyController):
             )
             record = (self._record_of(volume) or new) if config.is_on else None
             if record != volume_state.of(volume):
+                if record is None:
+                    await self._stop_following(volume)
                 changed = volume_state.recorded(volume, record)
                 await self._client.update(kinds.PERSISTENT_VOLUME, changed)
         return DONE
 
+    async def _stop_following(self, volume: Object) -> None:
+        owner, folder = volume_state.owner(volume), own_volumes.folder(volume["spec"]["csi"])
+        with contextlib.suppress(DiskError):  # It also ends when the sweeper removes the copy.
+            if folder in (await self._config.disks.look(owner, [folder])).following:
+                await self._config.disks.stop_following(owner, folder)
+
     async def _look(self, group: Group) -> Observation:
-        folders = [each.folder for each in group.volumes]
+        clock, folders = asyncio.get_running_loop().time, [each.folder for each in group.volumes]
+        moved = [e.folder for e in group.volumes if e.record.handed_over and not e.record.holder]
+        start = clock()
         disks: dict[str, Disk] = {}
         errors: dict[str, str] = {}
 
         async def look(node: str) -> None:
+            former = [own_volumes.folder_on(node, each) for each in moved if node != group.owner]
             try:
-                disks[node] = await self._config.disks.look(node, folders)
+                disks[node] = await self._config.disks.look(node, folders + former)
             except DiskError as error:
                 errors[node] = str(error)
 
@@ -183,7 +203,7 @@ class VolumeCopyController(KeyController):
             await look(group.owner)
         else:
             errors[group.owner] = f"no machine of the cluster has the node {group.owner}"
-        return Observation(self._context.clock(), disks, errors)
+        return Observation(self._context.clock(), disks, errors, took=clock() - start)
 
     async def _unmet_need(self, group: Group, node: str) -> str:
         disks, needed, own = self._config.disks, await self._needs(group.followers), Fitness()
@@ -207,7 +227,9 @@ class VolumeCopyController(KeyController):
                 secrets.append(await self._client.get(kinds.SECRET, name, namespace))
         return needs.of(pods, handlers, secrets)
 
-    async def _carry_out(self, group: Group, step: Write | Adopt | Send | Arrive) -> Write:
+    async def _carry_out(
+        self, group: Group, step: Write | Adopt | Send | StopFollowing | Arrive
+    ) -> Write:
         disks = self._config.disks
         match step:
             case Adopt():
@@ -219,6 +241,10 @@ class VolumeCopyController(KeyController):
                 return step.then(None)
             case Send():
                 return step.then(await self._send(step))
+            case StopFollowing():
+                with contextlib.suppress(DiskError):  # The next check repeats it.
+                    await disks.stop_following(group.owner, step.folder)
+                return Write(wait=POLL)
             case Arrive():
                 try:
                     made = {n: await disks.arrive(step.node, a) for n, a in step.arrivals.items()}

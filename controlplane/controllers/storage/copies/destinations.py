@@ -66,12 +66,14 @@ def _fitting(reasons: dict[str, str]) -> list[str]:
 def _rank(group: Group, seen: Observation, node: str) -> tuple[int, ...]:
     """Return the key by which nodes are sorted as destinations for volumes, with the best first.
 
-    A node that already has a copy is preferred, since only the changes must be sent to it.
+    A node that has a copy, or the files from before a move, is preferred, since only the changes
+    must be sent to it.
     """
     host, disk = group.hosts[node], seen.disks[node]
     return (
         node != group.holder,
         not any(seen.has_copy(node, each) for each in group.volumes),
+        not any(seen.has_former_directory(node, each) for each in group.volumes),
         disk.free < sum(each.record.size for each in group.volumes),
         host.is_cordoned,
         host.has_sibling,

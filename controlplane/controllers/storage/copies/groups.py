@@ -24,6 +24,8 @@ class Volume:
     pause: float = own_volumes.PAUSE
     annotation_error: str = ""
     """Why the copy interval on the volume's claim is invalid, or ""."""
+    names_interval: bool = False
+    """Whether the interval is from the volume's claim, and not the default."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +61,18 @@ class Group:
     """Returns why the scheduler would not put the pods on a node now, or ""."""
     followers: tuple[Object, ...] = ()
     """The pods that must be able to run on the node to which the volumes move."""
+    is_reconfigured: bool = False
+    """Whether `settings` has changed since the controller last acted on it."""
+
+    @property
+    def settings(self) -> object:
+        """What the volumes' claims say about their copies."""
+        return [(e.name, e.interval, e.pause, e.annotation_error) for e in self.volumes]
+
+    @property
+    def copied(self) -> list[Volume]:
+        """The volumes for which copying is turned on."""
+        return [each for each in self.volumes if each.interval is not None]
 
     @property
     def blocked_pods(self) -> list[Object]:
@@ -143,6 +157,21 @@ class Observation:
     """For each node that was checked as the target of a move, the image or host path that it lacks
     for the pods, or "".
     """
+    took: float = 0.0
+    """The seconds before `now` at which the first machine was asked."""
+
+    def moment(self, node: str, volume: Volume) -> float:
+        """Return a Unix time before which all writes to a volume are in its copy on a node."""
+        disk = self.disks[node]
+        if (age := disk.ages.get(volume.name)) is None:
+            return disk.moments.get(volume.name, 0.0)
+        return self.now - self.took - age
+
+    def has_former_directory(self, node: str, volume: Volume) -> bool:
+        """Return whether a node still has the directory that the volume's last move left there."""
+        owned = self.disks[node].owned.get(own_volumes.folder_on(node, volume.folder))
+        mark, record = owned.directory.mark if owned else None, volume.record
+        return bool(mark and (mark.identity, mark.version) == (record.identity, record.handed_over))
 
     def why_unreachable(self, node: str) -> str:
         return self.errors.get(node, f"the node {node} is not ready")

@@ -67,5 +67,6 @@ def _former(node: str, folder: str, mark: Mark, volume: Object) -> Iterator[Left
         return
     if record is None or (mark.identity, mark.version) != (record.identity, record.handed_over):
         yield Leftover(folder, mark, sets_aside=True)
-    elif record.tried or not record.is_copied:  # Before that, it is the volume's only spare.
+    elif record.holder or record.refused == node or not record.is_copied:
+        # Until then, it is the volume's only spare, and the base of its next copy.
         yield Leftover(folder, mark, sets_aside=False)

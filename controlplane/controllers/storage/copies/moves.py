@@ -96,10 +96,12 @@ def _begin(group: Group, seen: Observation, wanted: str) -> Step:
         """
         if isinstance(attempt.outcome, HolderError):
             return steps.failed(group, str(attempt.outcome))
-        records = steps.noted(group.volumes, target, attempt)
+        records = steps.changed(group.volumes)
+        if not isinstance(attempt.outcome, DiskError):
+            records = steps.noted(group.volumes, target, attempt)
         return Write(_closed(records, target, attempt.began + attempt.took))
 
-    return Send(steps.order(group, group.volumes, target), then)
+    return Send(replace(steps.order(group, group.volumes, target), is_optional=True), then)
 
 
 def _closed(

@@ -6,17 +6,16 @@ states. Each rule therefore computes the wanted state of all of them, and repeat
 missing.
 """
 
-import math
 from functools import partial
-from typing import Final
 
 from msgspec.structs import replace
 
-from podling.controlplane.controllers.storage.copies import destinations, moves, steps
+from podling.controlplane.controllers.storage.copies import moves, routine, steps
 from podling.controlplane.controllers.storage.copies.disks import DiskError
 from podling.controlplane.controllers.storage.copies.groups import Group, Observation, Volume
 from podling.controlplane.controllers.storage.copies.steps import (
     POLL,
+    RETRY,
     Adopt,
     Attempt,
     Send,
@@ -25,21 +24,11 @@ from podling.controlplane.controllers.storage.copies.steps import (
 )
 from podling.kube.objects.volume_state import Request, State, VolumeRecord
 
-RETRY: Final = 5.0
-RETRY_MAX: Final = 300.0
-UNCOPIED_CHECK: Final = 30.0
-"""The longest time, in seconds, between two checks that a volume's directory is intact, even if the
-volume is rarely or never copied.
-"""
 
-
-def idle_seconds(group: Group, now: float) -> float:
-    """Return the seconds until a group's next copy is due, or 0 if it needs a step now."""
-    if group.is_changing or not group.are_all(State.OPEN):
-        return 0.0
-    if any(each.record != _described(group, each) for each in group.volumes):
-        return 0.0
-    return max(min(_due(each, now) for each in group.volumes) - now, 0.0)
+def is_urgent(group: Group) -> bool:
+    """Return whether a group needs a step now, and not only at its next routine check."""
+    is_described = all(each.record == _described(group, each) for each in group.volumes)
+    return group.is_changing or not (is_described and group.are_all(State.OPEN))
 
 
 def decide(group: Group, seen: Observation) -> Step:
@@ -62,7 +51,7 @@ def decide(group: Group, seen: Observation) -> Step:
         return moves.move(group, seen)
     if group.request is Request.FINAL_SYNC:
         return _final_sync(group, seen)
-    return _reopened(group, seen) or _copy(group, seen)
+    return _reopened(group, seen) or routine.decide(group, seen)
 
 
 def _found_copies(group: Group, seen: Observation) -> dict[str, VolumeRecord]:
@@ -75,9 +64,10 @@ def _found_copies(group: Group, seen: Observation) -> dict[str, VolumeRecord]:
     found = {}
     for volume in (each for each in group.volumes if each.record.state is State.NEW):
         holders = [node for node, disk in seen.disks.items() if volume.name in disk.copies]
-        moments = {node: seen.disks[node].moments.get(volume.name, 0.0) for node in holders}
+        moments = {node: seen.moment(node, volume) for node in holders}
         node = max(moments, key=moments.__getitem__, default="")
-        if node and (not volume.record.holder or moments[node] > volume.record.moment):
+        known = volume.record.holder
+        if node and node != known and (not known or moments[node] > volume.record.moment):
             replica = seen.disks[node].copies[volume.name]
             found[volume.name] = replace(
                 _described(group, volume),
@@ -148,7 +138,7 @@ def _final_sync(group: Group, seen: Observation) -> Step:
     if own and own.node_runs:
         ended = steps.changed(group.volumes, **steps.NO_REQUEST)
         return Write({name: steps.reopened(record) for name, record in ended.items()})
-    volumes = [each for each in group.volumes if each.interval is not None]
+    volumes = group.copied
     if volumes and all(each.record.state is State.COMPLETE for each in volumes):
         return Write(wait=POLL)
     if own is None:
@@ -186,36 +176,3 @@ def _reopened(group: Group, seen: Observation) -> Write | None:
     if any(records[each.name] != each.record for each in group.volumes):
         return Write(records)
     return Write(wait=POLL) if stays_complete else None
-
-
-def _copy(group: Group, seen: Observation) -> Step:
-    if group.owner not in seen.disks:
-        new = (each for each in group.volumes if each.record.state is State.NEW)
-        return Write(steps.changed(new, problem=seen.why_unreachable(group.owner)), wait=RETRY)
-    # A pod's volumes must be copied at the same point in time, so all wait for one.
-    if not group.are_all(State.OPEN):
-        return Write(wait=RETRY)
-    if seconds := idle_seconds(group, seen.now):
-        return Write(wait=min(seconds, UNCOPIED_CHECK))
-    volumes = [each for each in group.volumes if each.interval is not None]
-    try:
-        holder = destinations.for_copy(group, seen)
-    except destinations.NoMachineFits as error:
-        return Write(steps.changed(volumes, problem=str(error)), wait=RETRY)
-    return Send(
-        steps.order(group, volumes, holder),
-        lambda attempt: Write(steps.noted(volumes, holder, attempt)),
-    )
-
-
-def _due(volume: Volume, now: float) -> float:
-    record = volume.record
-    if volume.interval is None:
-        return math.inf
-    ended = record.tried + record.took
-    if ended > now + RETRY:  # The clock was set back.
-        return now
-    if record.problem in ("", volume.annotation_error):
-        return max(record.tried + volume.interval, ended + min(volume.interval, RETRY))
-    # Back off after a slow failure, so that the machine does not spend all its time on retries.
-    return ended + min(max(RETRY, record.took * (1 if record.refused else 4)), RETRY_MAX)

@@ -22,6 +22,7 @@ from podling.kube.objects.volume_state import Request, State, Version, VolumeRec
 
 POLL: Final = 1.0
 """The seconds between two checks of a group of volumes while pods are waiting to use them."""
+RETRY: Final = 5.0
 NO_REQUEST: Final[Mapping[str, Any]] = {"request": Request.NONE, "destination": "", "target": ""}
 
 
@@ -62,6 +63,13 @@ class Send:
 
 
 @dataclass(frozen=True, slots=True)
+class StopFollowing:
+    """The step that has the owner stop sending the changes of the volume in `folder`."""
+
+    folder: str
+
+
+@dataclass(frozen=True, slots=True)
 class Arrive:
     node: str
     arrivals: Mapping[str, Arrival]
@@ -75,7 +83,7 @@ class Examine:
     node: str
 
 
-type Step = Write | Adopt | Send | Arrive | Examine
+type Step = Write | Adopt | Send | StopFollowing | Arrive | Examine
 
 
 def changed(volumes: Iterable[Volume], **fields: Any) -> dict[str, VolumeRecord]:
@@ -89,9 +97,11 @@ def reopened(record: VolumeRecord) -> VolumeRecord:
     A record in any other state is returned unchanged.
     """
     if record.state is State.ARRIVING:  # The target may have used up the copy.
-        record = replace(record, holder="", moment=0.0, tried=0.0)
+        record = replace(record, holder="", moment=0.0)
     if record.state in (State.CLOSED, State.COMPLETE, State.ARRIVING):
-        return replace(record, state=State.OPEN, generation=record.generation + 1, since=0.0)
+        # The copy no longer follows the volume, so the next one is due at once.
+        generation = record.generation + 1
+        return replace(record, state=State.OPEN, generation=generation, since=0.0, tried=0.0)
     return record
 
 
@@ -123,7 +133,8 @@ def order(group: Group, volumes: Iterable[Volume], holder: str) -> Order:
         )
         for each in volumes
     )
-    pause = max(each.pause for each in group.volumes)
+    pauses = [each.pause for each in group.volumes]
+    pause = max(pauses) if all(pauses) else 0.0  # One claim can forbid pausing the shared pods.
     return Order(group.volumes[0].record.cluster, group.owner, holder, sources, pause)
 
 

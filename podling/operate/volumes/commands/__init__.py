@@ -2,6 +2,7 @@
 All calls block.
 
 records     finds volumes, writes requests into their records, and waits for the controller
+reports     asks the machines for the ages of copies and the sizes of volumes
 moves       `podling volume move`
 recoveries  `podling volume recover`
 leaving     the volumes of a machine that is being removed

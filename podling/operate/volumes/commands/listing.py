@@ -27,8 +27,8 @@ class Row:
     machine: str
     """The machine that has the volume. It is "" for a shared volume, or with only one machine."""
     size: int | None
-    """The bytes that the volume took on disk when it was last copied, or its present size if that
-    is not known.
+    """The bytes that the volume took on disk when it was last read for a copy, or its present
+    size if it has no copy and is on this machine.
     """
     state: str
     moving_to: str
@@ -50,7 +50,7 @@ class Row:
 
 def rows(records: Records, now: float) -> list[Row]:
     """Return a row for each of Podling's own volumes. Raises LauncherError and ApiError."""
-    layout, volumes = records.layout, records.volumes()
+    layout, volumes = records.layout, records.reported(records.volumes(), now)
     own = {"", *(node.name for node in records.cluster.nodes)}
     here = [e.folder for e in volumes if not e.holder and (e.owner in own or not e.record)]
     sizes = user_namespace.call(layout, partial(measure, layout.volumes, here)) if here else {}
@@ -60,12 +60,13 @@ def rows(records: Records, now: float) -> list[Row]:
         record, saved = volume.record, backups.get(last_backups.key(volume.folder))
         has_copy = volume.holder in members  # The record learns of a removal a little later.
         until = volume.set_aside_until
+        size = record.size if record and (volume.holder or record.size) else None
         return Row(
             claim=volume.claim,
             volume=volume.name,
             node=volume.owner,
             machine=machine_of(volume.owner) if records.cluster.machine else "",
-            size=record.size if record and volume.holder else sizes.get(volume.folder),
+            size=sizes.get(volume.folder, size),
             state=volume.state or "",
             moving_to=volume.target,
             gets_copies=bool(record and record.is_copied),

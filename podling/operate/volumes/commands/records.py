@@ -28,6 +28,7 @@ from podling.kube.objects import meta, volume_state
 from podling.kube.objects.errors import ApiError, Conflict, NotFound
 from podling.kube.objects.volume_state import Request, State
 from podling.operate.machines.administration import REQUEST_SECONDS, check_administers
+from podling.operate.volumes.commands import reports
 
 POLL_SECONDS = 0.2
 ASK_SECONDS = 5.0
@@ -74,6 +75,12 @@ class Records:
         # This machine's own copy of the roster may not know of a removal yet.
         stored = roster.Roster.of(self.api.request("GET", roster.PATH))
         return {each.node_name: each for each in stored.machines if each.has_node}
+
+    def reported(self, volumes: Sequence[Volume], now: float) -> list[Volume]:
+        """Return the volumes with the moments and sizes that their machines report."""
+        nodes = {node for each in volumes if each.record for node in (each.owner, each.holder)}
+        machines = [machine for node, machine in self.members().items() if node in nodes]
+        return reports.applied(volumes, reports.ask(ApiProbe(self.api.tls), machines), now)
 
     def is_up(self, machine: Machine) -> bool:
         """Return whether the machine's agent answers, and still belongs to this cluster.

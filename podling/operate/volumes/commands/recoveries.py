@@ -45,7 +45,7 @@ class Plan:
                 )
 
 
-def plan(records: Records, claim: str | None) -> Plan:
+def plan(records: Records, claim: str | None, now: float) -> Plan:
     """Plan the recovery of one claim's volume, or of all lost volumes if the claim is None."""
     members = records.members()
 
@@ -75,7 +75,7 @@ def plan(records: Records, claim: str | None) -> Plan:
             asked.append(first)
             covered |= {each.name: each for each in group}
     gone = sorted({machine_of(each.owner) for each in asked if each.owner not in members})
-    return Plan(asked, sorted(covered.values(), key=str), gone)
+    return Plan(asked, records.reported(sorted(covered.values(), key=str), now), gone)
 
 
 def _still_a_member(volume: Volume, *, is_up: bool) -> VolumeError:

@@ -1,17 +1,10 @@
 """Gathers what `podling status` needs to say whether volumes would survive a machine's loss."""
 
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 
-import msgspec
-
-from podling.cluster.clients.api_client import ApiProbe, ProbeError
+from podling.cluster.clients.api_client import ApiProbe
 from podling.cluster.layout import Layout
-from podling.cluster.machines.roster import Machine
-from podling.cluster.network.addresses import AGENT_PORT
 from podling.cluster.state.cluster_file import Cluster
-from podling.controlplane.controllers.storage.copies.disks import Disk
 from podling.diagnosis import local_volumes
 from podling.diagnosis.volume_safety import Situation
 from podling.kube import kinds
@@ -19,20 +12,19 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.operate.machines.diagnosis import MachineState
-
-ASK_SECONDS = 5.0
+from podling.operate.volumes.commands import reports
 
 
 def situation(
     layout: Layout, cluster: Cluster, machines: Sequence[MachineState], now: float
 ) -> Situation:
-    """Read the volumes from the API, and ask each machine for the obsolete volume data that it has
-    kept for the user.
+    """Read the volumes from the API, and ask each machine for the ages of its copies, and for
+    the obsolete volume data that it has kept for the user.
 
     Raises ProbeError if the API does not answer.
     """
     probe = ApiProbe.of(layout)
-    with probe.session(ASK_SECONDS) as session:
+    with probe.session(reports.ASK_SECONDS) as session:
 
         def listed(kind: Kind) -> list[Object]:
             path = f"{kind.path()}?resourceVersion=0"
@@ -43,18 +35,16 @@ def situation(
         volumes = local_volumes.among(stored, claims)
         nodes = listed(kinds.NODE) if volumes else []
     members = {each.machine.node_name: each for each in machines if each.machine.has_node}
-    answering = [each.machine for each in members.values() if each.report]
-    with ThreadPoolExecutor() as pool:
-        aside = list(pool.map(partial(_set_aside, probe), answering))
+    disks = reports.ask(probe, [each.machine for each in members.values() if each.report])
     return Situation(
-        volumes,
+        reports.applied(volumes, disks, now),
         members.keys(),
         now,
         {meta.key(each): each for each in claims},
         silent={node for node, each in members.items() if _is_silent(each, machines)},
-        unreached={node for node, each in members.items() if not each.report},
+        unreached=members.keys() - disks.keys(),
         cordoned={meta.name(each) for each in nodes if each["spec"].get("unschedulable")},
-        aside={each.node_name: paths for each, paths in zip(answering, aside, strict=True)},
+        aside={node: disk.aside for node, disk in disks.items()},
     )
 
 
@@ -66,11 +56,3 @@ def _is_silent(state: MachineState, machines: Sequence[MachineState]) -> bool:
     links = (each.report.links.get(state.machine.name) for each in machines if each.report)
     is_reached = any(link and (link.flaw or not link.error) for link in links)
     return not (state.report or state.time or state.ready == "True" or is_reached)
-
-
-def _set_aside(probe: ApiProbe, machine: Machine) -> Sequence[str]:
-    try:
-        answer = probe.send("POST", machine.address, AGENT_PORT, "/v1/disk", b"[]", ASK_SECONDS)
-        return msgspec.json.decode(answer, type=Disk).aside
-    except ProbeError, msgspec.DecodeError:  # `podling status` reports a silent machine.
-        return ()

@@ -13,7 +13,7 @@ from typing import Any
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.kube import kinds
-from podling.kube.objects import meta, pod_state, volume_state
+from podling.kube.objects import meta, own_volumes, pod_state, volume_state
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import Request, State, VolumeRecord
@@ -78,6 +78,14 @@ class Operator:
             return drive is not None and last in drive.copies.get(name, (None, ()))[1]
 
         await self.until("there is a new copy", has_it)
+
+    async def until_recorded(self) -> None:
+        """Wait until the records have later versions than the owner's directories have now."""
+        marks = self.disks.drives[self.owner].marks
+        old = {e: marks[own_volumes.folder(self.volume(e)["spec"]["csi"])].version for e in CLAIMS}
+        await self.until(
+            "a new copy is recorded", lambda: all(self.record(e).version > old[e] for e in CLAIMS)
+        )
 
     async def ask(self, request: Request, destination: str = "", claim: str = CLAIMS[0]) -> None:
         while True:
@@ -189,8 +197,8 @@ async def _roll_back(operator: Operator, node: str) -> None:
         await operator.bring_back(each)
     await operator.until_copied()
     old = copy.deepcopy(drives[node := operator.owner])
-    for _ in range(3):
-        await operator.until_copied()
+    await operator.until_recorded()
+    await operator.until_copied()
     if node != operator.owner or not all(operator.record(each).holder for each in CLAIMS):
         return
     operator.power_off(node)
@@ -206,6 +214,8 @@ def run(seed: int, mishaps: int = 8) -> World:
 
     async def scenario(user: User) -> None:
         operator = Operator(user, world)
+        for drive in operator.disks.drives.values():
+            drive.is_previous_release = rng.random() < 0.15
         await operator.deploy()
         await operator.until_copied()
         world.faults.active, operator.disks.loss_rate = True, rng.choice((0.0, 0.02, 0.1))

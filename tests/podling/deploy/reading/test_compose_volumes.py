@@ -131,3 +131,30 @@ def test_a_missing_bind_source_is_an_error_for_a_file_but_empty_for_a_read_only_
 def test_a_well_known_database_image_gets_its_volume_even_if_its_registry_does_not_answer(tmp_path):
     found = read(tmp_path, "", "  db: {image: 'library/mongo:8'}")
     assert [each.targets for each in found.services.values()] == [[], ["/data/db"]]
+
+
+def test_the_settings_of_a_named_volume_become_annotations_of_its_claim(tmp_path):
+    declared = "volumes: {db: {x-podling: {copy_interval: off, max_pause: 0}}}"
+    claim = read(tmp_path, "volumes: [db:/a]", declared).objects["PersistentVolumeClaim/db"]
+    notes = claim["metadata"]["annotations"]
+    assert (notes["podling.io/copy-interval"], notes["podling.io/max-pause"]) == ("off", "0")
+
+
+@pytest.mark.parametrize(
+    ("settings", "words"),
+    [
+        ("{copy_interval: 5}", "`copy_interval` must be `off`, or a duration"),
+        ("{copy_interval: 0s}", "of 1s or more"),
+        ("{copy_interval: [1s]}", "`copy_interval` must be"),
+        ("{max_pause: off}", "`max_pause` must be 0, or a duration"),
+        ("{max_pause: ''}", "`max_pause` must be"),
+        ("{max_pause: 2h}", "of up to 1h"),
+        ("{max-pause: 1s}", "`max-pause` is not supported"),
+        ("often", "expected a mapping"),
+    ],
+)
+def test_an_invalid_setting_of_a_volume_is_reported_once(tmp_path, settings, words):
+    with pytest.raises(ProjectError) as refusal:
+        read(tmp_path, "volumes: [db:/a]", f"volumes: {{db: {{x-podling: {settings}}}}}")
+    (problem,) = refusal.value.args
+    assert "volumes.db" in problem and words in problem

@@ -122,7 +122,10 @@ OTHER_KINDS = [
     (claim(dataSource={"kind": "PersistentVolumeClaim", "name": "a"}), "spec.dataSource"),
     (claim(storageClassName=""), "the default StorageClass"),
     (claim(storageClassName="manual"), "the default StorageClass"),
-    (claim({"podling.io/copy-interval": "1s"}), "copy-interval"),
+    (claim({"podling.io/copy-interval": "10ms"}), "a duration of 1s or more"),
+    (claim({"podling.io/copy-interval": "often"}), "copy-interval=often"),
+    (claim({"podling.io/max-pause": "11s"}), "a duration from 0 to 10s"),
+    (claim({"podling.io/placement": "{}"}), "placement"),
     (claim({volumes.CLASS_ANNOTATION: "manual"}), volumes.CLASS_ANNOTATION),
     (
         own_objects.own(kinds.SECRET, "shop", "web", type="kubernetes.io/service-account-token")
@@ -154,7 +157,10 @@ services:
     volumes: ["db:/var/lib/postgresql/data", "./data:/seeded"]
   worker: {image: busybox, scale: 1, volumes: ["shared:/shared", "files:/files:ro"]}
   nightly: {image: busybox, x-podling: {schedule: "0 3 * * *"}}
-volumes: {db: , shared: , files: }
+volumes:
+  db: {x-podling: {copy_interval: 1s, max_pause: 10s}}
+  shared: {x-podling: {copy_interval: off, max_pause: 0}}
+  files:
 """
 
 

@@ -1,10 +1,11 @@
 """Tests on a simulated cluster of machines without faults, whose pod writes to two volumes."""
 
+import asyncio
 import inspect
 from dataclasses import replace
 
 from podling.kube import kinds
-from podling.kube.objects import pod_state
+from podling.kube.objects import meta, pod_state
 from podling.tools.simulate.cluster.volume_mishaps import Operator
 from podling.tools.simulate.cluster.world import World, WorldConfig
 
@@ -42,6 +43,12 @@ async def writes_on(operator, node, seconds=30):
     await operator.until(f"{node} has it", lambda: operator.disks.drives[node].mounts, seconds)
 
 
+def age(operator, claim="data"):
+    """Return the seconds since the recorded holder's copy was last equal to the volume."""
+    drive = operator.disks.drives[operator.record(claim).holder]
+    return asyncio.get_running_loop().time() - drive.equal_at[meta.name(operator.volume(claim))]
+
+
 def others(operator):
     """The holder, and the node that has nothing."""
     holder = operator.record().holder
@@ -54,6 +61,6 @@ def pods_on(operator, node):
     return [pod for pod in pods if pod_state.node_name(pod) == node]
 
 
-async def annotate(operator, claim, value):
-    patch = {"metadata": {"annotations": {"podling.io/copy-interval": value}}}
+async def annotate(operator, claim, value, key="podling.io/copy-interval"):
+    patch = {"metadata": {"annotations": {key: value}}}
     await operator.user.client.patch(kinds.PERSISTENT_VOLUME_CLAIM, claim, patch, "default")

@@ -11,6 +11,7 @@ from podling.kube.objects.volume_state import Mark, Request, State
 from podling.tools.simulate.cluster import volume_mishaps
 from podling.tools.simulate.cluster.scenarios import specs
 from tests.controlplane.controllers.storage.copies.operated import (
+    age,
     annotate,
     operated,
     others,
@@ -21,17 +22,13 @@ from tests.controlplane.controllers.storage.copies.operated import (
 pytestmark = pytest.mark.ci
 
 
-def age(operator, claim="data"):
-    return operator.user.clock() - operator.record(claim).moment
-
-
 @operated()
-async def test_a_copy_stays_under_a_minute_old_until_it_is_deleted_with_its_volume(operator):
+async def test_a_copy_stays_under_five_seconds_old_until_it_is_deleted_with_its_volume(operator):
     ages = []
     for _ in range(20):
         await asyncio.sleep(5)
         ages.append(age(operator))
-    assert 20 < max(ages) < 40
+    assert max(ages) < 5
     assert operator.record("data").holder == operator.record("wal").holder != operator.owner
 
     await operator.user.delete(kinds.DEPLOYMENT, "db")
@@ -45,16 +42,17 @@ async def test_a_copy_stays_under_a_minute_old_until_it_is_deleted_with_its_volu
 
 @operated()
 async def test_an_annotation_changes_the_copy_interval_or_turns_copying_off(operator):
-    await annotate(operator, "data", "5s")
-    await asyncio.sleep(25)
-    assert max(age(operator), age(operator, "wal")) < 8
+    await annotate(operator, "data", "1s")
+    for _ in range(4):
+        await asyncio.sleep(1.3)
+        assert max(age(operator), age(operator, "wal")) < 1.5
 
     await annotate(operator, "data", "off")
     await annotate(operator, "wal", "often")
     await asyncio.sleep(100)
     assert (age(operator) > 90, operator.record().is_copied) == (True, False)
     assert len(operator.disks.drives[operator.record().holder].copies) == 2
-    assert age(operator, "wal") < 40
+    assert age(operator, "wal") < 5
     assert "must be a duration" in operator.record("wal").problem
 
 

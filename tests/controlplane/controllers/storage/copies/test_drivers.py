@@ -4,6 +4,7 @@ stale cache.
 
 import asyncio
 import contextlib
+from dataclasses import replace
 from random import Random
 
 import pytest
@@ -12,7 +13,7 @@ from podling.aiokit.system.ids import random_uuid
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.storage.copies.caches import CopyConfig
 from podling.controlplane.controllers.storage.copies.controller import VolumeCopyController
-from podling.controlplane.controllers.storage.copies.disks import Replica
+from podling.controlplane.controllers.storage.copies.disks import Order, Replica, Source
 from podling.controlplane.controllers.storage.copies.sweeper import VolumeSweeper
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -51,13 +52,15 @@ async def started(part):
         await part.stop()
 
 
-async def drive(driver, a, b, cached=(), unseen=(), result=kinds.PERSISTENT_VOLUME):
+async def drive(driver, a, b, cached=(), unseen=(), result=kinds.PERSISTENT_VOLUME, prepare=None):
     """Run a driver on two machines for two seconds, and return the objects of one kind.
 
     The objects in `unseen` are created or replaced behind the back of its caches.
     """
     disks = SimulatedDisks(Random(0), 0)
     disks.drives = {"node-a": a, "node-b": b}
+    if prepare:
+        await prepare(disks)
     async with LeanApiServer(clock, random_uuid) as api:
         client, link = Client(api, user_agent="test"), ApiLink(api)
         for name in disks.drives:
@@ -118,7 +121,7 @@ async def test_a_copy_is_not_deleted_because_a_stale_cache_lacks_its_volume():
 async def test_the_old_directory_of_a_moved_volume_is_deleted_only_if_it_is_unchanged(
     version, aside
 ):
-    moved = volume("node-b", handed_over=FORMER, tried=1)
+    moved = volume("node-b", handed_over=FORMER, holder="node-a")
     await drive(VolumeSweeper, a := owner(version), Drive(), [moved])
     assert (a.folders, a.aside) == ({}, aside)
 
@@ -174,3 +177,18 @@ async def test_a_volume_keeps_its_data_id_when_its_pod_gets_a_second_volume():
     cached = volume(together=("w",)), (kind, volume_state.recorded(new, None))
     found = map(volume_state.of, await drive(VolumeCopyController, owner(), Drive(), cached))
     assert [each.identity == "id" for each in found] == [True, False]
+
+
+@pytest.mark.parametrize("is_previous_release", [False, True])
+@in_virtual_time
+async def test_a_cluster_that_no_longer_copies_volumes_stops_their_following(is_previous_release):
+    def without_copies(context, config):
+        made.append(config.disks)
+        return VolumeCopyController(context, replace(config, is_on=False))
+
+    async def follow(disks):
+        await disks.copy(Order(7, "node-a", "node-b", (Source(FOLDER, "id", VERSION),), 1, 0, 4))
+
+    (a := owner()).is_previous_release, made = is_previous_release, []
+    [stored] = await drive(without_copies, a, Drive(), [volume()], prepare=follow)
+    assert volume_state.of(stored) is None and not (await made[0].look("node-a")).following

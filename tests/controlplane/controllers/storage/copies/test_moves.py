@@ -11,6 +11,7 @@ from podling.kube.objects.volume_state import ANNOTATION, Request, State
 from podling.tools.simulate.cluster.scenarios import specs
 from tests.controlplane.controllers.simulated import events
 from tests.controlplane.controllers.storage.copies.operated import (
+    age,
     operated,
     others,
     pods_on,
@@ -296,7 +297,8 @@ async def test_after_a_restore_the_volume_of_a_missing_machine_can_start_from_it
         await user.client.patch(kinds.PERSISTENT_VOLUME, meta.name(volume), patch)
     await asyncio.sleep(70)
     assert operator.record().holder == before.holder
-    assert before.moment - 1 < operator.record().moment <= before.moment
+    moment = user.clock() - age(operator)
+    assert moment - 1 < operator.record().moment <= moment
 
     if rejoins:
         await operator.bring_back(owner)

@@ -15,7 +15,13 @@ from podling.controlplane.controllers.storage.copies.disks import (
     Replica,
 )
 from podling.controlplane.controllers.storage.copies.groups import Group, Host, Observation, Volume
-from podling.controlplane.controllers.storage.copies.steps import Arrive, Attempt, Send, Write
+from podling.controlplane.controllers.storage.copies.steps import (
+    RETRY,
+    Arrive,
+    Attempt,
+    Send,
+    Write,
+)
 from podling.kube.objects.timestamps import format_time
 from podling.kube.objects.volume_state import (
     FINALIZER,
@@ -177,7 +183,7 @@ def test_a_volume_is_not_copied_while_another_volume_of_its_pod_is_damaged():
     assert isinstance(plan.decide(group(due), disks), Send)
     disks.disks["a"].owned["local.podling.io/a/w"] = Owned(Directory(None, exists=False))
     unfit = {"state": State.UNFIT, "problem": "its directory is missing"}
-    assert plan.decide(group(due, unfit), disks) == Write(wait=plan.RETRY)
+    assert plan.decide(group(due, unfit), disks) == Write(wait=RETRY)
 
 
 def test_a_copy_counts_as_having_all_writes_only_if_no_pod_could_mount_its_volume():
@@ -214,7 +220,9 @@ def test_a_move_continues_after_its_first_transfer_fails_unless_the_target_is_at
     error, state
 ):
     step = plan.decide(group({"request": Request.EVACUATE}, pods=(pod(),)), seen())
-    assert step.then(Attempt(NOW, 1, error("no"))).records["v"].state == state
+    assert (step.order.is_optional, step.order.interval) == (True, 0)
+    noted = step.then(Attempt(NOW, 1, error("no"))).records["v"]
+    assert (noted.state, noted.problem) == (state, "")
 
 
 @pytest.mark.parametrize(("node", "age", "is_stopped"), [("c", 100, 1), ("c", 1, 0), ("", 100, 0)])
@@ -228,7 +236,9 @@ def test_a_pod_scheduled_to_the_former_node_of_a_moved_volume_is_replaced(node, 
     [
         ({"took": 2}, 21),
         ({"took": 28, "tried": NOW - 28}, 5),
-        ({"took": 8, "problem": "too much changes"}, 31),
+        ({"took": 8, "problem": "too much changes"}, 7),
+        ({"took": 45, "tried": NOW - 46, "problem": "too much changes"}, 29),
+        ({"took": 45, "tried": NOW - 80, "problem": "it is full", "refused": "b"}, 10),
         ({"took": 8, "problem": "it is full", "refused": "b"}, 7),
         ({"tried": NOW + 3600}, 0),
     ],
@@ -236,7 +246,8 @@ def test_a_pod_scheduled_to_the_former_node_of_a_moved_volume_is_replaced(node, 
 def test_the_time_of_the_next_copy_depends_on_the_duration_and_result_of_the_last_attempt(
     fields, seconds
 ):
-    assert plan.idle_seconds(group(fields), NOW) == seconds
+    step = plan.decide(group(fields), seen())
+    assert step == Write(wait=seconds) if seconds else isinstance(step, Send)
 
 
 @pytest.mark.parametrize(
@@ -298,7 +309,7 @@ def test_between_copies_a_volume_needs_work_only_if_a_pod_is_evicted_or_on_the_w
     pods, is_changing
 ):
     moved = group({"arrived": NOW - 50}, pods=tuple(pods))
-    assert (plan.idle_seconds(moved, NOW) == 0) == is_changing
+    assert plan.is_urgent(moved) == is_changing
 
 
 def test_a_drain_stops_no_pod_that_was_not_evicted():
@@ -345,6 +356,7 @@ def test_the_copy_at_shutdown_bars_new_pods_from_the_volumes_and_then_sends_the_
     assert states(plan.decide(group(FINAL_SYNC), stopped)) == [("closed", "")] * 2
     step = plan.decide(group(FINAL_SYNC | {"state": State.CLOSED}), stopped)
     assert [each.closed for each in step.order.sources] == [3, 3]
+    assert (step.order.is_optional, step.order.interval) == (False, 0)
     folders = [each.folder for each in step.order.sources]
     outcome = Copied(dict.fromkeys(folders, VERSION), dict.fromkeys(folders, 1), 2)
     assert states(step.then(Attempt(NOW, 1, outcome))) == [("complete", "")] * 2
