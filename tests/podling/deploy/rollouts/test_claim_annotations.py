@@ -4,6 +4,7 @@ import pytest
 
 from podling.deploy.live import CLAIM
 from podling.deploy.model import ProjectError
+from podling.deploy.rollouts.watch import DeployFailed
 from podling.deploy.users import accounts
 from podling.kube.objects import meta
 from podling.kube.objects.own_volumes import MAX_PAUSE
@@ -52,6 +53,6 @@ async def test_a_refused_or_failed_deploy_leaves_the_settings_as_they_were(user)
         await shop.deploy(database({MAX_PAUSE: "1m"}, "2"))
     assert (await stored(shop), shop.pods("db")) == ({INTERVAL: "1m"}, pods)
 
-    with pytest.raises(ProjectError):
+    with pytest.raises(DeployFailed):
         await shop.deploy(database({MAX_PAUSE: "0"}), broken("web"))
     assert await stored(shop) == {INTERVAL: "1m"}

@@ -43,6 +43,7 @@ async def test_a_copy_stays_under_five_seconds_old_until_it_is_deleted_with_its_
 @operated()
 async def test_an_annotation_changes_the_copy_interval_or_turns_copying_off(operator):
     await annotate(operator, "data", "1s")
+    await asyncio.sleep(3)
     for _ in range(4):
         await asyncio.sleep(1.3)
         assert max(age(operator), age(operator, "wal")) < 1.5

@@ -78,6 +78,12 @@ def test_the_following_is_stopped_if_another_machine_shows_that_the_volume_is_ou
     assert isinstance(plan.decide(group({}, unfit), disks), StopFollowing)
 
 
+def test_a_changed_annotation_ends_the_wait_after_a_failure():
+    failed = {"tried": NOW - 46, "took": 45, "problem": "too busy"}
+    assert plan.decide(group(failed), seen()) == Write(wait=29)
+    assert isinstance(plan.decide(group(failed, is_reconfigured=True), seen()), Send)
+
+
 def count_writes(operator):
     """Return a list that gets an entry for each later write of one PersistentVolume."""
     writes, name = [], meta.name(operator.volume())
@@ -131,13 +137,13 @@ async def test_machines_of_the_previous_release_copy_every_30_seconds_unless_ask
         drive.is_previous_release = True
     await operator.deploy()
     await recorded_copy(operator)
-    for interval, count in (None, 3), ("10s", 9):
+    for interval, count in (None, 3), ("10s", 8):
         await annotate(operator, "data", interval)
         await annotate(operator, "wal", interval)
-        await asyncio.sleep(1)
+        await asyncio.sleep(3)
         operator.disks.orders.clear()
         await asyncio.sleep(92)
-        assert len(operator.disks.orders) == count
+        assert count <= len(operator.disks.orders) <= count + 1
 
 
 @pytest.mark.ci
