@@ -130,8 +130,9 @@ class VolumeRecord(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True
     took: float = 0.0
     """The seconds that the last attempt to copy the volume took."""
     refused: str = ""
-    """The receiving node of the last attempt to copy the volume if that node caused it to fail, or
-    else "".
+    """The node that is the last choice for the next copy, or "".
+
+    It has made the last attempt fail, or the volume has just left it because it is being removed.
     """
     problem: str = ""
     """Why the volume has no recent copy, or why its directory cannot be used."""

@@ -67,6 +67,6 @@ def _former(node: str, folder: str, mark: Mark, volume: Object) -> Iterator[Left
         return
     if record is None or (mark.identity, mark.version) != (record.identity, record.handed_over):
         yield Leftover(folder, mark, sets_aside=True)
-    elif record.holder or record.refused == node or not record.is_copied:
+    elif record.holder or (record.tried and record.refused == node) or not record.is_copied:
         # Until then, it is the volume's only spare, and the base of its next copy.
         yield Leftover(folder, mark, sets_aside=False)

@@ -238,7 +238,8 @@ def _arrived(group: Group, seen: Observation, versions: Mapping[str, Version]) -
             handed_over=mark.version if mark else None,
             arrived=seen.now,
             took=0.0,
-            refused="",
+            # A machine that is being removed is the last choice for the next copy.
+            refused=group.owner if group.request is Request.EVACUATE else "",
             problem="",
         )
     return Write(records, owner=group.target)

@@ -85,4 +85,5 @@ class VolumeSweeper(KeyController):
 def _places(volume: Object | None) -> object:
     """Return the fields of a volume's record whose change can make a copy or directory unneeded."""
     record = volume_state.of(volume or {})
-    return record and (record.identity, record.version.epoch, record.holder, record.refused)
+    refused = record.refused if record and record.tried else ""
+    return record and (record.identity, record.version.epoch, record.holder, refused)

@@ -158,3 +158,12 @@ async def test_after_a_move_the_copy_goes_to_the_former_owner_unless_that_refuse
     await recorded_copy(operator)
     assert operator.record().holder == (holder if is_full else former)
     await operator.until("the files are gone", lambda: not operator.disks.drives[former].marks, 5)
+
+
+@pytest.mark.ci
+@operated()
+async def test_the_next_copy_avoids_a_former_owner_that_is_being_removed(operator):
+    _, third = others(operator)
+    assert await operator.request(Request.EVACUATE) == ""
+    await recorded_copy(operator)
+    assert operator.record().holder == third
