@@ -14,7 +14,7 @@ from podling.controlplane.controllers.storage.copies.disks import (
     Owned,
     Replica,
 )
-from podling.controlplane.controllers.storage.copies.groups import Group, Host, Observation, Volume
+from podling.controlplane.controllers.storage.copies.groups import Host
 from podling.controlplane.controllers.storage.copies.steps import (
     RETRY,
     Arrive,
@@ -26,14 +26,13 @@ from podling.kube.objects.timestamps import format_time
 from podling.kube.objects.volume_state import (
     FINALIZER,
     Directory,
-    Mark,
     Request,
     State,
     Version,
 )
-from tests.kube.objects.placed import VERSION, record
+from tests.controlplane.controllers.storage.copies.observed import NOW, group, seen
+from tests.kube.objects.placed import VERSION
 
-NOW = 1_800_000_000.0
 NEXT = Version(3, 5)
 ARRIVING = {"state": State.ARRIVING, "target": "b"}
 COMPLETE = {"state": State.COMPLETE}
@@ -42,27 +41,6 @@ RECOVER = {"request": Request.RECOVER}
 FINAL_SYNC = {"request": Request.FINAL_SYNC}
 NEW = {"state": State.NEW}
 SILENT = DiskError("it does not answer")
-
-
-def group(v, w=None, **facts):
-    """The volumes v and w on the node a, with their copies on b."""
-
-    def volume(name, other, fields):
-        usual = {"holder": "b", "moment": NOW - 9, "tried": NOW - 9, "together": (other,)}
-        return Volume(name, f"local.podling.io/a/{name}", record(**usual | fields))
-
-    volumes = volume("v", "w", v), volume("w", "v", v if w is None else w)
-    return Group("a", volumes, **{"hosts": {"b": Host(), "c": Host()}} | facts)
-
-
-def seen(closed=3, *, off="", node_runs=True, is_used=False, exists=True, copies="vw"):
-    owned = Owned(Directory(Mark("id", VERSION, closed), exists), is_used)
-    disks = {
-        "a": Disk(node_runs, owned={f"local.podling.io/a/{name}": owned for name in "vw"}),
-        "b": Disk(copies={name: Replica(7, "id", VERSION) for name in copies}),
-        "c": Disk(),
-    }
-    return Observation(NOW, {node: disk for node, disk in disks.items() if node not in off})
 
 
 def pod(node="a", age=100, **metadata):

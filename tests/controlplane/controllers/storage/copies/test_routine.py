@@ -13,6 +13,7 @@ from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.own_volumes import MAX_PAUSE
 from podling.kube.objects.volume_state import Request, State, Version
+from tests.controlplane.controllers.storage.copies.observed import NOW, group, seen
 from tests.controlplane.controllers.storage.copies.operated import (
     age,
     annotate,
@@ -20,7 +21,6 @@ from tests.controlplane.controllers.storage.copies.operated import (
     others,
     recorded_copy,
 )
-from tests.controlplane.controllers.storage.copies.test_plan import NOW, group, seen
 from tests.kube.objects.placed import VERSION
 
 SOURCES = tuple(Source(f"local.podling.io/a/{name}", "id", VERSION) for name in "vw")
