@@ -96,10 +96,12 @@ def _begin(group: Group, seen: Observation, wanted: str) -> Step:
         """
         if isinstance(attempt.outcome, HolderError):
             return steps.failed(group, str(attempt.outcome))
-        records = steps.noted(group.volumes, target, attempt)
+        records = steps.changed(group.volumes)
+        if not isinstance(attempt.outcome, DiskError):
+            records = steps.noted(group.volumes, target, attempt)
         return Write(_closed(records, target, attempt.began + attempt.took))
 
-    return Send(steps.order(group, group.volumes, target), then)
+    return Send(replace(steps.order(group, group.volumes, target), is_optional=True), then)
 
 
 def _closed(
@@ -236,7 +238,8 @@ def _arrived(group: Group, seen: Observation, versions: Mapping[str, Version]) -
             handed_over=mark.version if mark else None,
             arrived=seen.now,
             took=0.0,
-            refused="",
+            # A machine that is being removed is the last choice for the next copy.
+            refused=group.owner if group.request is Request.EVACUATE else "",
             problem="",
         )
     return Write(records, owner=group.target)

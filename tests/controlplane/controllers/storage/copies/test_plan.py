@@ -14,20 +14,25 @@ from podling.controlplane.controllers.storage.copies.disks import (
     Owned,
     Replica,
 )
-from podling.controlplane.controllers.storage.copies.groups import Group, Host, Observation, Volume
-from podling.controlplane.controllers.storage.copies.steps import Arrive, Attempt, Send, Write
+from podling.controlplane.controllers.storage.copies.groups import Host
+from podling.controlplane.controllers.storage.copies.steps import (
+    RETRY,
+    Arrive,
+    Attempt,
+    Send,
+    Write,
+)
 from podling.kube.objects.timestamps import format_time
 from podling.kube.objects.volume_state import (
     FINALIZER,
     Directory,
-    Mark,
     Request,
     State,
     Version,
 )
-from tests.kube.objects.placed import VERSION, record
+from tests.controlplane.controllers.storage.copies.observed import NOW, group, seen
+from tests.kube.objects.placed import VERSION
 
-NOW = 1_800_000_000.0
 NEXT = Version(3, 5)
 ARRIVING = {"state": State.ARRIVING, "target": "b"}
 COMPLETE = {"state": State.COMPLETE}
@@ -36,27 +41,6 @@ RECOVER = {"request": Request.RECOVER}
 FINAL_SYNC = {"request": Request.FINAL_SYNC}
 NEW = {"state": State.NEW}
 SILENT = DiskError("it does not answer")
-
-
-def group(v, w=None, **facts):
-    """The volumes v and w on the node a, with their copies on b."""
-
-    def volume(name, other, fields):
-        usual = {"holder": "b", "moment": NOW - 9, "tried": NOW - 9, "together": (other,)}
-        return Volume(name, f"local.podling.io/a/{name}", record(**usual | fields))
-
-    volumes = volume("v", "w", v), volume("w", "v", v if w is None else w)
-    return Group("a", volumes, **{"hosts": {"b": Host(), "c": Host()}} | facts)
-
-
-def seen(closed=3, *, off="", node_runs=True, is_used=False, exists=True, copies="vw"):
-    owned = Owned(Directory(Mark("id", VERSION, closed), exists), is_used)
-    disks = {
-        "a": Disk(node_runs, owned={f"local.podling.io/a/{name}": owned for name in "vw"}),
-        "b": Disk(copies={name: Replica(7, "id", VERSION) for name in copies}),
-        "c": Disk(),
-    }
-    return Observation(NOW, {node: disk for node, disk in disks.items() if node not in off})
 
 
 def pod(node="a", age=100, **metadata):
@@ -177,7 +161,7 @@ def test_a_volume_is_not_copied_while_another_volume_of_its_pod_is_damaged():
     assert isinstance(plan.decide(group(due), disks), Send)
     disks.disks["a"].owned["local.podling.io/a/w"] = Owned(Directory(None, exists=False))
     unfit = {"state": State.UNFIT, "problem": "its directory is missing"}
-    assert plan.decide(group(due, unfit), disks) == Write(wait=plan.RETRY)
+    assert plan.decide(group(due, unfit), disks) == Write(wait=RETRY)
 
 
 def test_a_copy_counts_as_having_all_writes_only_if_no_pod_could_mount_its_volume():
@@ -214,7 +198,9 @@ def test_a_move_continues_after_its_first_transfer_fails_unless_the_target_is_at
     error, state
 ):
     step = plan.decide(group({"request": Request.EVACUATE}, pods=(pod(),)), seen())
-    assert step.then(Attempt(NOW, 1, error("no"))).records["v"].state == state
+    assert (step.order.is_optional, step.order.interval) == (True, 0)
+    noted = step.then(Attempt(NOW, 1, error("no"))).records["v"]
+    assert (noted.state, noted.problem) == (state, "")
 
 
 @pytest.mark.parametrize(("node", "age", "is_stopped"), [("c", 100, 1), ("c", 1, 0), ("", 100, 0)])
@@ -228,7 +214,9 @@ def test_a_pod_scheduled_to_the_former_node_of_a_moved_volume_is_replaced(node, 
     [
         ({"took": 2}, 21),
         ({"took": 28, "tried": NOW - 28}, 5),
-        ({"took": 8, "problem": "too much changes"}, 31),
+        ({"took": 8, "problem": "too much changes"}, 7),
+        ({"took": 45, "tried": NOW - 46, "problem": "too much changes"}, 29),
+        ({"took": 45, "tried": NOW - 80, "problem": "it is full", "refused": "b"}, 10),
         ({"took": 8, "problem": "it is full", "refused": "b"}, 7),
         ({"tried": NOW + 3600}, 0),
     ],
@@ -236,7 +224,8 @@ def test_a_pod_scheduled_to_the_former_node_of_a_moved_volume_is_replaced(node, 
 def test_the_time_of_the_next_copy_depends_on_the_duration_and_result_of_the_last_attempt(
     fields, seconds
 ):
-    assert plan.idle_seconds(group(fields), NOW) == seconds
+    step = plan.decide(group(fields), seen())
+    assert step == Write(wait=seconds) if seconds else isinstance(step, Send)
 
 
 @pytest.mark.parametrize(
@@ -298,7 +287,7 @@ def test_between_copies_a_volume_needs_work_only_if_a_pod_is_evicted_or_on_the_w
     pods, is_changing
 ):
     moved = group({"arrived": NOW - 50}, pods=tuple(pods))
-    assert (plan.idle_seconds(moved, NOW) == 0) == is_changing
+    assert plan.is_urgent(moved) == is_changing
 
 
 def test_a_drain_stops_no_pod_that_was_not_evicted():
@@ -345,6 +334,7 @@ def test_the_copy_at_shutdown_bars_new_pods_from_the_volumes_and_then_sends_the_
     assert states(plan.decide(group(FINAL_SYNC), stopped)) == [("closed", "")] * 2
     step = plan.decide(group(FINAL_SYNC | {"state": State.CLOSED}), stopped)
     assert [each.closed for each in step.order.sources] == [3, 3]
+    assert (step.order.is_optional, step.order.interval) == (False, 0)
     folders = [each.folder for each in step.order.sources]
     outcome = Copied(dict.fromkeys(folders, VERSION), dict.fromkeys(folders, 1), 2)
     assert states(step.then(Attempt(NOW, 1, outcome))) == [("complete", "")] * 2
