@@ -21,7 +21,7 @@ from podling.node.volume_marks import VolumeMarks
 from podling.operate.backups import backup_files, filling
 from podling.operate.backups.backup_files import BackupError
 from podling.operate.backups.saved_volumes import Volume
-from podling.operate.volumes import writers
+from podling.operate.volumes.capture import writers
 
 
 def replace(

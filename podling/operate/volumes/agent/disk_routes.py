@@ -155,7 +155,7 @@ class DiskRoutes:
                 with directory.ended(messages.names_in((dispatch := decode(type=Dispatch)).order)):
                     return await self._senders.send(dispatch)
             case "stop-following":
-                return directory.end([messages.name_of(decode(type=str))])
+                directory.end([messages.name_of(decode(type=str))])
             case "arrive":
                 names = [messages.name_of((arrival := decode(type=Arrival)).folder)]
                 with copy.ended(names), directory.ended(names):
@@ -163,17 +163,18 @@ class DiskRoutes:
             case "adopt":
                 with directory.ended([messages.name_of((new := decode(type=Adoption)).folder)]):
                     adopt = partial(directories.adopt, layout, new.folder, new.identity)
-                    return await in_own_thread(adopt)
+                    await in_own_thread(adopt)
             case "drop-copy":
                 with copy.ended([(held := decode(type=CopyDrop)).name]):
                     drop = partial(arriving.drop, layout, held.name, held.replica)
-                    return await in_own_thread(partial(drop, sets_aside=held.sets_aside))
+                    await in_own_thread(partial(drop, sets_aside=held.sets_aside))
             case _:
                 with directory.ended(
                     [messages.name_of((old := decode(type=DirectoryDrop)).folder)]
                 ):
                     remove = partial(directories.drop, layout, old.folder, old.mark)
-                    return await in_own_thread(partial(remove, sets_aside=old.sets_aside))
+                    await in_own_thread(partial(remove, sets_aside=old.sets_aside))
+        return None
 
     async def _receive(self, order: Order, say: _Say) -> object:
         def announce(ticket: Ticket) -> None:

@@ -37,16 +37,15 @@ class Following:
     @contextlib.contextmanager
     def ended(self, names: Collection[str]) -> Iterator[None]:
         """End the transfers of these volumes, and any that begin to follow during the block."""
+        timer: asyncio.TimerHandle
 
         def end() -> None:
             nonlocal timer
             self.end(names)
             timer = asyncio.get_running_loop().call_later(RETRY_SECONDS, end)
 
-        timer: asyncio.TimerHandle | None = None
         end()
         try:
             yield
         finally:
-            assert timer is not None
             timer.cancel()

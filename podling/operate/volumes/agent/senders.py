@@ -57,7 +57,7 @@ class Senders:
                 )
                 self._tasks.spawn(self._read(self._process), name="read")
         self._orders[number := next(self._numbers)] = dispatch.order
-        self._waiting[number] = answer = asyncio.get_running_loop().create_future()
+        self._waiting[number] = answer = asyncio.Future[Reply[Copied]]()
         self._write(Job(number, dispatch))
         try:
             reply = await answer

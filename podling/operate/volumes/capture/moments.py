@@ -191,14 +191,16 @@ class Capture:
             each.update(out)
         if time.thread_time() - began > limit:  # The pause would have as much to do.
             return None
+        moment = self._paused_rounds(out, limit)
+        return moment if moment and all(each.check_appends(out) for each in self.volumes) else None
+
+    def _paused_rounds(self, out: ChangeStream, limit: float) -> float | None:
         moment = None
         with out.held(limit) as check_time, self.writers.paused(limit, check_time) as pids:
             self._look(pids)
             self._queue_all()
             while (moment := self._round(out, is_paused=True)) is None:
                 check_time()
-        if moment is None or not all(each.check_appends(out) for each in self.volumes):
-            return None
         return moment
 
     def _queue_all(self) -> None:
