@@ -109,9 +109,10 @@ def backup(  # noqa: PLR0913 - one for each option
 ) -> None:
     """Back up the cluster's objects, keys, volumes and images to the file or directory PATH.
 
-    Pods are paused for up to a second, so that each pod's volumes are saved as of one moment. If
-    a volume cannot be saved, the rest is, and the command fails. Without PATH, the backup goes to
-    `backups` in the cluster's directory. Restore it with `podling up --restore FILE`.
+    Each pod's volumes are saved as of one moment. A pod that never stops writing is paused for up
+    to a second for that. If a volume cannot be saved, the rest is, and the command fails. Without
+    PATH, the backup goes to `backups` in the cluster's directory. Restore it with `podling up
+    --restore FILE`.
     """
     cluster_file.load_or_copy(layout.cluster_file, lambda _: None)  # `save` warns.
     layout.check_owner()

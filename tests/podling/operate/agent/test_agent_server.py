@@ -1,6 +1,7 @@
 """Whom a machine's agent refuses, and when its word proves that a node is dead."""
 
 import contextlib
+import io
 import os
 import shutil
 from dataclasses import replace
@@ -13,6 +14,7 @@ from podling.cluster.identity import credentials
 from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.machines import roster
 from podling.cluster.machines.roster import Machine, Roster
+from podling.cluster.network.addresses import AGENT_PORT
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import AGENT, MachineEntry
 from podling.controlplane.controllers.fencing import Liveness
@@ -21,6 +23,7 @@ from podling.operate.agent.agent_server import AgentServer
 from podling.operate.agent.replica_monitor import ReplicaMonitor
 from podling.operate.agent.reporter import Reporter
 from podling.operate.machines import agent_client
+from podling.operate.volumes import backup_stream
 from podling.programs.replica import node_liveness
 from tests.podling.cluster.state.sample import CLUSTER
 
@@ -83,6 +86,20 @@ async def test_the_administrator_of_a_removed_machine_is_refused(layout):
     async with agent(layout) as monitor:
         monitor.roster = Roster(JOINED.cluster_id, ())
         await assert_refused(layout, ADMIN, "GET node/dead", "not in the cluster's roster")
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("query", "why"), [("", "another release of Podling"), ("?format=4", "directory is missing")]
+)
+async def test_a_backup_by_an_older_release_is_told_why_it_gets_no_volume(layout, query, why):
+    folder = "local.podling.io/node-b/data"
+    url = f"https://{MACHINE.address}:{AGENT_PORT}/v1/captures{query}"
+    async with agent(layout), agent_client.session(layout, ADMIN) as session:
+        response = await session.post(url, json={folder: 1})
+        stream = backup_stream.decode(io.BytesIO(await response.read()).read)
+    (failed,) = (each for each in stream if each != backup_stream.Working())
+    assert failed.folder == folder and why in failed.reason
 
 
 async def test_only_the_word_of_its_agent_proves_another_machine_dead(
