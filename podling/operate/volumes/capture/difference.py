@@ -158,7 +158,7 @@ class Difference:
         return is_directory
 
     def _list(self, folder: bytes, out: Output) -> None:
-        names = None
+        names: list[bytes] | None = None
         with _unless_vanished():
             self.journal.watch(folder, directory := self.tree.folder(folder))
             names = sorted(map(os.fsencode, os.listdir(directory)))

@@ -10,7 +10,7 @@ import signal
 import sys
 
 from podling.node.runtime.shim import process_table
-from podling.operate.volumes import pausing
+from podling.operate.volumes.capture import pausing
 
 
 def main(ending):

@@ -3,10 +3,12 @@
 import asyncio
 import contextlib
 import os
+import re
 import shutil
 import socket
 import ssl
 import sys
+from pathlib import Path
 
 import msgspec
 import pytest
@@ -33,7 +35,18 @@ from podling.operate.volumes.agent import remote_disks
 from podling.operate.volumes.changes import Resize, Start
 from podling.operate.volumes.replication import locks
 from podling.operate.volumes.replication.messages import Reply, Ticket
-from tests.contract.disks import A, B, C, DisksContract, adopted, at, copied, copies, order
+from tests.contract.disks import (
+    A,
+    B,
+    C,
+    DisksContract,
+    adopted,
+    at,
+    copied,
+    followed,
+    order,
+    until_unfollowed,
+)
 from tests.podling.operate.volumes.agent import disk_rig
 from tests.podling.operate.volumes.agent.disk_rig import MACHINES
 from tests.podling.operate.volumes.families import running
@@ -114,13 +127,15 @@ async def test_copies_of_a_volume_in_use_share_one_sender_process_that_ends_with
 
 
 @pytest.mark.ci
-async def test_a_cancelled_copy_stops_on_both_machines(rig):
+async def test_a_copy_waits_for_its_directory_s_lock_and_can_be_cancelled_meanwhile(rig):
     await adopted(rig)
     with locks.acquired(rig.layouts[A], "directories", ["v"]):
         async with TaskSet("test") as tasks:
             tasks.spawn(copied(rig), name="copy")
-            await until(lambda: senders(rig))
-        await until(lambda: not senders(rig))
+            waiting = (
+                rf"-> FLOCK .*:{(rig.layouts[A].root / 'run/volume-directories/v').stat().st_ino} "
+            )
+            await until(lambda: re.search(waiting, Path("/proc/locks").read_text()))
     await rig.disks.arrive(B, Arrival(at(B), "id", await copied(rig)))
 
 
@@ -133,14 +148,15 @@ async def test_only_the_administrator_may_request_a_copy_and_only_the_named_mach
     assert await status(rig, A, AGENT, "PUT", f"{HOLDER}/copies/unannounced") == 403
     async with announced(rig) as (url, _):
         assert await status(rig, C, AGENT, "PUT", url) == 403
+        assert await status(rig, C, AGENT, "GET", url) == 403
         assert await status(rig, A, "node-1", "PUT", url) == 403
         assert [await status(rig, A, AGENT, "PUT", url) for _ in range(2)] == [200, 403]
 
 
 @pytest.mark.ci
-async def test_an_interrupted_transfer_keeps_the_earlier_copy_and_leaves_no_staged_files(rig):
+async def test_an_interrupted_transfer_keeps_the_earlier_copy(rig):
     await adopted(rig)
-    version, staged = await copied(rig), rig.layouts[B].volumes / ".copies.1/v/next"
+    version, staged = await copied(rig), rig.layouts[B].volumes / ".copies.1/v/files-2/1"
 
     async def beginning():
         yield records.encode(Start(0, "")) + records.encode(Resize(0, 1, 5))
@@ -151,7 +167,23 @@ async def test_an_interrupted_transfer_keeps_the_earlier_copy_and_leaves_no_stag
             tasks.spawn(status(rig, A, AGENT, "PUT", url, beginning()), name="send")
             await until(staged.exists)
         assert "cut off" in (await reply(response, object)).message
-    assert ((await copies(rig))["v"].version, staged.exists()) == (version, False)
+    assert await rig.disks.arrive(B, Arrival(at(B), "id", version))
+    assert rig.read(at(B)) == "one"
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("node", [A, B])
+async def test_a_restarted_agent_ends_the_following_and_the_next_copy_builds_on_it(rig, node):
+    await adopted(rig)
+    await followed(rig)
+    inode = (rig.layouts[B].volumes / ".copies.1/v/files/1").stat().st_ino
+    await rig.stop(node)
+    (rig.path(at(A)) / "more").write_text("one")
+    await rig.start(node)
+    await until_unfollowed(rig)
+    await rig.disks.arrive(B, Arrival(at(B), "id", await copied(rig)))
+    assert rig.read(at(B)) == "oneone"
+    assert (rig.path(at(B)) / "file").stat().st_ino == inode
 
 
 @pytest.mark.ci
@@ -166,11 +198,12 @@ async def test_a_copy_to_an_unreachable_machine_fails_with_an_error_that_names_i
 
 @pytest.mark.ci
 async def test_a_machine_that_refuses_a_copy_in_the_middle_of_the_transfer_says_why(rig):
-    await adopted(rig, "x" * (32 << 20))
+    await adopted(rig)
     await copied(rig)
-    (rig.layouts[B].volumes / ".copies.1/v/items").write_text("damaged")
     rig.write(at(A), "y" * (32 << 20))
-    with pytest.raises(HolderError, match="machine b: its copy is damaged"):
+    (rig.layouts[B].volumes / ".copies.1/v/probe/in-the-way").mkdir(parents=True)
+    os.setxattr(rig.path(at(A)), "user.x", b"y")
+    with pytest.raises(HolderError, match=r"machine b: .*not empty"):
         await copied(rig)
 
 

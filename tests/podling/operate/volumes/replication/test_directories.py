@@ -1,5 +1,6 @@
 """Which volume directories may be marked, copied and removed."""
 
+import contextlib
 import subprocess
 
 import pytest
@@ -41,7 +42,7 @@ def test_files_restored_from_a_backup_do_not_overwrite_the_existing_copy(pair):
 @abilities.needs(abilities.MOUNT)
 def test_a_volume_directory_that_is_a_mount_point_is_not_deleted(tmp_path):
     def check():
-        pair = Pair(tmp_path / "a", tmp_path / "b")
+        pair = closing.enter_context(Pair(tmp_path / "a", tmp_path / "b"))
         subprocess.run(["mount", "-ttmpfs", "none", pair.volume], check=True)
         (pair.volume / "file").write_text("one")
         with pytest.raises(OSError, match="mount point"):
@@ -49,4 +50,5 @@ def test_a_volume_directory_that_is_a_mount_point_is_not_deleted(tmp_path):
         assert (pair.volume / "file").read_text() == "one"
         assert VolumeMarks(pair.owner.volumes).read(at(A)) == Mark("id")
 
-    threads.in_thread(check, threads.MOUNTS)
+    with contextlib.ExitStack() as closing:
+        threads.in_thread(check, threads.MOUNTS)

@@ -62,7 +62,7 @@ def recover(pair):
 @pytest.mark.parametrize(
     ("operation", "expected"),
     [
-        (Pair.copy, {"a volume-directories", "b volume-copies"}),
+        (Pair.copy, {"b volume-copies"}),
         (Pair.arrive, {"b volume-directories", "b volume-copies"}),
         (adopt, {"a volume-directories"}),
         (drop_directory, {"a volume-directories"}),

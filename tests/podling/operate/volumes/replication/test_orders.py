@@ -4,7 +4,9 @@ import contextlib
 
 import pytest
 
+from podling.operate.volumes.capture.journal import Watches
 from podling.operate.volumes.replication import arriving, directories, messages
+from podling.operate.volumes.replication.sender import Sender
 from tests.contract.disks import NODES, DisksContract
 from tests.podling.operate.volumes.agent.disk_rig import Directories
 from tests.podling.operate.volumes.families import Family
@@ -38,7 +40,9 @@ class DirectRig(Directories):
 
     async def copy(self, order):
         with refusing():
-            return transfer(self.layouts[order.owner], self.layouts[order.holder], order, Family())
+            owner, folders = self.layouts[order.owner], [each.folder for each in order.sources]
+            with contextlib.closing(Sender(owner, folders, Family(), Watches(0))) as sender:
+                return transfer(owner, self.layouts[order.holder], order, sender)
 
     async def arrive(self, node, arrival):
         with refusing():
@@ -59,3 +63,10 @@ def rig(tmp_path):
 class TestDirectOrders(DisksContract):
     # Only the agents know which machine has failed.
     test_a_failed_copy_says_whether_the_receiving_machine_is_at_fault = None
+    # Only the agents keep transfers open, and remember sizes.
+    test_a_following_copy_gets_changes_without_another_request = None
+    test_a_following_copy_of_an_idle_volume_stays_recent_and_keeps_its_version = None
+    test_a_copy_without_an_interval_does_not_follow_but_has_an_age_and_a_size = None
+    test_a_request_about_one_volume_ends_the_following_of_all_that_go_with_it = None
+    test_a_following_copy_is_not_replaced_by_an_emptied_or_missing_volume = None
+    test_the_last_copy_before_a_move_takes_over_from_a_following_one = None

@@ -11,9 +11,10 @@ from msgspec.structs import replace
 
 from podling.aiokit.files import room
 from podling.kube.objects.volume_state import Version
+from podling.operate.volumes import attributes
 from podling.operate.volumes.changes import Data, Finish, Gone, Item, Put, Resize, Start
 from podling.operate.volumes.records import Entry
-from podling.operate.volumes.replication import attributes, directories, messages
+from podling.operate.volumes.replication import directories, messages
 from tests import abilities
 from tests.contract.disks import B
 from tests.node.runtime import threads
@@ -53,7 +54,11 @@ def finishing(**fields):
         adding(put(b"other", modified=1 << 63)),
         adding(put(b"")),
         adding(Gone(0, b"")),
-        adding(Data(0, 1, 2, b"xx")),
+        adding(Data(0, 1, 0, b"xxxx")),
+        adding(Data(0, 1, 1, b"x")),
+        adding(Gone(0, b"folder")),
+        adding(put(b"folder")),
+        adding(Resize(0, 2, 9)),
         adding(Data(0, 9, 0, b"x")),
         adding(Resize(0, 1, 0)),
         adding(Resize(1, 1, 0)),
@@ -71,24 +76,25 @@ def finishing(**fields):
 )
 def test_malformed_changes_are_refused_and_leave_the_copy_as_it_was(pair, alter):
     (pair.volume / "file").write_text("one")
+    (pair.volume / "folder").mkdir()
+    (pair.volume / "folder/inside").write_text("one")
     pair.copy()
     before = described(pair.volume)
     (pair.volume / "file").write_text("two")
     with pytest.raises((ValueError, OSError)):
         pair.copy(alter=alter)
-    assert not list(pair.holder.volumes.rglob("next"))
     assert described(pair.arrive()) == before
 
 
-@pytest.mark.parametrize("name", ["items", "files/1"])
-@pytest.mark.parametrize("operation", [Pair.copy, Pair.arrive])
-def test_a_damaged_copy_is_not_used_and_is_then_replaced(pair, name, operation):
+@pytest.mark.parametrize(("name", "size"), [("index", 1), ("index", 5000), ("files/1", 1)])
+@pytest.mark.parametrize("is_needed", [False, True])
+def test_a_damaged_copy_is_not_used_and_is_then_replaced(pair, name, size, is_needed):
     (pair.volume / "file").write_text("one")
     pair.copy()
-    os.truncate(pair.holder.volumes / ".copies.1/v" / name, 1)
-    (pair.volume / "other").touch()
-    with pytest.raises(OSError, match="its copy is damaged"):
-        operation(pair)
+    os.truncate(pair.holder.volumes / ".copies.1/v" / name, size)
+    if is_needed:
+        with pytest.raises(OSError, match="its copy is damaged"):
+            pair.arrive()
     pair.copy()
     assert described(pair.arrive()) == described(pair.volume)
 
@@ -108,9 +114,9 @@ def test_a_machine_without_subordinate_ids_refuses_a_copy_with_files_of_other_us
         if os.geteuid() == 0:
             os.seteuid(4320)
             restoring.callback(os.seteuid, 0)
-        attributes.check([Item(Entry(b"", FILE, 0, 0, 0))], Path("probe"))
+        attributes.check(Item(Entry(b"", FILE, 0, 0, 0)), Path("probe"))
         with pytest.raises(OSError, match="cannot keep files of the user 999"):
-            attributes.check([Item(Entry(b"", FILE, 999, 0, 0))], Path("probe"))
+            attributes.check(Item(Entry(b"", FILE, 999, 0, 0)), Path("probe"))
 
 
 @pytest.mark.ci
@@ -119,14 +125,14 @@ def test_a_copy_never_fills_a_disk_and_survives_a_full_one(tmp_path):
     def check():
         size = room.FREE_BYTES + (3 << 20)
         subprocess.run(["mount", "-ttmpfs", f"-osize={size}", "none", tmp_path / "b"], check=True)
-        pair = Pair(tmp_path / "a", tmp_path / "b")
+        pair = closing.enter_context(Pair(tmp_path / "a", tmp_path / "b"))
         (file := pair.volume / "file").write_bytes(b"x" * (4 << 20))
         with pytest.raises(OSError, match="too full"):
             pair.copy()
         file.write_bytes(b"x" * (1 << 20))
         pair.copy()
         before, free = described(pair.volume), directories.look(pair.holder, B, None).free
-        for size in (3 << 20, 3 << 19):  # The journal does not fit, or could not be applied.
+        for size in (3 << 20, 3 << 19):  # The changes do not fit, or could not be merged.
             file.write_bytes(b"y" * size)
             with pytest.raises(OSError, match="too full"):
                 pair.copy()
@@ -134,20 +140,21 @@ def test_a_copy_never_fills_a_disk_and_survives_a_full_one(tmp_path):
         assert described(pair.arrive()) == before
 
     (tmp_path / "b").mkdir()
-    threads.in_thread(check, threads.MOUNTS)
+    with contextlib.ExitStack() as closing:
+        threads.in_thread(check, threads.MOUNTS)
 
 
 @pytest.mark.ci
 @abilities.needs(abilities.MOUNT)
-def test_a_volume_can_move_off_a_disk_that_is_too_full_for_the_index_of_its_block_hashes(tmp_path):
+def test_a_volume_can_move_off_a_disk_that_is_nearly_full(tmp_path):
     def check():
         subprocess.run(["mount", "-ttmpfs", "-osize=1m", "none", tmp_path / "a"], check=True)
-        pair = Pair(tmp_path / "a", tmp_path / "b")
+        pair = closing.enter_context(Pair(tmp_path / "a", tmp_path / "b"))
         (pair.volume / "file").write_text("one")
-        with pytest.raises(OSError, match="too full"):
-            pair.copy()
+        pair.copy()
         pair.copy(closed=1)
         assert described(pair.arrive()) == described(pair.volume)
 
     (tmp_path / "a").mkdir()
-    threads.in_thread(check, threads.MOUNTS)
+    with contextlib.ExitStack() as closing:
+        threads.in_thread(check, threads.MOUNTS)

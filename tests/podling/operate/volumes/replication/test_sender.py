@@ -5,23 +5,28 @@ import os
 import random
 import shutil
 import struct
-import sys
+import tarfile
+import time
+from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
+from podling.kube.objects.volume_state import Mark, Version
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
-from podling.operate.volumes.replication import change_stream, changes, directories, index
-from podling.operate.volumes.spool import BLOCK
+from podling.node.volume_marks import VolumeMarks
+from podling.operate.volumes import changes
+from podling.operate.volumes.capture.blocks import BLOCK
+from podling.operate.volumes.replication import directories, store
 from tests import abilities
-from tests.contract.disks import A, B, at
-from tests.podling.operate.volumes.families import Family, running
+from tests.contract.disks import A, B, at, order
 from tests.podling.operate.volumes.replication.pair import (
     Pair,
+    aged,
     arrived,
     described,
     interrupted,
     machine,
-    settled,
 )
 
 ACL = struct.pack("<I" + "HHi" * 4, 2, 1, 7, -1, 4, 5, -1, 16, 4, -1, 32, 0, -1)
@@ -58,19 +63,28 @@ def edit(rng, top):
 @pytest.mark.parametrize(
     "seed", [0, 1, *(pytest.param(n, marks=pytest.mark.ci) for n in range(2, 20))]
 )
-def test_a_moved_volume_equals_the_original_after_random_edits_and_failed_transfers(pair, seed):
-    rng = random.Random(seed)
+@pytest.mark.parametrize("watches", [None, 2])
+def test_a_moved_volume_equals_the_original_after_random_edits_and_failed_transfers(
+    tmp_path, seed, watches
+):
+    with Pair(tmp_path / "a", tmp_path / "b", watches=watches) as pair:
+        edit_and_copy(pair, random.Random(seed))
+        assert described(pair.arrive()) == described(pair.volume)
+
+
+def edit_and_copy(pair, rng):
     (pair.volume / "kept").touch()
     for _ in range(12):
         for _ in range(rng.randrange(12)):
             edit(rng, pair.volume)
+        if rng.random() < 0.2:
+            pair.restart()
         if rng.random() < 0.3:
             with pytest.raises(OSError, match="cut off"):
                 pair.copy(alter=lambda sent: sent[: rng.randrange(len(sent))])
         else:
             pair.copy()
     pair.copy()
-    assert described(pair.arrive()) == described(pair.volume)
 
 
 def test_a_move_preserves_owners_modes_sparse_files_and_acls(pair):
@@ -107,61 +121,6 @@ def test_a_later_copy_sends_only_the_blocks_that_have_changed(pair):
     assert put <= {b"", b"b", b"c"}
 
 
-def test_an_idle_volume_is_not_paused_and_causes_no_write(pair, tmp_path):
-    def changed():
-        return {path: path.lstat().st_ctime_ns for path in tmp_path.rglob("*")}
-
-    (pair.volume / "file").write_text("one")
-    settled(pair)
-    version, before = pair.copy(), changed()
-    with running("sh", "-c", "echo; read x") as process:
-        assert pair.copy(family := Family(process.pid), version=version) == version
-        assert (family.pauses, changed()) == ([], before)
-        (pair.volume / "file").write_text("two")
-        assert pair.copy(family) > version
-        assert family.pauses
-
-
-def test_after_a_reboot_files_are_compared_by_hash_instead_of_by_timestamp(pair):
-    (pair.volume / "file").write_bytes(b"x" * 3 * BLOCK)
-    settled(pair)
-    [stored] = index.place(pair.owner, at(A)).iterdir()
-    known = index.load(pair.owner, at(A), stored.name)
-    [file] = known.files
-    # This is what a power cut leaves if it keeps a file's times, and loses one write.
-    known.boot, file.sums[0] = "earlier", bytes(8) + file.sums[0][8:]
-    known.device, file.identity = 1, (1, file.identity[1])
-    index.save(pair.owner, at(A), stored.name, known)
-    pair.copy()
-    assert pair.sent_bytes() == BLOCK
-
-
-def test_the_whole_volume_is_sent_if_the_index_of_block_hashes_is_lost(pair):
-    for name in "ab":
-        (pair.volume / name).write_text(name)
-    pair.copy()
-    shutil.rmtree(pair.owner.volumes / index.FOLDER)
-    (pair.volume / "a").unlink()
-    pair.copy()
-    assert described(pair.arrive()) == described(pair.volume)
-
-
-def test_changes_are_buffered_while_pods_are_paused_and_sent_in_order_afterward(tmp_path):
-    sent = bytearray()
-    written = [
-        changes.Data(0, 1, n, bytes(1 << 20)) for n in range((change_stream.IN_MEMORY >> 20) + 2)
-    ]
-    with contextlib.closing(change_stream.ChangeStream(sent.extend, tmp_path, Family())) as out:
-        with out.paused(lambda: None):
-            for change in written[:-1]:
-                out.write(change)
-        assert not sent
-        out.write(written[-1])
-    (tmp_path / "sent").write_bytes(sent)
-    with (tmp_path / "sent").open("rb") as stream:
-        assert list(changes.decode(stream.read)) == written
-
-
 def test_a_move_keeps_the_record_of_which_image_wrote_a_database(pair):
     (pair.volume / "file").touch()
     pair.copy()
@@ -182,26 +141,127 @@ def test_a_volume_is_not_in_use_just_because_ended_pods_on_a_stopped_node_left_m
     pair.copy(closed=1)
 
 
+def test_an_unchanged_volume_is_not_read_again_even_by_a_new_sender(pair):
+    (pair.volume / "file").write_text("one")
+    aged(pair.volume)
+    version = pair.copy()
+    for prepare in (lambda: None, pair.restart):
+        prepare()
+        assert pair.copy(version=version) == version
+        assert [type(each) for each in pair.sent] == [changes.Start, changes.Finish, changes.Commit]
+
+
+def test_a_new_sender_sends_only_what_has_changed_meanwhile(pair):
+    for name in "abc":
+        (pair.volume / name).write_bytes(name.encode() * 3 * BLOCK)
+    aged(pair.volume)
+    pair.copy()
+    pair.restart()
+    (pair.volume / "a").unlink()
+    (pair.volume / "b").write_bytes(b"b" * 2 * BLOCK + b"x" * BLOCK)
+    pair.copy()
+    assert pair.sent_bytes() == BLOCK
+    assert described(pair.arrive()) == described(pair.volume)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_first_copy_that_was_cut_off_is_continued_within_its_file(pair, restarts):
+    (pair.volume / "file").write_bytes(random.Random(0).randbytes(size := 4 << 20))
+    with pytest.raises(OSError, match="cut off"):
+        pair.copy(alter=lambda sent: sent[:-7])
+    lost = sum(len(each.data) for each in pair.sent[-7:] if isinstance(each, changes.Data))
+    assert not directories.look(pair.holder, B, None).copies
+    if restarts:
+        pair.restart()
+    pair.copy()
+    assert pair.sent_bytes() == lost < size / 2
+    assert described(pair.arrive()) == described(pair.volume)
+
+
+def test_changes_that_were_staged_but_not_committed_are_committed_by_the_next_transfer(pair):
+    (pair.volume / "file").write_text("one")
+    first = pair.copy()
+    (pair.volume / "file").write_text("two")
+    aged(pair.volume)
+    with pytest.raises(OSError, match="cut off"):
+        pair.copy(alter=lambda sent: sent[:-1])
+    assert (pair.copy() > first, pair.sent_bytes()) == (True, 0)
+    assert (pair.arrive() / "file").read_text() == "two"
+
+
+def test_the_files_that_a_move_has_left_behind_are_the_base_of_the_next_copy(pair):
+    (left := pair.holder.volumes / at(B)).mkdir(parents=True)
+    directories.adopt(pair.holder, at(B), "id")
+    (left / "deleted").write_text("old")
+    for folder, last in ((left, b"x"), (pair.volume, b"y")):
+        (folder / "file").write_bytes(b"x" * 9 * BLOCK + last * BLOCK)
+    before = described(left)
+    pair.copy()
+    assert (pair.sent_bytes(), described(left)) == (BLOCK, before)
+    assert described(pair.arrive()) == described(pair.volume)
+
+
+@pytest.mark.parametrize("reason", ["cluster", "version"])
+def test_an_unchanged_copy_gets_a_new_version_if_its_cluster_or_version_is_outdated(pair, reason):
+    (pair.volume / "file").write_text("one")
+    later = Version(1, pair.copy().serial + 5)
+    VolumeMarks(pair.owner.volumes).write(at(A), Mark("id", later))
+    ordered = replace(order(), cluster=8) if reason == "cluster" else order(version=later)
+    version = pair.copy(ordered=ordered)
+    replica = directories.look(pair.holder, B, None).copies["v"]
+    assert replica.cluster == ordered.cluster
+    assert replica.version == version > later
+
+
+def test_the_reported_time_and_age_of_a_copy_lie_within_the_duration_of_the_transfer(pair):
+    (pair.volume / "file").write_text("one")
+    for _ in range(2):
+        began = time.clock_gettime(time.CLOCK_MONOTONIC)
+        pair.copy()
+        age = directories.look(pair.holder, B, None).ages["v"]
+        took = time.clock_gettime(time.CLOCK_MONOTONIC) - began
+        assert 0 <= pair.copied.delay <= took and 0 < age <= took
+
+
+def test_the_reported_size_follows_the_files_without_their_holes(pair):
+    (pair.volume / "a").write_bytes(bytes(3 * BLOCK))
+    (pair.volume / "link").hardlink_to(pair.volume / "a")
+    (pair.volume / "b").write_bytes(bytes(BLOCK))
+    os.truncate(pair.volume / "b", 1 << 24)
+    pair.copy()
+    assert pair.copied.sizes == {at(A): 4 * BLOCK}
+    (pair.volume / "b").unlink()
+    pair.copy()
+    assert pair.copied.sizes == {at(A): 3 * BLOCK}
+
+
+def test_a_volume_whose_directory_was_swapped_for_another_is_copied_from_the_new_one(pair):
+    (pair.volume / "file").write_text("one")
+    pair.copy()
+    pair.volume.rename(pair.volume.with_name("old"))
+    pair.volume.mkdir()
+    (pair.volume / "file").write_text("two")
+    pair.copy()
+    assert (pair.arrive() / "file").read_text() == "two"
+
+
 def test_volume_copies_stored_in_format_1_can_still_be_read(tmp_path):
     assert (arrived(interrupted(tmp_path)) / "folder/file").read_text() == "two"
-    owner = machine(tmp_path / "a")
-    [known] = [index.load(owner, at(A), each.name) for each in index.place(owner, at(A)).iterdir()]
-    assert [each.size for each in known.files] == [3]
 
 
-@pytest.mark.ci
-def test_two_volumes_that_a_process_keeps_writing_are_copied_at_one_point_in_time(tmp_path):
-    pair = Pair(tmp_path / "a", tmp_path / "b", ("v", "w"))
-    script = """
-import itertools, os, sys
-files = [os.open(f"{each}/n", os.O_WRONLY | os.O_CREAT, 0o600) for each in sys.argv[1:]]
-for number in itertools.count():
-    for file in files:
-        os.pwrite(file, number.to_bytes(8), 40 << 20)
-    number or print(flush=True)
-"""
-    with running(sys.executable, "-c", script, *pair.volumes) as process:
-        for _ in range(5):
-            pair.copy(Family(process.pid))
-    first, second = (int.from_bytes((pair.arrive(name) / "n").read_bytes()[-8:]) for name in "vw")
-    assert first - second in (0, 1)
+def test_a_copy_of_format_1_is_the_base_of_the_next_one(tmp_path):
+    interrupted(tmp_path)
+    with Pair(tmp_path / "a", tmp_path / "b") as pair:
+        VolumeMarks(pair.owner.volumes).write(at(A), Mark("id", Version(1, 9)))
+        (pair.volume / "folder").mkdir(exist_ok=True)
+        (pair.volume / "folder/file").write_text("two")
+        pair.copy()
+        assert (pair.sent_bytes(), store.Store(pair.holder, "v").head().format) == (0, 2)
+        assert described(pair.arrive()) == described(pair.volume)
+
+
+def test_volume_copies_stored_in_format_2_can_still_be_read(tmp_path):
+    """The fixture has a commit that is not merged yet."""
+    with tarfile.open(Path(__file__).parents[4] / "releases/formats/copies-2.tar.gz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    assert (arrived(machine(tmp_path / "b")) / "folder/file").read_text() == "two"

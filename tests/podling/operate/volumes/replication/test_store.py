@@ -11,8 +11,8 @@ from functools import partial
 import pytest
 
 from podling.controlplane.controllers.storage.copies.disks import Arrival
+from podling.operate.volumes.capture.blocks import BLOCK
 from podling.operate.volumes.replication import arriving, directories, store
-from podling.operate.volumes.spool import BLOCK
 from tests import abilities
 from tests.contract.disks import B, at
 from tests.node.runtime import threads
@@ -30,6 +30,10 @@ class Crashes:
         self.top, self.disk, self.states = top, top / "disk", []
         self.disk.mkdir()
 
+    def pair(self, *arguments):
+        self.last_pair = Pair(*arguments)
+        return self.last_pair
+
     def during(self, work):
         def before_call(frame, event, function):
             if event == "c_call" and function in CHANGING:
@@ -41,6 +45,7 @@ class Crashes:
         finally:
             sys.setprofile(None)
             self.keep()
+            self.last_pair.close()
 
     def keep(self):
         self.states.append(self.top / f"state-{len(self.states)}")
@@ -78,8 +83,8 @@ class PowerCuts(Crashes):
             state.unlink()
 
 
-def commit(faults):
-    pair = Pair(faults.top / "a", faults.disk, ("v", "w"))
+def commit(faults, names="vw"):
+    pair = faults.pair(faults.top / "a", faults.disk, names)
 
     def fill(text, size):
         for volume in pair.volumes:
@@ -100,12 +105,16 @@ def commit(faults):
             assert not [*layout.volumes.rglob("next"), *layout.volumes.rglob(".commits/*")]
         [version] = {each.version for each in directories.look(layout, B, None).copies.values()}
         seen.append(versions.index(version))
-        assert [described(arrived(layout, name)) for name in "vw"] == contents[seen[-1]]
+        assert [described(arrived(layout, name)) for name in names] == contents[seen[-1]]
     assert (seen[0], seen[-1]) == (0, 1) and seen == sorted(seen)
 
 
+def lone_commit(faults):
+    commit(faults, "v")
+
+
 def arrival(faults):
-    pair = Pair(faults.top / "a", faults.disk)
+    pair = faults.pair(faults.top / "a", faults.disk)
     (pair.volume / "folder").mkdir()
     (pair.volume / "folder/file").write_text("one")
     (pair.volume / "folder/file").chmod(0o400)
@@ -126,18 +135,36 @@ def arrival(faults):
 
 
 def abandoned_arrival(faults):
-    pair = Pair(faults.top / "a", faults.disk)
+    pair = faults.pair(faults.top / "a", faults.disk)
     (pair.volume / "file").write_text("one")
     pair.copy()
     faults.during(pair.arrive)
     (pair.volume / "file").write_text("two")
     for number, layout in enumerate(faults.restarted()):
         owner = shutil.copytree(pair.owner.root, faults.top / f"a-{number}")
-        (again := Pair(owner, layout.root)).copy()
-        assert described(again.arrive()) == described(pair.volume)
+        with Pair(owner, layout.root) as again:
+            again.copy()
+            assert described(again.arrive()) == described(pair.volume)
 
 
-SCENARIOS = pytest.mark.parametrize("scenario", [commit, arrival, abandoned_arrival])
+def resumed_transfer(faults):
+    """After the crash, the file gets its old content back, which hides any stale hash."""
+    pair = faults.pair(faults.top / "a", faults.disk)
+    (file := pair.volume / "file").write_bytes(b"1" * (BLOCK + 9))
+    pair.copy()
+    file.write_bytes(b"2" * 3 * BLOCK)
+    faults.during(pair.copy)
+    file.write_bytes(b"1" * (BLOCK + 9) + bytes(2 * BLOCK))
+    for number, layout in enumerate(faults.restarted()):
+        owner = shutil.copytree(pair.owner.root, faults.top / f"a-{number}")
+        with Pair(owner, layout.root) as again:
+            again.copy()
+            assert (again.arrive() / "file").read_bytes() == file.read_bytes()
+
+
+SCENARIOS = pytest.mark.parametrize(
+    "scenario", [commit, lone_commit, arrival, abandoned_arrival, resumed_transfer]
+)
 
 
 @pytest.mark.ci
@@ -154,3 +181,21 @@ def test_a_power_cut_at_any_step_leaves_a_whole_copy_either_old_or_new(scenario,
     if not (os.path.exists("/dev/loop-control") and shutil.which("mkfs.ext4")):
         pytest.skip("this needs loop devices and mkfs.ext4")
     threads.in_thread(lambda: scenario(PowerCuts(tmp_path, commits=commits)), threads.MOUNTS)
+
+
+@pytest.mark.parametrize("has_copy", [False, True])
+def test_staged_changes_for_which_no_transfer_comes_are_discarded_after_a_day(pair, has_copy):
+    def stored():
+        return sum(each.stat().st_size for each in pair.holder.volumes.glob(".copies.1/v/files/*"))
+
+    (pair.volume / "file").write_text("one")
+    if has_copy:
+        pair.copy()
+    (pair.volume / "other").write_text("four")
+    with pytest.raises(OSError, match="cut off"):
+        pair.copy(alter=lambda sent: sent[:-1])
+    store.recover(pair.holder)
+    assert stored() == 7
+    os.utime(pair.holder.volumes / ".copies.1/v/index", (0, 0))
+    store.recover(pair.holder)
+    assert stored() == (3 if has_copy else 0)

@@ -1,9 +1,8 @@
-"""Which processes a pause stops, and what it reports of them."""
+"""Which processes a pause stops, and that they resume."""
 
 import contextlib
 import dataclasses
 import itertools
-import mmap
 import os
 import signal
 import sys
@@ -12,10 +11,19 @@ from pathlib import Path
 import pytest
 
 from podling.node.runtime.shim import process_table
-from podling.operate.volumes import pausing
+from podling.operate.volumes.capture import pausing
 from tests.podling.operate.volumes import changing_user
 from tests.podling.operate.volumes.families import IDLE, running
 from tests.waiting import eventually
+
+PAUSING = """
+import sys
+from podling.operate.volumes.capture import pausing
+from podling.node.runtime.shim import process_table
+with pausing.paused(lambda: [process_table.stat(int(sys.argv[1]))], lambda: None):
+    print(flush=True)
+    input()
+"""
 
 
 def is_stopped(process):
@@ -58,21 +66,6 @@ def test_a_process_that_has_the_id_of_an_ended_one_is_not_stopped():
             assert not is_stopped(stranger)
 
 
-def test_only_files_that_are_mapped_shared_are_reported_also_after_an_ended_process(tmp_path):
-    with running(*IDLE) as ended:
-        pass
-    for name in "shared", "private":
-        (tmp_path / name).write_bytes(b"a")
-    with (
-        (tmp_path / "shared").open("r+b") as shared,
-        (tmp_path / "private").open("r+b") as private,
-        mmap.mmap(shared.fileno(), 0),
-        mmap.mmap(private.fileno(), 0, mmap.MAP_PRIVATE),
-    ):
-        found = pausing.shared_mappings([ended.pid, os.getpid()])
-    assert [each.name for each in tmp_path.iterdir() if each.stat().st_ino in found] == ["shared"]
-
-
 @pytest.mark.ci_root
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can map any IDs")
 @pytest.mark.parametrize("ending", ["resumed", "late", "killed"])
@@ -87,3 +80,20 @@ def test_a_process_that_changes_its_user_while_it_is_being_stopped_resumes(endin
             eventually(lambda: process_table.stat(child).state == "S", 5, lambda: "SIGCONT")
         finally:
             os.kill(child, signal.SIGKILL)
+
+
+@pytest.mark.ci
+def test_processes_resume_if_the_one_that_paused_them_is_killed():
+    with running(*IDLE) as writer:
+        with running(sys.executable, "-c", PAUSING, str(writer.pid)):
+            assert is_stopped(writer)
+        eventually(lambda: not is_stopped(writer), 10, lambda: "SIGCONT")
+
+
+def test_a_process_that_somebody_else_has_stopped_stays_so():
+    with running(*IDLE) as writer:
+        writer.send_signal(signal.SIGSTOP)
+        os.waitpid(writer.pid, os.WUNTRACED)
+        with pausing.paused(lambda: [process_table.stat(writer.pid)], lambda: None):
+            pass
+        assert is_stopped(writer)

@@ -7,8 +7,8 @@ import pytest
 from podling.cluster.layout import Layout
 from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.process_files import MARKER
-from podling.operate.volumes import writers
-from podling.operate.volumes.sending import PodWriters
+from podling.operate.volumes.capture import writers
+from podling.operate.volumes.capture.writers import PodWriters
 from tests.podling.operate.volumes.families import IDLE, running
 from tests.podling.operate.volumes.recorded_pods import A, B, mount, record
 
@@ -44,8 +44,8 @@ def test_a_pod_s_processes_include_descendants_and_orphans_but_none_of_another_p
 def test_a_record_counts_only_while_its_own_process_runs(layout, change):
     with running(*IDLE) as process:
         record(layout, "db", process, **change)
-        assert PodWriters(layout, [A], 1).are_running() == (not change)
-        assert not PodWriters(layout, [B], 1).are_running()
+        assert [*PodWriters(layout, [A]).processes()] == ([] if change else [process.pid])
+        assert not list(PodWriters(layout, [B]).processes())
 
 
 def test_a_damaged_record_is_not_taken_for_a_pod_that_has_stopped(layout):
@@ -53,7 +53,7 @@ def test_a_damaged_record_is_not_taken_for_a_pod_that_has_stopped(layout):
         record(layout, "db", process)
         (layout.shim_state("node-1") / "processes/db-app.json").write_text("{]")
         with pytest.raises(OSError, match="is damaged"):
-            PodWriters(layout, [A], 1).are_running()
+            list(PodWriters(layout, [A]).processes())
 
 
 @pytest.mark.parametrize("has_namespace", [True, False])
@@ -62,3 +62,20 @@ def test_whatever_shares_a_container_s_own_mounts_belongs_to_its_pod(layout, has
         record(layout, "db", main, has_namespace=has_namespace)
         found = writers.finder(layout, [("node-1", "db")])()
         assert (unmarked.pid in {each.pid for each in found}) == has_namespace
+
+
+def test_processes_that_start_or_end_after_a_search_are_noticed(layout):
+    found = PodWriters(layout, [A])
+    assert ([*found.processes()], found.used) == ([], set())
+    with running(*IDLE) as main:
+        record(layout, "db", main)
+        assert [[*found.processes()] for _ in range(3)] == [[main.pid]] * 3
+        assert found.used == {A}
+        with running(*IDLE, env=os.environ | {MARKER: "shim/db-app"}) as executed:
+            assert {*found.processes()} == {main.pid, executed.pid}
+    assert ([*found.processes()], found.used) == ([], set())
+
+
+def test_volumes_that_pods_use_together_are_one_group():
+    used = [{"a", "b"}, {"c", "d"}, {"b", "c"}]
+    assert writers.groups("abcde", used) == [["a", "b", "c", "d"], ["e"]]
