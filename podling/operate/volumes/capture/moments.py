@@ -32,6 +32,8 @@ ATTEMPT_SECONDS: Final = 0.1
 """The CPU time of an attempt, beyond twice that of its first round."""
 AUDIT_SECONDS: Final = 300.0
 """The shortest time between two listings that check the journals."""
+REHEARSALS: Final = 3
+"""A pause begins only after one of so many rounds would have fitted into it."""
 MAPPING_POLL: Final = 4.0
 _READ_RATE: Final = 2e9
 
@@ -184,12 +186,15 @@ class Capture:
     def _take_in_pause(self, out: ChangeStream, limit: float) -> float | None:
         if not (limit and self.has_processes):
             return None
-        began = time.thread_time()
-        self._look(self.writers.processes())
-        self._queue_all()
-        for each in self.volumes:
-            each.update(out)
-        if time.thread_time() - began > limit:  # The pause would have as much to do.
+        for _ in range(REHEARSALS):
+            began = time.thread_time()
+            self._look(self.writers.processes())
+            self._queue_all()
+            for each in self.volumes:
+                each.update(out)
+            if time.thread_time() - began <= limit:
+                break
+        else:
             return None
         moment = self._paused_rounds(out, limit)
         return moment if moment and all(each.check_appends(out) for each in self.volumes) else None

@@ -7,7 +7,6 @@ import stat
 import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Final
 
 from podling.node.runtime.shim import inspection
@@ -16,7 +15,8 @@ INODE_MASK: Final = (1 << 63) - 1
 AIO_NANOSECONDS: Final = 5_000_000_000
 """For this long after it was submitted, a write of Linux's AIO may still be under way."""
 _SHARED: Final = re.compile(rb" .(.).s \w+ \S+ (\d+) +(?!/dev/|/SYSV|/memfd:)(/\[aio\])?\S")
-_FLAGS: Final = re.compile(rb"flags:\s*(\d+)")
+_FILE: Final = re.compile(r"/(?!dev/|memfd:)")
+_FIELDS: Final = re.compile(rb"^(flags|ino):\s*(\d+)", re.MULTILINE)
 
 
 @dataclass(slots=True)
@@ -57,27 +57,42 @@ def find(pids: Iterable[int]) -> OpenFiles:
 
 def _has_memory(pid: int) -> bool:
     with contextlib.suppress(OSError):
-        return not Path(f"/proc/{pid}/statm").read_bytes().startswith(b"0 ")
+        return not _read(f"/proc/{pid}/statm").startswith(b"0 ")
     return False
 
 
 def _add(folder: str, found: OpenFiles) -> None:
     has_aio = False
-    for write, number, aio in _SHARED.findall(Path(folder, "maps").read_bytes()):
+    for write, number, aio in _SHARED.findall(_read(f"{folder}maps")):
         has_aio |= bool(aio)
         found.writable.add(inode := int(number) & INODE_MASK)
         found.overwritable.add(inode)
         if write == b"w" and not aio:
             found.mapped.add(inode)
+    try:
+        _add_descriptors(folder, found, has_aio=has_aio)
+    except PermissionError:
+        # Without AIO, the descriptors only reveal a mapping that comes and goes.
+        if has_aio or os.geteuid() == 0:
+            raise
+
+
+def _add_descriptors(folder: str, found: OpenFiles, *, has_aio: bool) -> None:
     for name in os.listdir(f"{folder}fd"):
         with contextlib.suppress(FileNotFoundError):  # It was closed meanwhile.
             link = f"{folder}fd/{name}"
-            if not os.lstat(link).st_mode & stat.S_IWUSR or not os.readlink(link).startswith("/"):
+            if not _FILE.match(os.readlink(link)) or not os.lstat(link).st_mode & stat.S_IWUSR:
                 continue
-            if stat.S_ISREG((status := os.stat(link)).st_mode):
-                found.writable.add(inode := status.st_ino & INODE_MASK)
-                flags = _FLAGS.search(Path(folder, "fdinfo", name).read_bytes())
-                if not (flags and int(flags[1], 8) & os.O_APPEND):
-                    found.overwritable.add(inode)
-                if has_aio and status.st_ctime_ns > found.began - AIO_NANOSECONDS:
-                    found.mapped.add(inode)
+            fields = dict(_FIELDS.findall(_read(f"{folder}fdinfo/{name}")))
+            # Following the link can hang on a file server, but Linux before 5.14 has no other way.
+            inode = int(fields.get(b"ino") or os.stat(link).st_ino) & INODE_MASK
+            found.writable.add(inode)
+            if not int(fields[b"flags"], 8) & os.O_APPEND:
+                found.overwritable.add(inode)
+            if has_aio and os.stat(link).st_ctime_ns > found.began - AIO_NANOSECONDS:
+                found.mapped.add(inode)
+
+
+def _read(path: str) -> bytes:
+    with open(path, "rb", buffering=0) as file:
+        return file.readall()

@@ -154,7 +154,10 @@ class Content:
                 WHERE items.size != new_files.size AND {_KEPT} LIMIT 1"""
         for (path,) in run(incomplete).fetchall():
             raise ValueError(f"{path!r} was received without all of its content")
-        return int(run("SELECT total(length(data)) FROM blocks").fetchall()[0][0])
+        # A merged row is written twice, since it passes through SQLite's log.
+        needed = """SELECT (SELECT total(length(data)) FROM blocks)
+            + (SELECT 2 * total(3 * length(path) + 100) FROM new_items)"""
+        return int(run(needed).fetchall()[0][0])
 
     def merge(self) -> None:
         """Make the staged content the committed one. After a crash, this can be repeated."""
