@@ -27,7 +27,7 @@ from podling.operate.volumes.backup_stream import EDITS, End, Failed, Group, Num
 from podling.operate.volumes.capture import writers
 from podling.operate.volumes.capture.change_stream import ChangeStream
 from podling.operate.volumes.capture.journal import Watches
-from podling.operate.volumes.capture.moments import PATIENCE, Capture, NoMoment
+from podling.operate.volumes.capture.moments import PATIENCE, Capture, NoMoment, Writers
 from podling.operate.volumes.changes import Change
 
 SIGN_SECONDS: Final = 2.0
@@ -69,18 +69,24 @@ def send(
         limit = max(limits[folder] for folder in group)
         waits = [max(due - system_stopwatch(), least), *[least] * RETRIES]
         try:
-            _send_group(layout, group, limit, waits, write)
+            send_group(layout, group, writers.PodWriters(layout, group), limit, waits, write)
         except (OSError, sqlite3.Error) as error:
             for folder in group:
                 write(records.encode(Failed(folder, os_errors.describe(error))))
 
 
-def _send_group(
-    layout: Layout, folders: Sequence[str], limit: float, waits: Sequence[float], write: Write
+def send_group(
+    layout: Layout,
+    folders: Sequence[str],
+    pods: Writers,
+    limit: float,
+    waits: Sequence[float],
+    write: Write,
 ) -> None:
+    """Write one moment of some volumes. `waits` has the patience of each try to find one."""
     roots = [layout.volumes / folder for folder in folders]
     write(records.encode(Group(tuple(zip(folders, map(trees.size, roots), strict=True)))))
-    out, pods = _StoredChanges(write, layout.root / "run"), writers.PodWriters(layout, folders)
+    out = _StoredChanges(write, layout.root / "run")
     # inotify does not report what other machines write to a shared volume.
     most = None if all(map(own_volumes.node_of, folders)) else 0
     with (

@@ -1,6 +1,7 @@
 """Every capture of a running database opens, and has all that was acknowledged before it."""
 
 import contextlib
+import io
 import itertools
 import shutil
 import tempfile
@@ -10,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from podling.cluster.layout import Layout
-from podling.operate.volumes.capture import Capture
+from podling.operate.volumes import backup_stream, restoring, sending
 from tests.contract.disks import A, at
 from tests.podling.operate.volumes.databases import (
     COPIES,
@@ -25,7 +26,7 @@ from tests.podling.operate.volumes.databases import (
     python,
     redis,
 )
-from tests.podling.operate.volumes.families import Family, restored
+from tests.podling.operate.volumes.families import Family
 from tests.podling.operate.volumes.replication.pair import Pair, arrived
 from tests.waiting import eventually
 
@@ -34,14 +35,15 @@ pytestmark = [pytest.mark.release, pytest.mark.timeout(900)]
 
 def backed_up(top, family):
     """Return a function that captures a moment, and returns a directory that is made from it."""
+    (layout := Layout.at(top / "a")).create()
+    (volume := layout.volumes / at(A)).parent.mkdir(parents=True)
+    volume.symlink_to(top / "volume")
 
     def restore():
-        (top / "spool").mkdir()
-        capture = Capture({"v": top / "volume"}, top / "spool", family, 1.0)
-        with contextlib.closing(capture):
-            capture.take()
-            restored(capture, top / "copy")
-        shutil.rmtree(top / "spool")
+        written = []
+        sending.send_group(layout, [at(A)], family, 1.0, [0, 0, 0], written.append)
+        stream = backup_stream.decode(io.BytesIO(b"".join(written)).read)
+        assert restoring.restore(next(stream), stream, {0: top / "copy"})
         return top / "copy"
 
     return restore
