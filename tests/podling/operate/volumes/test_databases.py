@@ -101,4 +101,4 @@ def test_each_copy_has_what_was_acknowledged(way, serving, count, record_propert
             assert count(restore()) >= before
             shutil.rmtree(top / "copy")
     pauses = sorted(family.pauses)
-    record_property("pauses", [len(pauses), pauses[len(pauses) // 2], pauses[-1]])
+    record_property("pauses", [len(pauses), *pauses[len(pauses) // 2 :][:1], *pauses[-1:]])
