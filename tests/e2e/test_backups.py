@@ -71,7 +71,7 @@ def test_static_tokens_are_restored_unless_all_credentials_are_replaced(
 
 @pytest.mark.release
 def test_a_backup_of_a_later_format_is_refused(podling: Shell, tmp_path: Path) -> None:
-    (tmp_path / "version").write_text("4\n")
+    (tmp_path / "version").write_text("5\n")
     with tarfile.open(tmp_path / "later", "w:gz") as archive:
         archive.add(tmp_path / "version", "version")
-    assert "has format 4" in podling("up", f"--restore={tmp_path / 'later'}", fails=True)
+    assert "has format 5" in podling("up", f"--restore={tmp_path / 'later'}", fails=True)

@@ -142,14 +142,14 @@ def test_a_file_that_is_no_whole_backup_is_refused_before_a_cluster_exists(stopp
 
     archive.save(stopped.layout, backup, print)
     content = members(backup)
-    assert content["version"] == b"3\n", "a reader of format 2 would lose all volumes"
+    assert content["version"] == b"4\n", "a reader of format 3 cannot restore its volumes"
     refused("encrypts Secrets as the backup did", encrypt_secrets=False)
     backup.write_bytes(backup.read_bytes()[:-4])
     refused("is damaged, or not from")
     backup.write_bytes(passphrases.NAME + b"2\n")
     refused("is encrypted: add --passphrase-file")
     refused("from a later version", passphrase=b"sesame")
-    for version in (b"4", b"next"):
+    for version in (b"5", b"next"):
         repack(backup, content | {"version": version})
         refused(f"has format {version.decode()}, and this version")
     repack(backup, {name: data for name, data in content.items() if name != "pki/sa.key"})
