@@ -7,6 +7,7 @@ A PersistentVolume names a driver and a handle, never a path, because the cluste
 moved.
 """
 
+from collections.abc import Sequence
 from typing import Final
 
 from podling.aiokit.timing import durations
@@ -73,6 +74,11 @@ def relocated(volume: Object, node_name: str, hostname: str) -> Object:
     csi = volume["spec"]["csi"]
     csi = csi | source_of(folder_on(node_name, folder(csi)))
     return volume | {"spec": volume["spec"] | {"csi": csi, "nodeAffinity": node_affinity(hostname)}}
+
+
+def common_pause(limits: Sequence[float]) -> float:
+    """Return the longest pause for volumes that are used together. Any of them can forbid it."""
+    return max(limits) if all(limits) else 0.0
 
 
 def longest_pause(claim: Object) -> float:

@@ -66,7 +66,7 @@ def send(
     present, due = limits.keys() - missing, system_stopwatch() + patience
     least = min(patience, LEAST_PATIENCE)
     for group in writers.groups(present, writers.pods(layout, present).values()):
-        limit = max(limits[folder] for folder in group)
+        limit = own_volumes.common_pause([limits[folder] for folder in group])
         waits = [max(due - system_stopwatch(), least), *[least] * RETRIES]
         try:
             send_group(layout, group, writers.PodWriters(layout, group), limit, waits, write)

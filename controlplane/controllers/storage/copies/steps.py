@@ -17,6 +17,7 @@ from podling.controlplane.controllers.storage.copies.disks import (
     Source,
 )
 from podling.controlplane.controllers.storage.copies.groups import Group, Volume
+from podling.kube.objects import own_volumes
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import Request, State, Version, VolumeRecord
 
@@ -133,8 +134,7 @@ def order(group: Group, volumes: Iterable[Volume], holder: str) -> Order:
         )
         for each in volumes
     )
-    pauses = [each.pause for each in group.volumes]
-    pause = max(pauses) if all(pauses) else 0.0  # One claim can forbid pausing the shared pods.
+    pause = own_volumes.common_pause([each.pause for each in group.volumes])
     return Order(group.volumes[0].record.cluster, group.owner, holder, sources, pause)
 
 
