@@ -66,9 +66,14 @@ class Capture:
     """Follows some volumes. Call `close` after use. Its methods raise OSError."""
 
     def __init__(
-        self, roots: Sequence[Path], writers: Writers, watches: Watches, boot: str = ""
+        self,
+        roots: Sequence[Path],
+        writers: Writers,
+        watches: Watches,
+        boot: str = "",
+        share: float = SHARE,
     ) -> None:
-        self.writers = writers
+        self.writers, self._share = writers, share
         self.volumes: list[Difference] = []
         with contextlib.ExitStack() as opened:
             for position, root in enumerate(roots):
@@ -148,8 +153,8 @@ class Capture:
         unchanged = read - sum(each.sent_bytes for each in self.volumes)
         if moment is not None and read:  # New data must be sent anyway.
             cost *= unchanged / read
-        cost = min(cost, max(LONGEST_REST * SHARE, unchanged / _READ_RATE))
-        self.rest_until = max(self.rest_until, began) + cost / SHARE
+        cost = min(cost, max(LONGEST_REST * self._share, unchanged / _READ_RATE))
+        self.rest_until = max(self.rest_until, began) + cost / self._share
         return moment
 
     def _attempt(self, out: ChangeStream) -> float | None:

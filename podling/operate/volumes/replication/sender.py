@@ -5,6 +5,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Final, Protocol
 
 from podling.aiokit.timing.clock import system_stopwatch
@@ -54,8 +55,16 @@ class Sender:
     """Keeps the journals of some volumes between their transfers. Call `close` after use."""
 
     def __init__(
-        self, layout: Layout, folders: Sequence[str], writers: Writers, watches: Watches
+        self,
+        layout: Layout,
+        folders: Sequence[str],
+        writers: Writers,
+        watches: Watches,
+        patience: float = PATIENCE,
+        new_capture: Callable[[Sequence[Path], Writers, Watches, str], Capture] = Capture,
     ) -> None:
+        """`patience` is the seconds without a moment after which pods are paused."""
+        self._patience, self._new_capture = patience, new_capture
         self._layout, self._folders = layout, folders
         self._writers, self._watches = writers, watches
         self._capture: Capture | None = None
@@ -138,7 +147,9 @@ class Sender:
     def _described(self, holder: Holder, has_drafts: bool) -> Capture:
         roots = [self._layout.volumes / each for each in self._folders]
         with contextlib.ExitStack() as closing:
-            capture = Capture(roots, self._writers, self._watches, process_table.boot_id())
+            capture = self._new_capture(
+                roots, self._writers, self._watches, process_table.boot_id()
+            )
             closing.callback(capture.close)
             for fact in holder.describe() if has_drafts else [Commit()]:
                 if isinstance(fact, Commit):
@@ -184,7 +195,7 @@ class Sender:
         elif not order.is_optional:
             stop.wait(capture.rest_until - system_stopwatch())
         versions = [each.version for each in self._copies]
-        patience = CLOSED_PATIENCE if is_closed else 0.0 if order.is_optional else PATIENCE
+        patience = CLOSED_PATIENCE if is_closed else 0.0 if order.is_optional else self._patience
         moment = self._take(capture, 0.0 if order.is_optional else order.pause, out, stop, patience)
         copied = self._commit(capture, order, out, moment - began, checks=True)
         for copy, version in zip(self._copies, versions, strict=True):
@@ -202,7 +213,7 @@ class Sender:
             started, had_processes = system_stopwatch(), capture.has_processes
             if any(each.tree.is_replaced() for each in capture.volumes):
                 raise OSError("its directory was replaced")
-            moment = self._take(capture, order.pause, out, stop, PATIENCE)
+            moment = self._take(capture, order.pause, out, stop, self._patience)
             has_changed = self._has_sent(capture)
             if has_changed and not capture.has_processes and started < committed + CHECK_SECONDS:
                 stop.wait(STILL_SECONDS)

@@ -68,7 +68,7 @@ def transfer(owner, holder, ordered, its_sender, alter=iter):
 class Pair:
     """Its owner keeps one sender, and so one journal, until `restart`. Call `close` after use."""
 
-    def __init__(self, owner, holder, names=("v",), watches=None):
+    def __init__(self, owner, holder, names=("v",), watches=None, **pace):
         self.owner, self.holder, self.names = machine(owner), machine(holder), names
         self.volumes = [self.owner.volumes / at(A, name) for name in names]
         self.volume = self.volumes[0]
@@ -76,7 +76,7 @@ class Pair:
         """The changes of the last copy."""
         self.family, self.watches = Family(), Watches(watches)
         folders = [at(A, name) for name in names]
-        self.sender = Sender(self.owner, folders, self.family, self.watches)
+        self.sender = Sender(self.owner, folders, self.family, self.watches, **pace)
         self.restart = self.sender.close
         for name, volume in zip(names, self.volumes, strict=True):
             volume.mkdir(parents=True, exist_ok=True)
