@@ -233,6 +233,8 @@ class Difference:
                     if file.size < LARGE <= status.st_size:  # A new sender finds it by its name.
                         self._resize(file, status.st_size, out)
                         name = self._put(item, Name(file.number, 0, digest), name, out)
+                    if stamp & 1 and inode in self.opened.shared:
+                        os.fdatasync(source)  # Only a store to a clean page changes the times.
                     self._read(file, source, status.st_size, start, out)
                 file.stamp = stamp
             finally:

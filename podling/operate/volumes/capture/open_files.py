@@ -15,7 +15,9 @@ from podling.node.runtime.shim import inspection
 INODE_MASK: Final = (1 << 63) - 1
 AIO_NANOSECONDS: Final = 5_000_000_000
 """For this long after it was submitted, a write of Linux's AIO may still be under way."""
-_SHARED: Final = re.compile(rb" .(.).s \w+ \S+ (\d+) +(?!/dev/|/SYSV|/memfd:)(/\[aio\])?\S")
+_SHARED: Final = re.compile(
+    rb" .(.).s \w+ \S+ (\d+) +(?!/dev/(?!shm/.*/)|/SYSV|/memfd:)(/\[aio\])?\S"
+)
 _FLAGS: Final = re.compile(rb"flags:\s*(\d+)")
 
 
@@ -29,6 +31,8 @@ class OpenFiles:
     writable: set[int] = field(default_factory=set)
     overwritable: set[int] = field(default_factory=set)
     """Those of `writable` that are not only open with O_APPEND."""
+    shared: set[int] = field(default_factory=set)
+    """Those with a shared mapping. `mprotect` can make a read-only one writable for a while."""
     mapped: set[int] = field(default_factory=set)
     """Those that can change without a new ctime: through a shared mapping, or by AIO."""
     is_complete: bool = True
@@ -67,6 +71,7 @@ def _add(folder: str, found: OpenFiles) -> None:
         has_aio |= bool(aio)
         found.writable.add(inode := int(number) & INODE_MASK)
         found.overwritable.add(inode)
+        found.shared.add(inode)
         if write == b"w" and not aio:
             found.mapped.add(inode)
     for name in os.listdir(f"{folder}fd"):
