@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shutil
 import sqlite3
 import subprocess
 import sys
@@ -11,6 +12,7 @@ from tests.waiting import eventually
 
 COPIES = int(os.environ.get("COPIES", "100"))
 POSTGRES = max(Path("/usr/lib/postgresql").glob("*/bin"), default=None)
+MARIADB = shutil.which("mariadb") and shutil.which("mariadbd", path="/usr/sbin:/usr/bin")
 OTHER = {"user": 65534, "group": 65534} if os.geteuid() == 0 else {}
 PIPES = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True, "bufsize": 1}
 SQLITE = """
@@ -70,32 +72,56 @@ def count_mapping(folder):
 
 
 @contextlib.contextmanager
-def redis(folder):
+def redis(folder, *more, filler=0):
+    """`more` are options of the server. It first gets a key of `filler` bytes."""
     path = f"{folder}.sock"
     options = ["--port", "0", "--unixsocket", path, "--appendonly", "yes", "--save", ""]
-    options += ["--appendfsync", "always", "--auto-aof-rewrite-min-size", "20kb"]
+    options += ["--appendfsync", "always", "--auto-aof-rewrite-min-size", "20kb", *more]
     with started("redis-server", *options, cwd=folder, stdout=subprocess.DEVNULL) as server:
         ask = ("redis-cli", "-s", path)
         eventually(lambda: "PONG" in subprocess.getoutput(" ".join([*ask, "ping"])), 60, str)
+        if filler:
+            subprocess.check_output([*ask, "-x", "set", "filler"], input=b"x" * filler)
         with started(*ask, **PIPES) as client:
             yield server.pid, asking(client, "rpush t {}")
 
 
 def count_redis(folder):
     with redis(folder):
-        return int(subprocess.check_output(["redis-cli", "-s", f"{folder}.sock", "llen", "t"]))
+        ask = ["redis-cli", "-s", f"{folder}.sock", "lrange", "t", "0", "-1"]
+        return count_in_order(subprocess.check_output(ask).split())
+
+
+def count_in_order(numbers):
+    assert list(map(int, numbers)) == list(range(1, len(numbers) + 1))
+    return len(numbers)
 
 
 @contextlib.contextmanager
 def postgres(folder):
     if OTHER:
         os.chown(folder, *OTHER.values())
-    subprocess.run([POSTGRES / "initdb", "-NUme", folder], check=True, cwd="/", **OTHER)
-    options = ["-D", folder, "-k", folder.parent, "-h", "", "-c", "max_wal_size=32MB"]
+    initdb = [POSTGRES / "initdb", "-NUme", "--wal-segsize=1", folder]
+    subprocess.run(initdb, check=True, cwd="/", stdout=subprocess.DEVNULL, **OTHER)
+    options = [
+        "-D",
+        folder,
+        "-k",
+        folder.parent,
+        "-h",
+        "",
+        "-c",
+        "max_wal_size=4MB",
+        "-c",
+        "min_wal_size=2MB",
+    ]
     client = ["psql", "-h", folder.parent, "-Ume", "-Atq", "postgres"]
     with started(POSTGRES / "postgres", *options, cwd="/", **OTHER) as server:
         create = [*client, "-c", "create table t(n int primary key)"]
         eventually(lambda: subprocess.call(create) == 0, 60, str)
+        for name in ("template0", "template1"):  # They are two thirds of the files.
+            drop = ["-c", f"alter database {name} is_template off", "-c", f"drop database {name}"]
+            subprocess.check_call([*client, *drop])
         with started(*client, **PIPES) as process:
             insert = "insert into t values ({0}) returning n;"
             write = asking(process, insert)
@@ -106,6 +132,46 @@ def postgres(folder):
 def count_postgres(folder):
     (folder / "postmaster.pid").unlink()  # Its process still runs, on the original.
     command = [POSTGRES / "postgres", "--single", "-F", "-D", folder, "postgres"]
-    query = "select count(*) from t having count(*) = max(n)"
+    query = "select count(*) from t having count(*) = (select max(n) from t)"  # Table and index.
     printed = subprocess.check_output(command, input=query, text=True, cwd="/", **OTHER)
     return int(printed.split('count = "')[1].partition('"')[0])
+
+
+@contextlib.contextmanager
+def mariadb_server(folder):
+    """Yield a server that has recovered its data, and the command of its client."""
+    socket = f"--socket={folder}.sock"
+    options = [f"--datadir={folder}", f"--pid-file={folder}.pid", f"--tmpdir={folder.parent}"]
+    options += ["--skip-networking", "--skip-grant-tables", "--user=root", "--log-warnings=0"]
+    options += ["--innodb-log-file-size=4M", "--innodb-log-buffer-size=2M"]
+    options += ["--innodb-buffer-pool-size=16M", "--innodb-data-file-path=ibdata1:5M:autoextend"]
+    options += ["--aria-pagecache-buffer-size=1M", "--key-buffer-size=1M"]
+    options += ["--innodb-max-dirty-pages-pct=0.001"]  # Otherwise it writes only its log.
+    client = ["mariadb", "--no-defaults", socket, "-NBn"]
+    with started(MARIADB, "--no-defaults", socket, *options) as server:
+
+        def answers():
+            assert server.poll() is None, "MariaDB has not started"
+            return os.path.exists(f"{folder}.sock") and not subprocess.call([*client, "-e", "do 1"])
+
+        try:
+            eventually(answers, 60, str)
+            yield server, client
+        finally:
+            server.kill()
+
+
+@contextlib.contextmanager
+def mariadb(folder):
+    with mariadb_server(folder) as (server, client), started(*client, **PIPES) as process:
+        table = "create table t(n int primary key, m int, filler text, key(m)) engine=innodb"
+        asking(process, f"create database d; use d; {table}; select 1;")(0)
+        yield server.pid, asking(process, "insert t values ({0}, -{0}, space(500)) returning n;")
+
+
+def count_mariadb(folder):
+    with mariadb_server(folder) as (_, client):
+        query = "check table d.t extended; select n from d.t order by n"
+        status, *rows = subprocess.check_output([*client, "-e", query], text=True).splitlines()
+    assert status == "d.t\tcheck\tstatus\tOK"
+    return count_in_order(rows)

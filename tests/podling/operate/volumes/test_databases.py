@@ -1,102 +1,135 @@
-"""Every capture of a running database opens, and has all that was acknowledged before it."""
+"""Every copy of a running program opens, and has all that was acknowledged before it."""
 
 import contextlib
 import itertools
+import math
 import shutil
 import tempfile
-import threading
+import time
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from podling.cluster.layout import Layout
-from podling.operate.volumes.capture import Capture
+from podling.operate.volumes.capture.moments import Capture
 from tests.contract.disks import A, at
-from tests.podling.operate.volumes.databases import (
-    COPIES,
-    MAPPING,
-    POSTGRES,
-    SQLITE,
-    count_mapping,
-    count_postgres,
-    count_redis,
-    count_sqlite,
-    postgres,
-    python,
-    redis,
-)
-from tests.podling.operate.volumes.families import Family, restored
+from tests.podling.operate.volumes.databases import COPIES
 from tests.podling.operate.volumes.replication.pair import Pair, arrived
+from tests.podling.operate.volumes.workloads import WORKLOADS, writing
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.release, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.ci
 
-
-def backed_up(top, family):
-    """Return a function that captures a moment, and returns a directory that is made from it."""
-
-    def restore():
-        (top / "spool").mkdir()
-        capture = Capture({"v": top / "volume"}, top / "spool", family, 1.0)
-        with contextlib.closing(capture):
-            capture.take()
-            restored(capture, top / "copy")
-        shutil.rmtree(top / "spool")
-        return top / "copy"
-
-    return restore
-
-
-def copied(top, family):
-    """Like `backed_up`, but each moment is the earlier one with the changes that were sent."""
-    (volume := Layout(top / "a").volumes / at(A)).parent.mkdir(parents=True)
-    volume.symlink_to(top / "volume")
-    pair = Pair(top / "a", top / "b")
-
-    def restore():
-        pair.copy(family)
-        shutil.copytree(pair.holder.root, top / "c")
-        arrived(Layout(top / "c")).rename(top / "copy")
-        shutil.rmtree(top / "c")
-        return top / "copy"
-
-    return restore
-
-
-@pytest.mark.parametrize("way", [backed_up, copied])
-@pytest.mark.parametrize(
-    ("serving", "count"),
-    [
-        pytest.param(lambda folder: python(SQLITE, folder), count_sqlite, id="sqlite"),
-        pytest.param(lambda folder: python(MAPPING, folder), count_mapping, id="mmap"),
-        pytest.param(redis, count_redis, id="redis"),
-        pytest.param(postgres, count_postgres, id="postgres"),
-    ],
+RATE = 200
+RESTLESS = partial(Capture, share=1.0)
+"""The default rests between attempts would make a hundred copies take minutes."""
+few_or_many = pytest.mark.parametrize(
+    "copies",
+    [pytest.param(3, id="few"), pytest.param(COPIES, id="many", marks=pytest.mark.release)],
 )
-def test_each_copy_has_what_was_acknowledged(way, serving, count, record_property):
-    if not (POSTGRES and shutil.which("redis-server")):
-        pytest.skip("this needs postgresql and redis-server")
-    acknowledged, done = [0], threading.Event()
 
-    def keep_writing(write):
-        for number in itertools.takewhile(lambda _: not done.is_set(), itertools.count(1)):
-            write(number)
-            acknowledged[0] = number
 
-    with contextlib.ExitStack() as stack:
-        top = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+class Followed:
+    """A program that keeps writing to a volume, and the pair of machines that copies that."""
+
+    def __init__(self, name, rate, stack, new_capture=RESTLESS, **pace):
+        self._workload = WORKLOADS[name]
+        if not self._workload.is_installed:
+            pytest.skip(f"this needs the server of {name}")
+        # PostgreSQL's user can enter neither pytest's directory nor a machine's.
+        self._top = top = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         top.chmod(0o777)
         (top / "volume").mkdir(0o700)
-        pid, write = stack.enter_context(serving(top / "volume"))
-        stack.callback((client := threading.Thread(target=keep_writing, args=(write,))).join)
-        stack.callback(done.set)
-        client.start()
-        restore = way(top, family := Family(pid))
-        for _ in range(COPIES):
-            before = acknowledged[0]
-            eventually(lambda before=before: acknowledged[0] > before, 60, lambda: "a write")
-            before = acknowledged[0]
-            assert count(restore()) >= before
-            shutil.rmtree(top / "copy")
-    pauses = sorted(family.pauses)
-    record_property("pauses", [len(pauses), pauses[len(pauses) // 2], pauses[-1]])
+        (link := Layout(top / "a").volumes / at(A)).parent.mkdir(parents=True)
+        link.symlink_to(top / "volume")
+        self.pair = stack.enter_context(Pair(top / "a", top / "b", new_capture=new_capture, **pace))
+        pid, self.acknowledged = stack.enter_context(writing(name, top / "volume", rate))
+        self.pair.family.pids = (pid,)
+
+    def copy(self):
+        """Copy some new writes, and return the last one that was acknowledged before that."""
+        earlier = self.acknowledged()
+        eventually(lambda: self.acknowledged() > earlier + 5, 60, lambda: "some writes")
+        before = self.acknowledged()
+        self.pair.copy()
+        return before
+
+    def count(self):
+        """Check the copy on a third machine, so that the holder keeps it."""
+        with tempfile.TemporaryDirectory(dir=self._top) as folder:
+            (scratch := Path(folder)).chmod(0o777)
+            shutil.copytree(self.pair.holder.root, scratch / "c")
+            return self._workload.count(arrived(Layout(scratch / "c")).rename(scratch / "copy"))
+
+
+@pytest.fixture
+def follow():
+    with contextlib.ExitStack() as stack:
+        yield partial(Followed, stack=stack)
+
+
+@pytest.fixture
+def prove(follow, record_property):
+    """Return a function that checks copies of a program, and returns the pauses that they took."""
+
+    def run(name, copies, rate=RATE, **pace):
+        followed = follow(name, rate, **pace)
+        first, began = followed.acknowledged(), time.perf_counter()
+        for _ in range(copies):
+            before = followed.copy()
+            assert followed.count() >= before
+        reached = (followed.acknowledged() - first) / (time.perf_counter() - began)
+        pauses = followed.pair.family.pauses
+        record_property("writes a second", round(reached))
+        record_property("pauses", len(pauses))
+        record_property("longest pause", round(max(pauses, default=0), 3))
+        return pauses
+
+    return run
+
+
+@few_or_many
+@pytest.mark.parametrize(
+    "name", sorted(WORKLOADS.keys() - {"postgres", "mariadb", "mmap", "ordered"})
+)
+def test_a_program_is_copied_without_a_pause_at_the_default_patience(name, copies, prove):
+    assert prove(name, copies) == []
+
+
+@few_or_many
+@pytest.mark.parametrize("name", ["postgres", "mariadb", "ordered"])
+def test_a_program_is_copied_with_or_without_a_pause(name, copies, prove):
+    prove(name, copies, patience=1.0)
+
+
+@few_or_many
+@pytest.mark.parametrize("name", ["mmap", "ordered"])
+def test_a_program_that_never_rests_is_copied(name, copies, prove):
+    pauses = prove(name, copies, math.inf, patience=0.0)
+    assert pauses or name != "mmap"
+
+
+class WithoutLastLook(Capture):
+    """Takes the end of every round for a moment, whatever has changed during the round."""
+
+    def is_still(self):
+        return True
+
+
+def test_the_check_fails_without_the_last_look_at_the_journal(follow, record_property):
+    new_capture = partial(WithoutLastLook, share=1.0)
+    followed = follow("ordered", math.inf, patience=0.0, new_capture=new_capture)
+    copies = itertools.count(1)
+
+    def is_torn():
+        followed.copy()
+        number = next(copies)
+        try:
+            followed.count()
+        except AssertionError:
+            record_property("first torn copy", number)
+            return True
+        return False
+
+    assert any(is_torn() for _ in range(1000))
