@@ -62,15 +62,15 @@ async def agent(layout):
             await server.stop()
 
 
-def _record_container(layout, node, pid):
+def _record_container(layout, node, pid, uid):
     records = RecordFiles(layout.data(node) / "runtime")
-    records.folder("pod").mkdir(parents=True, exist_ok=True)
-    config = cri.PodSandboxConfig(metadata=cri.PodSandboxMetadata(uid="uid"))
-    records.save_sandbox(SandboxRecord("pod", config, 0, ()))
-    records.record_path("pod", "main").touch()
+    records.folder(pod := f"pod-{uid}").mkdir(parents=True, exist_ok=True)
+    config = cri.PodSandboxConfig(metadata=cri.PodSandboxMetadata(uid=uid))
+    records.save_sandbox(SandboxRecord(pod, config, 0, ()))
+    records.record_path(pod, main := f"main-{uid}").touch()
     (files := ProcessFiles(layout.shim_state(node))).prepare()
     ticks = process_table.stat(pid).start_ticks
-    files.save(ProcessRecord("main", pid, ticks, process_table.boot_id(), 1, ran=True))
+    files.save(ProcessRecord(main, pid, ticks, process_table.boot_id(), 1, ran=True))
 
 
 class Directories:
@@ -96,15 +96,17 @@ class Directories:
         return "".join(each.read_text() for each in Path(path).iterdir())
 
     @contextlib.contextmanager
-    def pod(self, folder, pid=None):
+    def pod(self, folder, pid=None, uid="uid"):
         """The pod has no process, unless `pid` names one."""
         layout = self.layouts[node := folder.split("/")[1]]
-        link = layout.data(node) / "kubelet/pods/uid/volumes/data"
+        link = layout.data(node) / f"kubelet/pods/{uid}/volumes/data"
         link.parent.mkdir(parents=True, exist_ok=True)
         link.symlink_to(self.path(folder))
         if pid is not None:
-            _record_container(layout, node, pid)
-        with os.fdopen(process_lock.hold(layout.lock(node))):
+            _record_container(layout, node, pid, uid)
+        with contextlib.ExitStack() as node_runs:
+            if process_lock.holder(layout.lock(node)) is None:
+                node_runs.enter_context(os.fdopen(process_lock.hold(layout.lock(node))))
             yield
         link.unlink()
 
