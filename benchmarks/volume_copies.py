@@ -5,7 +5,7 @@
 files=100000     the first copy of this many files of 1 kB, and 100 changed ones
 pages=1024       1,000 changed pages in a file of this many MiB
 volumes=50       the CPU time and ages of this many small, busy volumes
-site=20          the p99 of uploads with SQLite, in runs of this many seconds with and without copies
+site=20          the p99 of uploads with SQLite, with and without copies, for this many seconds
 uploads=1000000  the peak memory for this many files of 20 kB; runs only if named
 postgres=68      pgbench at this scale and half of its full rate; runs only if named
 
@@ -172,17 +172,21 @@ async def volumes(copies: Copies, top: Path, runs: int, count: int) -> None:
     names, ages = [f"v{number}" for number in range(count)], list[float]()
 
     def note_ages() -> None:
-        for _ in range(runs * 50):
+        for _ in range(runs * 100):
             ages.extend(map(copies.age, names))
             time.sleep(0.2)
 
     with contextlib.ExitStack() as pods:
-        for name in names:
-            await copies.create(name)
-            pods.enter_context(pod(copies, *PODS, "busy", name=name))
+        folders = [await copies.create(name) for name in names]
+        shim = pods.enter_context(started(*PODS, "busy", *folders))
+        while len(children := process_table.descendants(shim)) < count:
+            await asyncio.sleep(0.1)
+        for pid in children:
+            name = Path(f"/proc/{pid}/cwd").readlink().name
+            pods.enter_context(copies.rig.pod(at(A, name), pid, name))
         for name in names:
             await copies.follow(name)
-        await asyncio.sleep(INTERVAL)
+        await asyncio.sleep(2 * INTERVAL)
         cpu, _, seconds = await cost(partial(copies.uncounted, note_ages), copies.cpu)
         print(
             f"  {cpu / seconds:.3f} of a core;  ages: median {statistics.median(ages):.1f} s, "

@@ -1,11 +1,12 @@
 """The programs that write to volumes in `volume_copies.py`, and the client of one of them.
 
-python benchmarks/volume_pods.py busy | site PORT | visit PORT SECONDS
+python benchmarks/volume_pods.py busy FOLDER ... | site PORT | visit PORT SECONDS
 """
 
 import http.client
 import itertools
 import os
+import signal
 import sqlite3
 import sys
 import time
@@ -16,11 +17,22 @@ REQUESTS_A_SECOND = 200
 UPLOAD_BYTES = 20_000
 
 
-def busy() -> None:
+def busy(*folders: str) -> None:
+    """Keep a child writing in each directory. Like a shim, their parent has only one thread."""
+    parent = os.getpid()
+    for folder in folders:
+        os.chdir(folder)
+        if not os.fork():
+            keep_writing(parent)
+            return
+    signal.pause()
+
+
+def keep_writing(parent: int) -> None:
     """Append to a log and replace a small file, five times a second."""
     with open("log", "ab", buffering=0) as log:
-        for number in itertools.count():
-            log.write(b"%99d\n" % number)
+        while os.getppid() == parent:
+            log.write(b"%99d\n" % time.time_ns())
             Path("state.new").write_bytes(os.urandom(1000))
             os.rename("state.new", "state")
             time.sleep(0.2)

@@ -5,6 +5,7 @@ python -m tests.podling.operate.volumes.workloads NAME FOLDER RATE
 
 import contextlib
 import itertools
+import os
 import select
 import shutil
 import subprocess
@@ -67,7 +68,7 @@ def writing(name, folder, rate):
 
 def _drive(name, folder, rate):
     with WORKLOADS[name].serving(Path(folder)) as (pid, write):
-        print(pid, flush=True)
+        os.write(1, b"%d\n" % pid)
         due = time.perf_counter()
         for number in itertools.count(1):
             write(number)
@@ -75,7 +76,7 @@ def _drive(name, folder, rate):
             while select.select([sys.stdin], [], [], max(0, due - time.perf_counter()))[0]:
                 if not sys.stdin.readline():
                     return
-                print(number, flush=True)
+                os.write(1, b"%d\n" % number)
 
 
 if __name__ == "__main__":
