@@ -182,7 +182,7 @@ async def volumes(copies: Copies, top: Path, runs: int, count: int) -> None:
         while len(children := process_table.descendants(shim)) < count:
             await asyncio.sleep(0.1)
         for pid in children:
-            name = Path(f"/proc/{pid}/cwd").readlink().name
+            name = os.path.basename(os.readlink(f"/proc/{pid}/cwd"))
             pods.enter_context(copies.rig.pod(at(A, name), pid, name))
         for name in names:
             await copies.follow(name)
