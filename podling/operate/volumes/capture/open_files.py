@@ -14,8 +14,10 @@ from podling.node.runtime.shim import inspection
 INODE_MASK: Final = (1 << 63) - 1
 AIO_NANOSECONDS: Final = 5_000_000_000
 """For this long after it was submitted, a write of Linux's AIO may still be under way."""
-_SHARED: Final = re.compile(rb" .(.).s \w+ \S+ (\d+) +(?!/dev/|/SYSV|/memfd:)(/\[aio\])?\S")
-_FILE: Final = re.compile(r"/(?!dev/|memfd:)")
+_NOT_SPECIAL: Final = r"(?!/dev/(?!shm/.*/)|/SYSV|/memfd:)"
+"""Devices and shared memory are in no volume, but a directory in /dev/shm can be one."""
+_SHARED: Final = re.compile(rf" .(.).s \w+ \S+ (\d+) +{_NOT_SPECIAL}(/\[aio\])?\S".encode())
+_FILE: Final = re.compile(f"{_NOT_SPECIAL}/")
 _FIELDS: Final = re.compile(rb"^(flags|ino):\s*(\d+)", re.MULTILINE)
 
 
@@ -29,6 +31,8 @@ class OpenFiles:
     writable: set[int] = field(default_factory=set)
     overwritable: set[int] = field(default_factory=set)
     """Those of `writable` that are not only open with O_APPEND."""
+    shared: set[int] = field(default_factory=set)
+    """Those with a shared mapping. `mprotect` can make a read-only one writable for a while."""
     mapped: set[int] = field(default_factory=set)
     """Those that can change without a new ctime: through a shared mapping, or by AIO."""
     is_complete: bool = True
@@ -67,6 +71,7 @@ def _add(folder: str, found: OpenFiles) -> None:
         has_aio |= bool(aio)
         found.writable.add(inode := int(number) & INODE_MASK)
         found.overwritable.add(inode)
+        found.shared.add(inode)
         if write == b"w" and not aio:
             found.mapped.add(inode)
     try:
