@@ -26,7 +26,7 @@ from podling.operate.volumes.capture import pausing
 
 GRACE: Final = 5.0
 """The seconds beyond its limit after which a pause that hangs is ended by this process's death."""
-SEARCH_SECONDS: Final = 60.0
+SEARCH_SECONDS: Final = 300.0
 """The longest time for which the pods of some volumes are taken to be the same."""
 
 type Pod = tuple[str, str]

@@ -1,6 +1,7 @@
 """Every copy of a running program opens, and has all that was acknowledged before it."""
 
 import contextlib
+import io
 import itertools
 import math
 import shutil
@@ -12,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from podling.cluster.layout import Layout
+from podling.operate.volumes import backup_stream, restoring, sending
 from podling.operate.volumes.capture.moments import Capture
 from tests.contract.disks import A, at
 from tests.podling.operate.volumes.databases import COPIES
@@ -62,6 +64,16 @@ class Followed:
             shutil.copytree(self.pair.holder.root, scratch / "c")
             return self._workload.count(arrived(Layout(scratch / "c")).rename(scratch / "copy"))
 
+    def count_backup(self):
+        """Make a backup, and check what it restores."""
+        written = []
+        sending.send_group(self.pair.owner, [at(A)], self.pair.family, 1.0, [0] * 9, written.append)
+        stream = backup_stream.decode(io.BytesIO(b"".join(written)).read)
+        with tempfile.TemporaryDirectory(dir=self._top) as folder:
+            (scratch := Path(folder)).chmod(0o777)
+            assert restoring.restore(next(stream), stream, {0: scratch / "copy"})
+            return self._workload.count(scratch / "copy")
+
 
 @pytest.fixture
 def follow():
@@ -108,6 +120,16 @@ def test_a_program_is_copied_with_or_without_a_pause(name, copies, prove):
 def test_a_program_that_never_rests_is_copied(name, copies, prove):
     pauses = prove(name, copies, math.inf, patience=0.0)
     assert pauses or name != "mmap"
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("name", sorted(WORKLOADS))
+def test_each_backup_of_a_running_program_has_what_was_acknowledged(name, follow):
+    followed = follow(name, RATE)
+    eventually(lambda: followed.acknowledged() > 5, 60, lambda: "some writes")
+    for _ in range(3):
+        before = followed.acknowledged()
+        assert followed.count_backup() >= before
 
 
 class WithoutLastLook(Capture):
