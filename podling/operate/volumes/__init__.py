@@ -12,6 +12,7 @@ trees       opens a volume's files without following its symbolic links
 attributes  reads and writes their extended attributes
 records     frames the messages
 changes     the messages that a capture sends
+content     the files that the changes build, and the database that names them
 unpacking   checks the entries of a volume, and creates them
 
 These are for backups alone:

@@ -13,12 +13,12 @@ from typing import Final
 from msgspec.structs import replace
 
 from podling.aiokit.files import room
-from podling.operate.volumes import attributes, unpacking
+from podling.operate.volumes import attributes, content, unpacking
 from podling.operate.volumes.backup_stream import EDITS, Begin, Block, End, Group, Numbering, Record
 from podling.operate.volumes.changes import Data, Item, Put
+from podling.operate.volumes.content import Content
 from podling.operate.volumes.records import Entry
-from podling.operate.volumes.replication import content, store
-from podling.operate.volumes.replication.content import Content
+from podling.operate.volumes.replication import store
 from podling.operate.volumes.trees import Tree
 
 CHECKPOINT_CHANGES: Final = 30_000

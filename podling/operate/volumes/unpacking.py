@@ -8,8 +8,8 @@ from pathlib import Path
 
 from podling.aiokit.files import room
 from podling.operate.volumes.changes import Item
+from podling.operate.volumes.content import Content
 from podling.operate.volumes.records import Entry
-from podling.operate.volumes.replication.content import Content
 from podling.operate.volumes.trees import KINDS, Tree
 
 

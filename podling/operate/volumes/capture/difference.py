@@ -11,7 +11,7 @@ import itertools
 import os
 import stat
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Final, Protocol
 
@@ -158,10 +158,7 @@ class Difference:
         return is_directory
 
     def _list(self, folder: bytes, out: Output) -> None:
-        names: list[bytes] | None = None
-        with _unless_vanished():
-            self.journal.watch(folder, directory := self.tree.folder(folder))
-            names = sorted(map(os.fsencode, os.listdir(directory)))
+        names = self._watched_names(folder)
         if names is None or not self._examine(folder, 0, self.index.name(folder), out):
             return
         prefix, is_new = folder and folder + b"/", True
@@ -174,6 +171,13 @@ class Difference:
             path = prefix + name
             if self._examine(path, 0, None if is_new else self.index.name(path), out):
                 self.queue([path], LIST)
+
+    def _watched_names(self, folder: bytes) -> list[bytes] | None:
+        """Watch a directory, and then return its sorted names, or None if it has vanished."""
+        with _unless_vanished():
+            self.journal.watch(folder, directory := self.tree.folder(folder))
+            return sorted(map(os.fsencode, os.listdir(directory)))
+        return None
 
     def _remove(self, top: bytes, name: Name | None, out: Output) -> None:
         """Remove a path from the copy, and first all below it."""
@@ -336,14 +340,9 @@ class Difference:
         return None
 
 
-@contextlib.contextmanager
-def _unless_vanished() -> Iterator[None]:
+def _unless_vanished() -> contextlib.suppress:
     """Ignore that a name has just been removed or replaced, since the next round learns of that."""
-    try:
-        yield
-    except OSError as error:
-        if error.errno not in _VANISHED:
-            raise
+    return contextlib.suppress(FileNotFoundError, NotADirectoryError)
 
 
 def _digest(item: Item) -> int:

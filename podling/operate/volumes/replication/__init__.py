@@ -13,7 +13,6 @@ sender       captures a group of volumes, and gives each moment its version
 holder       the owner's connections to the holder
 process      runs the senders of a machine
 store        the holder's side: the copies' metadata, their commits, and recovery after a power cut
-content      the files of a copy, and the database that names them
 format_1     migrates the copies of the previous format
 staging      checks the incoming changes of one volume
 receiving    commits those of a group

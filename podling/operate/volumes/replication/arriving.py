@@ -18,8 +18,8 @@ from podling.controlplane.controllers.storage.copies.disks import Arrival, InUse
 from podling.kube.objects.volume_state import Mark, Version
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from podling.node.volume_marks import VolumeMarks
-from podling.operate.volumes import attributes, unpacking
-from podling.operate.volumes.replication import content, directories, locks, messages
+from podling.operate.volumes import attributes, content, unpacking
+from podling.operate.volumes.replication import directories, locks, messages
 from podling.operate.volumes.replication.store import SLOTS, Store
 
 

@@ -13,7 +13,7 @@ import msgspec
 from podling.aiokit.files import durable_files
 from podling.operate.volumes import changes
 from podling.operate.volumes.changes import Data, Item, Resize
-from podling.operate.volumes.replication.content import Content, Damaged
+from podling.operate.volumes.content import Content, Damaged
 
 STATE = "migrated"
 

@@ -17,12 +17,12 @@ from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Replica, Source
 from podling.kube.objects import own_volumes
 from podling.node.volume_marks import VolumeMarks
-from podling.operate.volumes import attributes, unpacking
+from podling.operate.volumes import attributes, content, unpacking
 from podling.operate.volumes.capture.difference import Difference
 from podling.operate.volumes.capture.journal import Journal, Watches
 from podling.operate.volumes.changes import Data, Edit, Finish, Item, Put, Start
-from podling.operate.volumes.replication import arriving, content, store
-from podling.operate.volumes.replication.content import Content, Damaged
+from podling.operate.volumes.content import Content, Damaged
+from podling.operate.volumes.replication import arriving, store
 from podling.operate.volumes.replication.messages import Draft, state_after
 from podling.operate.volumes.replication.store import Head, Store
 

@@ -33,9 +33,10 @@ from podling.aiokit.system import ids, os_errors
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Replica
+from podling.operate.volumes import content
 from podling.operate.volumes.changes import WrittenBy
-from podling.operate.volumes.replication import content, format_1, locks
-from podling.operate.volumes.replication.content import Content, Damaged
+from podling.operate.volumes.content import Content, Damaged
+from podling.operate.volumes.replication import format_1, locks
 
 log = logging.getLogger(__name__)
 

@@ -7,7 +7,7 @@ import sqlite3
 import pytest
 
 from podling.operate.volumes.capture.blocks import BLOCK, CHUNK
-from podling.operate.volumes.replication.content import FEW_FILES
+from podling.operate.volumes.content import FEW_FILES
 from tests.podling.operate.volumes.replication.pair import aged, described
 
 ONE, TWO = (random.Random(seed).randbytes(BLOCK) for seed in range(2))
