@@ -19,6 +19,7 @@ import msgspec
 from msgspec.structs import replace
 from xxhash import xxh3_64_intdigest
 
+from podling.aiokit.system import portable
 from podling.operate.volumes import attributes
 from podling.operate.volumes.capture import blocks
 from podling.operate.volumes.capture.blocks import BLOCK, Run, Sums
@@ -238,7 +239,7 @@ class Difference:
                         self._resize(file, status.st_size, out)
                         name = self._put(item, Name(file.number, 0, digest), name, out)
                     if stamp & 1 and inode in self.opened.shared:
-                        os.fdatasync(source)  # Only a store to a clean page changes the times.
+                        portable.sync(source)  # Only a store to a clean page changes the times.
                     self._read(file, source, status.st_size, start, out)
                 file.stamp = stamp
             finally:
