@@ -1,15 +1,20 @@
 """When a capture pauses the writers, and when it rests or gives up."""
 
 import contextlib
+import io
+import mmap
+import os
 import sys
 import threading
 
 import pytest
 
 from podling.aiokit.timing.clock import system_stopwatch
+from podling.operate.volumes import changes
 from podling.operate.volumes.capture.change_stream import ChangeStream
 from podling.operate.volumes.capture.journal import Watches
 from podling.operate.volumes.capture.moments import Capture, NoMoment, Stopped
+from podling.operate.volumes.changes import Data
 from tests.podling.operate.volumes.families import Family, running
 from tests.podling.operate.volumes.replication.pair import Pair, aged
 
@@ -32,7 +37,9 @@ def capturing(volume, family):
 
         def take(limit=30.0, patience=0.0, stop=None, send=lambda data: None):
             out = ChangeStream(send, volume)
-            return capture.take(out, limit, stop or threading.Event(), patience)
+            moment = capture.take(out, limit, stop or threading.Event(), patience)
+            out.flush()
+            return moment
 
         yield capture, take
 
@@ -96,6 +103,55 @@ def test_a_writer_that_is_no_pod_fails_the_capture_which_then_rests(tmp_path):
             with pytest.raises(NoMoment, match="something other than its pods"):
                 take(send=rewrite)
         assert capture.rest_until > began + 1
+
+
+def last_data(sent):
+    """Return the last small block in a stream of changes."""
+    data = (each for each in changes.decode(io.BytesIO(sent).read) if isinstance(each, Data))
+    return [each.data for each in data if len(each.data) == 3][-1]
+
+
+def during_round(folder, action):
+    """Return a stream, and its `send`, which acts once: between the files `a` and `z`."""
+    (folder / "middle").write_bytes(b"x" * (1 << 19))
+    sent = bytearray()
+
+    def send(data):
+        if not sent:
+            action()
+        sent.extend(data)
+
+    return sent, send
+
+
+def test_a_round_is_no_moment_if_an_open_file_has_changed_without_an_event(tmp_path):
+    def write_silently():
+        with mmap.mmap(file.fileno(), 0, trackfd=False) as memory:
+            memory[:] = b"two"
+
+    (tmp_path / "a").write_text("one")
+    sent, send = during_round(tmp_path, write_silently)
+    aged(tmp_path)
+    with (
+        (tmp_path / "a").open("r+b") as file,
+        capturing(tmp_path, Family(os.getpid())) as (_, take),
+    ):
+        take(limit=0, patience=45, send=send)
+    assert last_data(sent) == b"two"
+
+
+def test_a_file_that_has_changed_since_the_search_for_mappings_is_read_again(tmp_path):
+    (tmp_path / "z").write_text("one")
+    sent, send = during_round(tmp_path, lambda: memory.write(b"two"))
+    with (
+        (tmp_path / "z").open("r+b") as file,
+        mmap.mmap(file.fileno(), 0) as memory,
+        capturing(tmp_path, Family()) as (_, take),
+    ):
+        take(send=send)
+        memory[:] = b"new"  # The page is dirty already, so this changes no time.
+        take(send=send)
+    assert last_data(sent) == b"new"
 
 
 def test_a_capture_that_was_stopped_can_be_continued(tmp_path):

@@ -17,6 +17,7 @@ from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from podling.node.volume_marks import VolumeMarks
 from podling.operate.volumes import changes
 from podling.operate.volumes.capture.blocks import BLOCK
+from podling.operate.volumes.capture.moments import Capture
 from podling.operate.volumes.replication import directories, store
 from tests import abilities
 from tests.contract.disks import A, B, at, order
@@ -149,6 +150,21 @@ def test_an_unchanged_volume_is_not_read_again_even_by_a_new_sender(pair):
         prepare()
         assert pair.copy(version=version) == version
         assert [type(each) for each in pair.sent] == [changes.Start, changes.Finish, changes.Commit]
+
+
+def test_after_a_reboot_files_are_compared_by_their_content_and_not_by_their_times(tmp_path):
+    def capture_after_reboot(roots, writers, watches, boot):
+        captures.append(Capture(roots, writers, watches, f"boot {len(captures)}"))
+        return captures[-1]
+
+    captures = []
+    with Pair(tmp_path / "a", tmp_path / "b", new_capture=capture_after_reboot) as pair:
+        (pair.volume / "file").write_bytes(b"x" * 3 * BLOCK)
+        aged(pair.volume)
+        pair.copy()
+        pair.restart()
+        pair.copy()
+        assert (captures[1].volumes[0].read_bytes, pair.sent_bytes()) == (3 * BLOCK, 0)
 
 
 def test_a_new_sender_sends_only_what_has_changed_meanwhile(pair):
