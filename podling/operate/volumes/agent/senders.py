@@ -15,6 +15,7 @@ from typing import Final
 import msgspec
 
 from podling.aiokit.concurrency.tasks import TaskSet
+from podling.aiokit.timing.clock import system_stopwatch
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Copied, Order
 from podling.operate.volumes.agent.following import Following
@@ -49,6 +50,7 @@ class Senders:
 
         Raises OSError.
         """
+        asked = system_stopwatch()
         async with self._starting:
             if self._process is None:
                 command = sender_command(self._layout.root)
@@ -58,7 +60,7 @@ class Senders:
                 self._tasks.spawn(self._read(self._process), name="read")
         self._orders[number := next(self._numbers)] = dispatch.order
         self._waiting[number] = answer = asyncio.Future[Reply[Copied]]()
-        self._write(Job(number, dispatch))
+        self._write(Job(number, dispatch, asked))
         try:
             reply = await answer
         except asyncio.CancelledError:

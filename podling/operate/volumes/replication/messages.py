@@ -101,6 +101,8 @@ class Job(msgspec.Struct, frozen=True):
     number: int
     dispatch: Dispatch | None
     """None ends the earlier job with this number."""
+    asked: float = 0.0
+    """When the agent got the request, on the monotonic clock that the machine's processes share."""
 
 
 class Report(msgspec.Struct, frozen=True):

@@ -48,7 +48,7 @@ class _Jobs:
     def take(self, job: Job) -> None:
         if job.dispatch is not None:
             self._stops[job.number] = threading.Event()
-            threading.Thread(target=self._run, args=(job.number, job.dispatch)).start()
+            threading.Thread(target=self._run, args=(job.number, job.dispatch, job.asked)).start()
         elif stop := self._stops.get(job.number):
             stop.set()
             if holder := self._holders.get(job.number):
@@ -63,7 +63,7 @@ class _Jobs:
                     del self._idle[folders]
                     sender.close()
 
-    def _run(self, number: int, dispatch: Dispatch) -> None:
+    def _run(self, number: int, dispatch: Dispatch, asked: float) -> None:
         order, stop, sizes = dispatch.order, self._stops[number], dict[str, int]()
         try:
             machine = roster.load(self._layout).named(order.holder.removeprefix("node-"))
@@ -73,7 +73,7 @@ class _Jobs:
                 if stop.is_set():
                     raise Stopped("the copy was cancelled")
                 sizes = sender.sizes
-                for copied in sender.send(dispatch, holder, stop):
+                for copied in sender.send(dispatch, holder, stop, asked):
                     if copied.is_following:
                         self._report(Report(number, Reply(copied), sizes))
             self._report(Report(number, Reply(copied), sizes))

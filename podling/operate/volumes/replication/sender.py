@@ -76,14 +76,17 @@ class Sender:
             self._capture.close()
             self._capture = None
 
-    def send(self, dispatch: Dispatch, holder: Holder, stop: threading.Event) -> Iterator[Copied]:
+    def send(
+        self, dispatch: Dispatch, holder: Holder, stop: threading.Event, began: float
+    ) -> Iterator[Copied]:
         """Carry out an order, and yield the result of each commit that changes a copy, and of the
-        first. Following copies end when `stop` is set.
+        first. Following copies end when `stop` is set. Delays count from `began`, the time of the
+        request; any time that passed before it makes all of the copies look older.
 
         The caller must hold the directories' locks. Raises OSError, and ValueError for an invalid
         order.
         """
-        began, order, ticket = system_stopwatch(), dispatch.order, dispatch.ticket
+        order, ticket = dispatch.order, dispatch.ticket
         messages.checked_name(ticket.token)
         for source, mark in zip(
             order.sources, directories.admit(self._layout, order.sources), strict=True

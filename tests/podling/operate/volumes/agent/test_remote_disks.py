@@ -15,6 +15,7 @@ import pytest
 from aiohttp import web
 
 from podling.aiokit.concurrency.tasks import TaskSet
+from podling.aiokit.timing.clock import system_stopwatch
 from podling.aiokit.web.web_server import WebServer
 from podling.cluster.identity.credentials import KUBELET_CLIENT
 from podling.cluster.layout import ADMIN
@@ -81,6 +82,12 @@ def senders(rig):
     return found
 
 
+def is_awaited(rig):
+    """Whether a process waits for the lock of the volume's directory."""
+    inode = (rig.layouts[A].root / "run/volume-directories/v").stat().st_ino
+    return re.search(rf"-> FLOCK .*:{inode} ", Path("/proc/locks").read_text())
+
+
 @contextlib.asynccontextmanager
 async def announced(rig):
     """Yield the address at which the holder waits for changes, and its response."""
@@ -132,11 +139,21 @@ async def test_a_copy_waits_for_its_directory_s_lock_and_can_be_cancelled_meanwh
     with locks.acquired(rig.layouts[A], "directories", ["v"]):
         async with TaskSet("test") as tasks:
             tasks.spawn(copied(rig), name="copy")
-            waiting = (
-                rf"-> FLOCK .*:{(rig.layouts[A].root / 'run/volume-directories/v').stat().st_ino} "
-            )
-            await until(lambda: re.search(waiting, Path("/proc/locks").read_text()))
+            await until(lambda: is_awaited(rig))
     await rig.disks.arrive(B, Arrival(at(B), "id", await copied(rig)))
+
+
+@pytest.mark.ci
+async def test_the_time_until_a_sender_starts_is_not_counted_in_a_copy_s_age(rig):
+    await adopted(rig)
+    async with TaskSet("test") as tasks:
+        with locks.acquired(rig.layouts[A], "directories", ["v"]):
+            copying = tasks.spawn(rig.disks.copy(order()), name="copy")
+            await until(lambda: senders(rig))
+            seen = system_stopwatch()
+            await until(lambda: is_awaited(rig))
+            waited = system_stopwatch() - seen
+        assert (await copying).delay > waited
 
 
 async def test_only_the_administrator_may_request_a_copy_and_only_the_named_machine_may_send_it(

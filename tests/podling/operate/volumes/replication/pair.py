@@ -13,6 +13,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from podling.aiokit.system import ids
+from podling.aiokit.timing.clock import system_stopwatch
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.copies.disks import Arrival
 from podling.operate.volumes import changes
@@ -51,7 +52,7 @@ def transfer(owner, holder, ordered, its_sender, alter=iter):
         try:
             with locks.acquired(owner, "directories", names):
                 dispatch = Dispatch(ordered, opened.ticket)
-                [copied] = its_sender.send(dispatch, direct, threading.Event())
+                [copied] = its_sender.send(dispatch, direct, threading.Event(), system_stopwatch())
         except OSError as error:
             failure = error
         direct.stream.seek(0)
