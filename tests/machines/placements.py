@@ -4,13 +4,12 @@ import contextlib
 import json
 import os
 import threading
-import time
 from typing import NamedTuple
 
 from podling.kube.objects import volume_state
 from podling.kube.objects.volume_state import State, VolumeRecord
 from podling.operate.volumes.replication import store
-from tests.machines import volume_disks
+from tests.machines import volume_disks, volume_list
 from tests.machines.lan import kill, until
 from tests.waiting import eventually
 
@@ -79,7 +78,7 @@ def _files(machines):
 
 def settle(machines):
     """Wait for one volume and one new copy, and nothing else."""
-    began, last = time.time(), None
+    last = None
 
     def is_tidy():
         nonlocal last
@@ -89,7 +88,8 @@ def settle(machines):
             (record.holder, f"{store.FOLDER}/{volume}"),
         }
         is_idle = record.state is State.OPEN and not (record.request or record.target)
-        return is_idle and record.moment > began and _files(machines) == expected
+        return is_idle and _files(machines) == expected
 
     until(machines[0], "podling kubectl wait --for condition=Ready nodes --all")
+    volume_list.wait_for_new_copies(machines[0])
     eventually(is_tidy, 120, lambda: f"no leftovers: {last} {_files(machines)}")

@@ -1,9 +1,8 @@
 """A database's rows outlive a drain, a shutdown and the loss of its machine."""
 
-import json
-
 import pytest
 
+from tests.machines import volume_list
 from tests.machines.database import HAS_PROGRAMS, PSQL, start_database
 from tests.machines.lan import ROOTLESS, USER, join_line, until
 from tests.waiting import eventually
@@ -22,24 +21,15 @@ class Shop:
     def __init__(self, lan, *roles):
         self.first, *self.others = lan.cluster(*roles, options="--timings local")
         start_database(self.first, self.first)
-        self.first("podling kubectl annotate pvc data-db-0 podling.io/copy-interval=2s")
         self.orders = 1000
-        self.wait_for_copy()
+        volume_list.wait_for_new_copies(self.first)
 
     def row(self):
-        (row,) = json.loads(self.first("podling volume list -o json"))["volumes"]
-        return row
+        return volume_list.row(self.first, CLAIM)
 
     def machine(self, column="machine"):
         name = self.row()[column]
         return next(each for each in (self.first, *self.others) if each.name == name)
-
-    def wait_for_copy(self):
-        def is_fresh():
-            age = self.row()["copy_age_seconds"]
-            return age is not None and age < 10
-
-        eventually(is_fresh, 90, self.row)
 
     def order(self):
         self.first(f"{PSQL} 'insert into orders values (0)'")
@@ -88,7 +78,7 @@ def test_moves_shutdowns_and_removals_lose_nothing(lan):
     shop.has_all_orders()
     until(origin, "! ls .podling/data/volumes/local.podling.io/*/pvc-*")
 
-    shop.wait_for_copy()
+    volume_list.wait_for_new_copies(first)
     assert "warning" not in other("podling down")
     assert shop.row()["is_copy_complete"]
     other("podling up")

@@ -1,4 +1,4 @@
-"""Each copy that another machine holds of a running database opens, and is as new as recorded."""
+"""Each copy that another machine holds of a running database opens, and is as new as it says."""
 
 import bisect
 import contextlib
@@ -7,24 +7,27 @@ import os
 import re
 import shlex
 import shutil
-import stat
 import tempfile
 import threading
 import time
 from datetime import datetime
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
 from podling.aiokit.timing import durations
-from podling.operate.volumes.replication import locks
+from podling.cluster.state.cluster_file import AGENT
+from podling.launcher.forking import process_lock
 from podling.operate.volumes.replication.store import Store
+from tests.machines import volume_list
 from tests.machines.claims import CLAIM
 from tests.machines.database import HAS_PROGRAMS, POSTGRES, PSQL, stateful_set
 from tests.machines.lan import USER, kill, until
-from tests.machines.placements import history, machine_of, places
+from tests.machines.placements import machine_of, places
 from tests.podling.operate.volumes import databases
-from tests.waiting import eventually, wait_for
+from tests.podling.operate.volumes.replication import pair
+from tests.waiting import eventually
 
 pytestmark = [
     pytest.mark.release,
@@ -35,6 +38,10 @@ pytestmark = [
     ),
 ]
 
+COPIES = 5
+"""The fewest copies of each database that are opened. One with a mapped file needs a pause for
+each, and the others get many more meanwhile.
+"""
 PACE = 0.02
 """The seconds between a client's writes, which leave the machines some CPU."""
 MOUNTS = {"volumeMounts": [{"name": "data", "mountPath": "/data"}], "workingDir": "/data"}
@@ -55,14 +62,20 @@ WORKLOADS = {
 }
 
 
+class Copy(NamedTuple):
+    writes: int
+    moment: float
+    """The Unix time at which it equalled its volume, according to its holder."""
+
+
 class Database:
-    """A workload, the times of its acknowledgments, and the writes that each of its copies has."""
+    """A workload, the times of its acknowledgments, and its opened copies by version."""
 
     def __init__(self, name):
         self.name, self.claim = name, f"{CLAIM['metadata']['name']}-{name}-0"
         self.container, self._client, self._request, self._count = WORKLOADS[name]
         self.times = []
-        self.counts = {}
+        self.copies = {}
 
     @contextlib.contextmanager
     def writing(self, machine):
@@ -91,29 +104,36 @@ class Database:
     def acknowledged(self, moment):
         return bisect.bisect(self.times, moment)
 
-    def check_copy(self, holder, volume):
-        """Open the present copy, unless that was done before, and return its number of writes."""
-        store = Store(holder.layout, volume)
+    def check_copy(self, lan, place):
+        """Open the present copy, unless that was done before, and return what it has."""
+        holder = machine_of(lan, place.record.holder)
+        store = Store(holder.layout, place.volume)
+        if (version := store.head().replica.version) in self.copies:
+            return self.copies[version]
         with tempfile.TemporaryDirectory() as top:
             os.chmod(top, 0o777)
-            with locks.acquired(holder.layout, "copies", [volume]):
-                if (version := store.head().replica.version) in self.counts:
-                    return self.counts[version]
-                unpack(store, folder := Path(top, "copy"))
+            clone = Store(layout := pair.machine(Path(top, "holder")), place.volume)
+            with agent_stopped(holder):
+                shutil.copytree(store.path, clone.path)
+            version, moment = clone.head().replica.version, time.time() - clone.age()
+            folder = pair.arrived(layout, place.volume).rename(Path(top, "copy"))
+            for each in (folder, *folder.rglob("*")):
+                os.chown(each, *databases.OTHER.values())
             folder = next((each.parent for each in folder.rglob("postmaster.pid")), folder)
-            self.counts[version] = self._count(folder)
-        return self.counts[version]
+            self.copies[version] = Copy(self._count(folder), moment)
+        return self.copies[version]
 
 
-def unpack(store, folder):
-    for item in store.items():
-        path = folder / os.fsdecode(item.entry.path)
-        if item.file:
-            shutil.copyfile(store.files / str(item.file), path)
-        else:
-            assert stat.S_ISDIR(item.entry.mode), item
-            path.mkdir(0o700)
-        os.chown(path, *databases.OTHER.values())
+@contextlib.contextmanager
+def agent_stopped(machine):
+    """Keep the machine's copies from changing. Their transfers never release their locks."""
+    pid = process_lock.holder(machine.layout.lock(AGENT)).pid
+    machine(f"kill -STOP {pid}")
+    try:
+        until(machine, f"! ps -Lo stat= -p {pid} | grep -v T")
+        yield
+    finally:
+        machine(f"kill -CONT {pid}")
 
 
 def start(first, all_databases):
@@ -133,28 +153,6 @@ def wait_until_ready(first, all_databases):
         first(f"podling kubectl rollout status statefulset/{each.name} --timeout 150s")
 
 
-def next_copy(lan, seen, database, epoch=1):
-    """Wait for a copy with some writes that was not checked yet, and check it."""
-
-    def found():
-        place = next((each for each in reversed(seen) if each.claim == database.claim), None)
-        record = place and place.record
-        is_new = record and record.holder and record.version not in database.counts
-        is_late = is_new and record.version.epoch == epoch and record.moment > database.times[0] + 1
-        return place if is_late else None
-
-    place = wait_for(found, 90, lambda: f"a new copy of {database.name}: {seen[-4:]}")
-    return database.check_copy(machine_of(lan, place.record.holder), place.volume)
-
-
-def shortfalls(seen, database):
-    """Yield each copy that lacks a write, and how long before its moment that was acknowledged."""
-    for record in (each.record for each in seen if each.claim == database.claim):
-        count = database.counts.get(record.version)
-        if count is not None and count < database.acknowledged(record.moment):
-            yield database.name, record.version, record.moment - database.times[count]
-
-
 @pytest.mark.parametrize("lan", [USER], indirect=True)
 def test_every_copy_and_a_recovery_have_what_was_acknowledged_before_their_moments(lan):
     first, owner, _ = lan.cluster("both", "both", options="--timings local")
@@ -162,23 +160,29 @@ def test_every_copy_and_a_recovery_have_what_was_acknowledged_before_their_momen
     with contextlib.ExitStack() as stack:
         for each in all_databases:
             stack.enter_context(each.writing(first))
-        seen = stack.enter_context(history(first))
-        while lacking := [each for each in all_databases if len(each.counts) < databases.COPIES]:
-            for each in lacking:
-                next_copy(lan, seen, each)
+        # A copy from before the first write may lack the table.
+        volume_list.wait_for_new_copies(first)
+        placed = places(first)
+
+        def has_checked_enough():
+            for each in all_databases:
+                copy = each.check_copy(lan, placed[each.claim])
+                assert copy.writes >= each.acknowledged(copy.moment), each.name
+            return all(len(each.copies) >= COPIES for each in all_databases)
+
+        eventually(has_checked_enough, 900, lambda: str([each.copies for each in all_databases]))
         owner.power_off()
         lost = time.time()
-    too_old = [copy for each in all_databases for copy in shortfalls(seen, each)]
 
     until(first, f"podling machine remove {owner.name}")
     said = first("podling volume recover --all --yes")
 
     wait_until_ready(first, all_databases)
-    assert owner.name not in str([each.owner for each in places(first).values()])
-    with history(first) as seen:
-        for each in all_databases:
-            ((most, since),) = re.findall(rf"{each.claim} loses up to (\S+) .* since (\S+),", said)
-            count = next_copy(lan, seen, each, epoch=2)
-            assert count >= each.acknowledged(datetime.fromisoformat(since).timestamp()) > 0
-            assert count >= each.acknowledged(lost - durations.parse(most))
-    assert not too_old
+    volume_list.wait_for_new_copies(first)
+    placed = places(first)
+    for each in all_databases:
+        assert owner.name not in placed[each.claim].owner
+        ((most, since),) = re.findall(rf"{each.claim} loses up to (\S+) .* since (\S+),", said)
+        count = each.check_copy(lan, placed[each.claim]).writes
+        assert count >= each.acknowledged(datetime.fromisoformat(since).timestamp()) > 0
+        assert count >= each.acknowledged(lost - durations.parse(most))

@@ -120,7 +120,6 @@ def test_a_fault_in_a_move_loses_nothing(lan, kind):
         volume_disks.mount(lan[number], lan.user)
     machines = lan.cluster("both", "both", options="--timings local")
     start_database(machines[0])
-    machines[0](f"podling kubectl annotate pvc {CLAIM} podling.io/copy-interval=2s")
     with Customer(lan[4], machines).ordering() as customer:
         settle(machines)
         for each in TRIALS[kind]:

@@ -24,7 +24,6 @@ def backed_up(lan, *holders):
     first, _, third = machines = lan.cluster("both", "both", options="--timings local")
     start_database(first, first, third)
     first("podling kubectl uncordon node-vm1 node-vm3")
-    first(f"podling kubectl annotate pvc {CLAIM} podling.io/copy-interval=2s")
     settle(machines)
     first("podling backup saved")
     for each in holders:

@@ -24,9 +24,6 @@ def prepared(lan: Lan) -> Iterator[Story]:
     """Start the database on vm3. vm2 stays cordoned, so that a drain leads to vm1."""
     vm1, vm2, _ = machines = lan.cluster("both", "both")
     start_database(vm1, vm1, vm2)
-    # The story need not wait long for a copy, and a busy test machine needs a longer pause.
-    settings = "podling.io/copy-interval=5s podling.io/max-pause=20s"
-    vm1(f"podling kubectl annotate pvc data-db-0 {settings}")
     vm1("podling kubectl uncordon node-vm1")
     with Customer(lan[4], machines).ordering() as customer:
         volume_list.wait_for_new_copies(vm1)

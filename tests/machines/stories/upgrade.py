@@ -43,22 +43,22 @@ class Story:
         self.vm1("podling upgrade")
 
     def the_last_release_runs_a_project_on_three_machines(self) -> None:
-        """The orders are on vm1 and the diary on vm2, so that each version sends copies."""
+        """The orders are on vm1 and the diary on vm2, and each machine holds the other's copy."""
         shop.create_folder(self.vm1, OLD_PAGE)
         self.vm1("podling deploy shop")
-        for each in (self.vm2, self.vm3):
-            install(each, PREVIOUS_RELEASE)
-            each(join_line(self.vm1("podling token create")))
-        self.vm1("podling deploy shop --scale web=3")
+        self._join(self.vm2)
 
-        self.vm1("podling kubectl cordon node-vm1 node-vm3")
+        self.vm1("podling kubectl cordon node-vm1")
         self.vm1.apply(stateful_set("diary", DIARY))
         self.vm1("podling kubectl rollout status statefulset/diary --timeout 180s")
-        self.vm1("podling kubectl uncordon node-vm1 node-vm3")
+        self.vm1("podling kubectl uncordon node-vm1")
         # The story need not wait long for a copy, and a busy test machine needs a longer pause.
         settings = "podling.io/copy-interval=5s podling.io/max-pause=20s"
         self.vm1(f"podling kubectl annotate pvc --all --all-namespaces {settings}")
         volume_list.wait_for_new_copies(self.vm1)
+
+        self._join(self.vm3)
+        self.vm1("podling deploy shop --scale web=3")
         for each in self.machines:
             self._wait_for_page(each, OLD_PAGE)
 
@@ -69,12 +69,19 @@ class Story:
         order = re.findall(r"(?m)^\d\. (vm\d)", plan)
         assert sorted(order) == ["vm1", "vm2", "vm3"]
 
+        versions = dict.fromkeys(order, PREVIOUS_RELEASE)
+        senders_and_holders = set()
         for machine in sorted(self.machines, key=lambda each: order.index(each.name)):
             install(machine, THIS_VERSION)
             self._upgrade(machine)
+            versions[machine.name] = THIS_VERSION
             self.customers.check_all_are_served()
             volume_list.wait_for_new_copies(self.vm1)
+            for row in volume_list.rows(self.vm1):
+                senders_and_holders.add((versions[row["machine"]], versions[row["copy_machine"]]))
 
+        assert (PREVIOUS_RELEASE, THIS_VERSION) in senders_and_holders
+        assert (THIS_VERSION, PREVIOUS_RELEASE) in senders_and_holders
         assert "every machine runs" in self.vm1("podling upgrade --plan")
         assert self.vm1(CONTAINERS) == containers
         self.vm1.wait_until_well()
@@ -108,6 +115,10 @@ class Story:
         self.vm1(f"podling volume move {shop.CLAIM} {target}")
         assert volume_list.row(self.vm1, shop.CLAIM)["machine"] == target
         eventually(lambda: bool(request(self.vm1, SITE, "/orders")), 120, lambda: "the store")
+
+    def _join(self, machine: Machine) -> None:
+        install(machine, PREVIOUS_RELEASE)
+        machine(join_line(self.vm1("podling token create")))
 
     def _upgrade(self, machine: Machine) -> None:
         """The command refuses to begin until the replica that was restarted last has caught up."""
