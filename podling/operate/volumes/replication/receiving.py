@@ -75,7 +75,7 @@ class Transfer:
         raise CutOff("the transfer was cut off")
 
     def _commit(self, delay: float) -> dict[str, Version]:
-        order, age = self._order, system_stopwatch() - self._began - delay
+        order = self._order
         self._first_delay = min(self._first_delay, delay)
         began = order.began + (delay - self._first_delay)
         heads = {each: each.next_head(order.cluster, began) for each in self._volumes}
@@ -87,5 +87,5 @@ class Transfer:
             for each, head in changed.items():
                 each.merge(head)
         for each in self._volumes:
-            each.store.set_age(age)
+            each.store.set_age(system_stopwatch() - self._began - delay)
         return {each.folder: head.replica.version for each, head in heads.items()}

@@ -4,6 +4,7 @@ import contextlib
 import os
 import stat
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -158,3 +159,14 @@ def test_a_volume_can_move_off_a_disk_that_is_nearly_full(tmp_path):
     (tmp_path / "a").mkdir()
     with contextlib.ExitStack() as closing:
         threads.in_thread(check, threads.MOUNTS)
+
+
+def test_the_age_of_a_copy_includes_the_time_that_its_commit_took(tmp_path):
+    with Pair(tmp_path / "a", tmp_path / "b") as pair:
+        for number in range(200):
+            (pair.volume / str(number)).write_text("new")
+        arrivals = []
+
+        pair.copy(lambda sent: arrivals.append(time.time()) or sent)
+
+    assert time.time() - directories.look(pair.holder, B, None).ages["v"] <= arrivals[0]
