@@ -63,10 +63,12 @@ def history(machine, react=lambda place: None):
 
 
 def _files(machines):
-    """Return the directories of the volumes and copies, and whatever is unfinished."""
+    """Return the directories of the volumes, the heads of the copies, and whatever is unfinished,
+    except for the changes that a failed transfer has staged for the next one.
+    """
     patterns = (
         "local.podling.io/*/*",
-        *(f"{store.FOLDER}/{each}" for each in ("[!.]*", "*/tree", ".trash/*")),
+        *(f"{store.FOLDER}/{each}" for each in ("*/head", "*/next", "*/tree", ".trash/*")),
     )
     return {
         (f"node-{machine.name}", os.path.relpath(path, volume_disks.folder(machine)))
@@ -85,7 +87,7 @@ def settle(machines):
         _, volume, owner, record = last = places(machines[0])[CLAIM]
         expected = {
             (owner, f"local.podling.io/{owner}/{volume}"),
-            (record.holder, f"{store.FOLDER}/{volume}"),
+            (record.holder, f"{store.FOLDER}/{volume}/head"),
         }
         is_idle = record.state is State.OPEN and not (record.request or record.target)
         return is_idle and _files(machines) == expected

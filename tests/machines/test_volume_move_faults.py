@@ -75,12 +75,12 @@ class Trial:
 
     def run(self):
         """Strike in the step, and repair the fault only after the command has ended."""
-        staged = volume_disks.folder(self._target) / store.FOLDER / self._place.volume / "next"
+        staged = volume_disks.folder(self._target) / store.FOLDER / self._place.volume
         with history(self.user, self._react) as seen:
             wait_for(lambda: seen, 60, lambda: "the watch")
             with self.user.started(self._line) as command:
                 if self._step == "copying":
-                    wait_for(lambda: any(staged.glob("files/*")), 60, lambda: "the first copy")
+                    wait_for(lambda: any(staged.glob("files*/*")), 60, lambda: "the first copy")
                     self._strike()
                 wait_for(self._has_struck.is_set, 90, lambda: f"{self._step} in {seen}")
                 wait_for(lambda: command.poll() is not None, 120, lambda: f"the end: {seen[-1]}")
