@@ -4,13 +4,13 @@ import contextlib
 import os
 import stat
 import subprocess
-import time
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 
 from podling.aiokit.files import room
+from podling.aiokit.timing.clock import system_wall_clock
 from podling.kube.objects.volume_state import Version
 from podling.operate.volumes import attributes
 from podling.operate.volumes.changes import Data, Finish, Gone, Item, Put, Resize, Start
@@ -167,6 +167,6 @@ def test_the_age_of_a_copy_includes_the_time_that_its_commit_took(tmp_path):
             (pair.volume / str(number)).write_text("new")
         arrivals = []
 
-        pair.copy(lambda sent: arrivals.append(time.time()) or sent)
+        pair.copy(lambda sent: arrivals.append(system_wall_clock()) or sent)
 
-    assert time.time() - directories.look(pair.holder, B, None).ages["v"] <= arrivals[0]
+    assert system_wall_clock() - directories.look(pair.holder, B, None).ages["v"] <= arrivals[0]
