@@ -4,13 +4,12 @@ import contextlib
 import json
 import os
 import threading
-import time
 from typing import NamedTuple
 
 from podling.kube.objects import volume_state
 from podling.kube.objects.volume_state import State, VolumeRecord
 from podling.operate.volumes.replication import store
-from tests.machines import volume_disks
+from tests.machines import volume_disks, volume_list
 from tests.machines.lan import kill, until
 from tests.waiting import eventually
 
@@ -64,10 +63,12 @@ def history(machine, react=lambda place: None):
 
 
 def _files(machines):
-    """Return the directories of the volumes and copies, and whatever is unfinished."""
+    """Return the directories of the volumes, the heads of the copies, and whatever is unfinished,
+    except for the changes that a failed transfer has staged for the next one.
+    """
     patterns = (
         "local.podling.io/*/*",
-        *(f"{store.FOLDER}/{each}" for each in ("[!.]*", "*/tree", ".trash/*")),
+        *(f"{store.FOLDER}/{each}" for each in ("*/head", "*/next", "*/tree", ".trash/*")),
     )
     return {
         (f"node-{machine.name}", os.path.relpath(path, volume_disks.folder(machine)))
@@ -79,17 +80,18 @@ def _files(machines):
 
 def settle(machines):
     """Wait for one volume and one new copy, and nothing else."""
-    began, last = time.time(), None
+    last = None
 
     def is_tidy():
         nonlocal last
         _, volume, owner, record = last = places(machines[0])[CLAIM]
         expected = {
             (owner, f"local.podling.io/{owner}/{volume}"),
-            (record.holder, f"{store.FOLDER}/{volume}"),
+            (record.holder, f"{store.FOLDER}/{volume}/head"),
         }
         is_idle = record.state is State.OPEN and not (record.request or record.target)
-        return is_idle and record.moment > began and _files(machines) == expected
+        return is_idle and _files(machines) == expected
 
     until(machines[0], "podling kubectl wait --for condition=Ready nodes --all")
+    volume_list.wait_for_new_copies(machines[0])
     eventually(is_tidy, 120, lambda: f"no leftovers: {last} {_files(machines)}")
