@@ -17,6 +17,7 @@ one. What was staged and not committed is kept for the next transfer.
 """
 
 import contextlib
+import errno
 import logging
 import os
 import sqlite3
@@ -210,8 +211,11 @@ def database_errors() -> Iterator[None]:
     try:
         yield
     except sqlite3.Error as error:
-        if getattr(error, "sqlite_errorname", "").startswith(("SQLITE_CORRUPT", "SQLITE_NOTADB")):
+        name = getattr(error, "sqlite_errorname", "")
+        if name.startswith(("SQLITE_CORRUPT", "SQLITE_NOTADB")):
             raise Damaged(error) from None
+        if name == "SQLITE_FULL":
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC)) from None
         raise OSError(f"cannot use the index of its files: {error}") from None
 
 
