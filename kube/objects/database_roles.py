@@ -7,15 +7,18 @@ that node's directory.
 """
 
 import enum
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 
-from podling.kube.objects import meta, volume_state
+from podling.kube.objects import meta, own_volumes, volume_state
 from podling.kube.objects.meta import Object
+from podling.kube.objects.volume_state import Mark, State, VolumeRecord
 
 WANTED: Final = "podling.io/standby"
 """The annotation of a claim that asks for a standby, with the value `true`."""
+STATUS: Final = "podling.io/standby-status"
+"""The annotation of a claim that sums up the roles, for users who may not read volumes."""
 ANNOTATION: Final = "podling.io/roles"
 """Also the label of the PersistentVolumes that have this annotation, which the agents watch."""
 STANDBY_POD: Final = "podling.io/standby-number"
@@ -92,6 +95,10 @@ class Roles(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     """A standby that has never been current."""
     numbers: int = 0
     """The highest `Standby.number` so far."""
+    doubted: int = 0
+    """The number of a replaced standby that may have data of its own, and so is not deleted."""
+    is_estranged: bool = False
+    """Whether the primary's directory has another database than the standby, or an older one."""
     lag: int = 0
     """The bytes of log that the standby lacked when this record was last written."""
     replaces_copies: bool = False
@@ -114,6 +121,43 @@ class Roles(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
         return tuple(filter(None, (self.standby, self.successor)))
 
 
+class StandbyMark(NamedTuple):
+    """What the `Mark` of a standby's directory says. No record lets it be mounted as the volume."""
+
+    cluster: int
+    identity: str
+    number: int
+
+    @classmethod
+    def read(cls, mark: Mark | None) -> StandbyMark | None:
+        match mark.identity.split("/") if mark else ():
+            case ["standby", cluster, identity, number] if (cluster + number).isdecimal():
+                return cls(int(cluster), identity, int(number))
+        return None
+
+    @property
+    def mark(self) -> Mark:
+        return Mark(f"standby/{self.cluster}/{self.identity}/{self.number}")
+
+
+def as_mounted(volume: Object, pod: Object) -> Object:
+    """Return the PersistentVolume as a pod mounts it: for a standby, with its node's directory."""
+    record, number = volume_state.of(volume), meta.labels(pod).get(STANDBY_POD, "")
+    if record is None or not number.isdecimal():
+        return volume
+    identity = StandbyMark(record.cluster, record.identity, int(number)).mark.identity
+    own = VolumeRecord(format=record.format, cluster=0, identity=identity, state=State.OPEN)
+    return volume_state.recorded(own_volumes.relocated(volume, pod["spec"]["nodeName"], ""), own)
+
+
+def recovers_from_standby(roles: Roles, record: VolumeRecord) -> bool:
+    """Return whether a recovery promotes the standby, because no copy is known to be newer."""
+    if roles.standby is None:
+        return False
+    is_newer = roles.is_estranged or roles.standby.current_until >= record.moment
+    return bool(roles.current or is_newer or not record.holder)
+
+
 def is_wanted(claim: Object) -> bool:
     return meta.annotations(claim).get(WANTED) == "true"
 
@@ -130,6 +174,12 @@ def of(volume: Object) -> Roles | None:
         return None
     record = volume_state.of(volume)
     return roles if record and record.identity == roles.identity else None
+
+
+def nodes(volume: Object) -> list[str]:
+    """Return the nodes that have a database's primary or one of its standbys."""
+    roles = of(volume)
+    return [volume_state.owner(volume), *(each.node for each in roles.standbys)] if roles else []
 
 
 def recorded(volume: Object, roles: Roles | None) -> Object:

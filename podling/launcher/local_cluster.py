@@ -27,6 +27,7 @@ from podling.cluster.state.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_
 from podling.cluster.user_ids import id_mode
 from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.launcher import (
+    database_handover,
     final_sync,
     hollow_nodes,
     new_addresses,
@@ -244,6 +245,7 @@ class LocalCluster:
             return False
         FaultBoard(self.layout).clear()  # first, so that the pods can stop gracefully
         graceful = not purge or keep_volumes or grace_period is not None
+        database_handover.hand_over(self.layout, self._say)
         if self.layout.service.exists() and not supervision.is_exec_stop():
             # Its ExecStop is another `down`, which knows neither our options nor our terminal. That
             # one must not come here: when this block ends, the kubelets would start the pods again.

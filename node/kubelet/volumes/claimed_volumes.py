@@ -2,7 +2,7 @@
 
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.objects import meta, volumes
+from podling.kube.objects import database_roles, meta, volumes
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers.references import MissingReferenceError, VolumeError
@@ -45,4 +45,4 @@ class ClaimedVolumes:
             raise MissingReferenceError(
                 f'persistentvolume "{volume_name}" is not bound to claim "{namespace}/{name}"'
             )
-        return volume
+        return database_roles.as_mounted(volume, pod)

@@ -11,6 +11,7 @@ destinations   chooses the machine for a copy or a move
 steps          the steps that the plan can order
 plan           the next step for a group; it leaves moves and recoveries to `moves`
 routine        when to request a copy, and what to record about one that follows its volume
+databases      what is left to the agents if a volume has a standby, and when that is removed
 leftovers      which copies and directories a machine no longer needs
 caches         finds a group's objects
 controller     carries out the steps

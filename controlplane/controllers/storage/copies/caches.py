@@ -14,6 +14,7 @@ from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import (
     conditions,
+    database_roles,
     meta,
     node_selection,
     own_volumes,
@@ -138,6 +139,8 @@ class Caches:
             annotation_error = (
                 f"its claim's annotation {name} must be a duration such as 90s or 5m, or `off`"
             )
+        if (roles := database_roles.of(volume)) and roles.replaces_copies:
+            interval = None
         folder, pause = own_volumes.folder(volume["spec"]["csi"]), own_volumes.longest_pause(claim)
         is_named = volume_state.INTERVAL in meta.annotations(claim) and not annotation_error
         return Volume(
@@ -197,7 +200,12 @@ class Caches:
 
 
 def claim_keys(pod: Object) -> list[str]:
-    """Return the keys of a pod's PersistentVolumeClaims, without those of ephemeral volumes."""
+    """Return the keys of a pod's PersistentVolumeClaims, without those of ephemeral volumes.
+
+    A database's standby has none, because it mounts a directory of its own.
+    """
+    if database_roles.is_standby(pod):
+        return []
     sources = (each.get("persistentVolumeClaim") for each in pod["spec"].get("volumes") or ())
     return [meta.join_key(meta.namespace(pod), each["claimName"]) for each in sources if each]
 

@@ -11,7 +11,7 @@ import msgspec
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
-from podling.controlplane.controllers.storage.copies import needs, plan
+from podling.controlplane.controllers.storage.copies import databases, needs, plan
 from podling.controlplane.controllers.storage.copies.caches import Caches, CopyConfig
 from podling.controlplane.controllers.storage.copies.disks import Copied, Disk, DiskError
 from podling.controlplane.controllers.storage.copies.groups import (
@@ -110,6 +110,13 @@ class VolumeCopyController(KeyController):
             return await self._enroll(own)
         pods = {meta.uid(pod): pod for each in own for pod in self._caches.pods_of(each)}
         cached = self._caches.group(owner, found, pods.values())
+        for volume in own:
+            claim, has_replica = self._caches.claim_of(volume), self._config.has_control_plane
+            if changed := databases.enrolled(volume, claim, has_replica=has_replica(owner)):
+                await self._client.update(kinds.PERSISTENT_VOLUME, changed)
+                return DONE
+            if databases.is_left_to_agents(volume, cached, self._caches.nodes.view(owner) or {}):
+                return RequeueAfter(POLL, repeats=True)
         has_settled = cached.writers or self._context.clock() > cached.arrived + STRANDING_SECONDS
         if has_settled and not cached.is_changing:
             self._caches.promised.pop(key, None)

@@ -8,8 +8,10 @@ kept for the user in the `set-aside` directory.
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
+from podling.controlplane.controllers.storage.copies import databases
 from podling.controlplane.controllers.storage.copies.disks import Disk, Replica
 from podling.kube.objects import own_volumes, volume_state
+from podling.kube.objects.database_roles import StandbyMark
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import Mark, VolumeRecord
 
@@ -42,13 +44,19 @@ def find(
             # After a restore, it may be all that is left of a machine that has not joined.
             if volume_state.owner(volumes[name]) in (*members, ""):
                 yield Leftover(name, replica, sets_aside=True)
-        elif _is_superseded(node, replica, record):
+        elif _is_superseded(node, replica, record) or databases.needs_no_copy(volumes[name]):
             yield Leftover(name, replica, sets_aside=False)
     for folder, owned in disk.owned.items():
         volume, mark = volumes.get(folder.rpartition("/")[2], {}), owned.directory.mark
         if mark is None or owned.is_used:
             continue
-        if not volume_state.owner(volume):  # Its policy may have been Retain.
+        if databases.has_standby_on(node, volume):
+            continue
+        if standby := StandbyMark.read(mark):
+            fate = databases.fate(standby, volume, cluster)
+            if fate is not databases.Fate.KEEP:
+                yield Leftover(folder, mark, sets_aside=fate is databases.Fate.SET_ASIDE)
+        elif not volume_state.owner(volume):  # Its policy may have been Retain.
             if not owned.directory.exists:
                 yield Leftover(folder, mark, sets_aside=True)
         elif own_volumes.folder(volume["spec"]["csi"]) != folder:

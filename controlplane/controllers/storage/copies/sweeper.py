@@ -14,7 +14,7 @@ from podling.controlplane.controllers.storage.copies.caches import CopyConfig
 from podling.controlplane.controllers.storage.copies.disks import Disk, DiskError, Replica
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.objects import conditions, meta, volume_state
+from podling.kube.objects import conditions, database_roles, meta, volume_state
 from podling.kube.objects.meta import Object
 
 log = logging.getLogger(__name__)
@@ -86,4 +86,6 @@ def _places(volume: Object | None) -> object:
     """Return the fields of a volume's record whose change can make a copy or directory unneeded."""
     record = volume_state.of(volume or {})
     refused = record.refused if record and record.tried else ""
-    return record and (record.identity, record.version.epoch, record.holder, refused)
+    roles = database_roles.of(volume or {})
+    standbys = roles and [(each.number, each.stage) for each in roles.standbys]
+    return record and (record.identity, record.version.epoch, record.holder, refused, standbys)

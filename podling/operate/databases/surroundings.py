@@ -1,0 +1,17 @@
+"""The collaborators that the drivers of all databases on one machine share."""
+
+from dataclasses import dataclass
+
+from podling.aiokit.timing.clock import WallClock
+from podling.operate.databases.machine import LocalMachine, Peers
+from podling.operate.leases.interfaces import Grants, HeldLeases
+
+
+@dataclass(frozen=True, slots=True)
+class Surroundings:
+    node: str
+    machine: LocalMachine
+    peers: Peers
+    leases: HeldLeases
+    grants: Grants
+    clock: WallClock
