@@ -6,6 +6,7 @@ from podling.cluster.errors import ClusterError
 from podling.cluster.layout import Layout
 from podling.launcher import purging
 from podling.launcher.forking import fork_client
+from podling.node import lease_files
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime.shim import leftovers
 from podling.node.runtime.shim.process_files import StateError
@@ -24,6 +25,8 @@ def end_processes(layout: Layout, say: Callable[[str], None]) -> None:
 
 def release(layout: Layout) -> None:
     """Remove the mounts and sockets of a cluster that has stopped. Raises ClusterError."""
+    for _, lease in lease_files.opened(layout.volumes):
+        lease.kill_fence()
     for view in layout.root.glob("run/*.view"):  # It would be old at the next start.
         view.unlink()
     (layout.root / layout.socket(fork_client.NAME)).unlink(missing_ok=True)

@@ -83,6 +83,9 @@ class RestartHistory:
         entry.restarts += 1
         entry.since, entry.attempt = now, attempt
 
+    def has(self, name: str) -> bool:
+        return name in self._entries
+
     def forget(self, name: str) -> None:
         """Reset the crash-loop delay of container `name`."""
         self._entries.pop(name, None)

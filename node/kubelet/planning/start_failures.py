@@ -11,6 +11,8 @@ RETRY = DelayRange(initial=1.0, cap=10.0)
 """The backoff delays after a failure to create a sandbox or a container."""
 PACKED = DelayRange(initial=1.0, cap=3.0)
 """The delays for a packed project, which may arrive at any time and burdens no registry."""
+LEASE_EXPIRED = "VolumeLeaseExpired"
+LEASE_RETRY = 0.25
 PULL_ERROR = "ErrImagePull"
 PULL_BACK_OFF = "ImagePullBackOff"
 
@@ -29,6 +31,9 @@ class StartFailures:
 
     def failed(self, pod: Object, name: str, waiting: Waiting, now: float) -> Waiting:
         """Record a failed start, doubling the back-off, and return the waiting state to report."""
+        if waiting.reason == LEASE_EXPIRED:
+            self.holds[name] = Hold(now + LEASE_RETRY, waiting)
+            return waiting
         count = self._counts[name] = self._counts.get(name, 0) + 1
         pull = waiting.reason == PULL_ERROR
         delays = self._pull_delays if pull else RETRY

@@ -29,7 +29,7 @@ from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.planning import pod_spec, pod_status
 from podling.node.kubelet.planning.pod_plan import Kill, Start
 from podling.node.kubelet.planning.pod_view import PodView, Waiting
-from podling.node.kubelet.planning.start_failures import PULL_ERROR
+from podling.node.kubelet.planning.start_failures import LEASE_EXPIRED, PULL_ERROR
 from podling.node.kubelet.pods import user_namespaces
 from podling.node.kubelet.pods.image_puller import ImagePullError
 from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
@@ -75,6 +75,7 @@ class ContainerStart:
         if fields := unsupported_fields.refused(pod, self._spec, tools.facts.lacking(handler)):
             raise self._failed(CONFIG_ERROR, unsupported_fields.message(fields, handler))
         try:
+            self._check_leases()
             if self._start.replaces:
                 if not await tools.runtime.never_started(self._start.replaces):
                     return  # An interrupted start has taken place after all.
@@ -91,6 +92,7 @@ class ContainerStart:
                 await self._rest()
                 container_id = await self._create(config)
                 await self._rest()
+                self._check_leases()
                 await self._run(container_id)
             await self._post_start(container_id)
         except (MissingReferenceError, ApiError, TransportError, OSError) as error:
@@ -98,6 +100,10 @@ class ContainerStart:
         finally:
             if refresh:
                 await tools.refresh(self._sandbox.id)
+
+    def _check_leases(self) -> None:
+        if why := self._tools.volumes.why_fenced(meta.uid(self._pod)):
+            raise ActionFailedError(Waiting(LEASE_EXPIRED, why))
 
     async def _rest(self) -> None:
         """Keep the long steps of a node's large containers apart, since none of them waits."""
@@ -245,6 +251,9 @@ class ContainerStart:
             await self._tools.runtime.start_container(container_id)
         except RuntimeCallError as error:
             raise self._failed("RunContainerError", str(error)) from None
+        if self._tools.volumes.why_fenced(meta.uid(self._pod)):  # The fence may not have seen it.
+            await self._tools.runtime.stop_container(container_id, 0)
+            self._check_leases()
         self._event(NORMAL, "Started", f"Started container {self._start.name}")
 
     async def _post_start(self, container_id: str) -> None:

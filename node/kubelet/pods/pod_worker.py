@@ -251,6 +251,8 @@ class PodWorker:
             if self._images.get(name, image) != image:  # Back-off is for the one that failed.
                 self._history.forget(name)
                 self._failures.succeeded(name)
+            elif self._history.has(name) and self._tools.volumes.why_fenced(self.uid):
+                self._history.forget(name)  # A container that a lease has ended did not crash.
             self._images[name] = image
 
     def _deadline_passed(self) -> bool:

@@ -30,6 +30,7 @@ from podling.node.kubelet.logs import log_directory
 from podling.node.kubelet.volumes import (
     backup_links,
     kubelet_directory,
+    lease_gate,
     node_mounts,
     sub_paths,
     volume_files,
@@ -264,6 +265,10 @@ class Volumes:
 
     def directory(self, uid: str, name: str) -> Path:
         return self._root / uid / "volumes" / name
+
+    def why_fenced(self, uid: str) -> str:
+        """Return why a lease lets no container of a pod start, or "". Raises OSError."""
+        return lease_gate.why_closed(self._root / uid / "volumes", self._directories.own_volumes)
 
     def kept_files(self, uid: str) -> Path:
         """Return where a pod's containers may keep what they write. The number is its format."""

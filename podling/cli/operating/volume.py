@@ -26,6 +26,7 @@ from podling.diagnosis.volume_safety import seconds
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.volume_state import Request, State
 from podling.operate.backups import replacement
+from podling.operate.leases import alone
 from podling.operate.volumes.commands import listing, moves, recoveries
 from podling.operate.volumes.commands.records import Records, VolumeError
 
@@ -147,6 +148,31 @@ def recover(layout: Layout, claim: str | None, takes_all: bool, yes: bool) -> No
     for each in plan.asked:
         records.ask(each, Request.RECOVER)
     _follow(records, plan.asked, "recovered {} on {}")
+
+
+@volume.command("serve-alone")
+@directory
+@click.option("--yes", is_flag=True, help="Do not ask whether the other machines are off.")
+@click.pass_obj
+def serve_alone(layout: Layout, yes: bool) -> None:
+    """Let the last surviving machine serve its volumes again.
+
+    A machine that reaches no other one stops the pods of volumes that another machine may take
+    over. This lets them run here. If another machine has taken over after all, what is written here
+    from now on is set aside when the machines meet again.
+    """
+    cluster_file.load(layout.cluster_file)
+    layout.check_owner()
+    if not (folders := alone.expired(layout)):
+        click.echo("no volume of this machine waits for the other machines")
+        return
+    if not yes:
+        question = "Are all other machines turned off?"
+        if not sys.stdin.isatty():
+            raise VolumeError(f"{question} There is no terminal, so confirm that with --yes")
+        click.confirm(question, abort=True, err=True)
+    for folder in alone.serve(layout, folders, lambda folder: None):
+        click.echo(f"the volume {folder.rpartition('/')[2]} is served by this machine alone")
 
 
 def _follow(records: Records, asked: Iterable[Volume], success: str) -> None:

@@ -20,6 +20,7 @@
     POST   /v1/images          administrators   ImageQuery -> an ImageState for each name
     DELETE /v1/images          kubernetes-admin digests by name: stop sharing these images
     GET    /v1/images/M/BLOB   a machine        a blob of the shared image with the manifest M
+    POST   /v1/leases/TERM     a machine        whether that lease is renewed
 
 An error is `{"message": ...}`; 503 means "try again". Machines of two versions talk to each other:
 unknown fields are ignored, so a new field needs a default.

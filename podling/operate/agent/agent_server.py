@@ -29,6 +29,7 @@ from podling.operate.agent import final_sync
 from podling.operate.agent.registrar import Registrar
 from podling.operate.agent.reporter import Reporter
 from podling.operate.encryption.key_file import KeyFile
+from podling.operate.leases.grants import Grantor
 from podling.operate.volumes import backup_stream
 from podling.operate.volumes.agent import capture_stream
 from podling.operate.volumes.agent.disk_routes import DEADLINE, DiskRoutes
@@ -62,6 +63,7 @@ class AgentServer:
         reporter: Reporter,
         registrar: Registrar | None,
         images: SharedImages | None = None,
+        grantor: Grantor | None = None,
     ) -> None:
         """`registrar` is None on a machine without a replica."""
         self._layout = layout
@@ -69,6 +71,7 @@ class AgentServer:
         self._reporter = reporter
         self._own_registrar = registrar
         self._own_images = images
+        self._grantor = grantor
         self._volumes = VolumeFolders(layout.volumes)
         self._disks = DiskRoutes(layout, self._authorize, self._authorize_administrator)
         application = web.Application(middlewares=[_errors], client_max_size=BODY_MAX)
@@ -91,6 +94,7 @@ class AgentServer:
                 web.post("/v1/images", self._image_states),
                 web.delete("/v1/images", self._withdraw),
                 web.get("/v1/images/{manifest}/{blob}", self._blob),
+                web.post("/v1/leases/{term}", self._grant),
                 *self._disks.routes(),
             ]
         )
@@ -211,6 +215,10 @@ class AgentServer:
         # The file is sent in chunks after this returns, so IDLE_SECONDS does not limit it.
         wanted = request.match_info
         return web.FileResponse(await self._images.blob(wanted["manifest"], wanted["blob"]))
+
+    async def _grant(self, request: web.Request) -> web.Response:
+        self._authorize(request, MACHINES)
+        return _json(self._grantor is not None and self._grantor.grant(request.match_info["term"]))
 
     def _authorize_administrator(self, request: web.Request) -> None:
         self._authorize(request, MASTERS)

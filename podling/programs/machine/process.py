@@ -23,6 +23,9 @@ from podling.operate.agent.replica_monitor import ReplicaMonitor
 from podling.operate.agent.reporter import Reporter
 from podling.operate.agent.store_members import CHANNEL_OPTIONS, StoreMembers
 from podling.operate.images.keeper import ImageKeeper
+from podling.operate.leases.grants import Grantor
+from podling.operate.leases.held import Holder
+from podling.operate.leases.peers import Peers
 from podling.operate.machines import agent_client
 
 REQUEST_SECONDS = 10.0
@@ -65,13 +68,19 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
             any_replica, user_agent="podling-machine", request_timeout=REQUEST_SECONDS
         )
         images = ImageKeeper(layout, cluster, api_client, lambda: monitor.roster.machines, clock)
+        lease_session = await stack.enter_async_context(
+            agent_client.session(layout, AGENT, limit=0)
+        )
+        peers = Peers(layout, lease_session, lambda: monitor.roster.machines)
+        leases, grants = Holder(layout, api_client, peers), Grantor(layout.volumes)
         watches = socket.create_server((cluster.api_address, addresses.GRPC_PORT))
         parts: list[Component] = [
             monitor,
             Forwarder(api, monitor.finder),
             Forwarder(watches, monitor.finder),
             *([] if registrar is None else [registrar]),
-            AgentServer(layout, address, reporter, registrar, images),
+            AgentServer(layout, address, reporter, registrar, images, grants),
+            leases,
             images,
             Lifecycle(layout, cluster, session, monitor, clock, stop.fail),
         ]

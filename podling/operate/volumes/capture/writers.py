@@ -18,10 +18,9 @@ from podling.cluster.layout import Layout
 from podling.launcher import other_hosts
 from podling.node.pause_record import PauseRecord
 from podling.node.runtime.cri.record_files import RecordFiles
-from podling.node.runtime.shim import inspection, process_table
-from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, StateError
+from podling.node.runtime.shim import container_processes, process_table
+from podling.node.runtime.shim.process_files import ProcessFiles, StateError
 from podling.node.runtime.shim.process_table import Stat
-from podling.node.runtime.shim.protocol import ProcessRecord
 from podling.operate.volumes.capture import pausing
 
 GRACE: Final = 5.0
@@ -139,30 +138,7 @@ def finder(layout: Layout, users: Collection[Pod]) -> Callable[[], list[Stat]]:
         except StateError as error:
             raise OSError(str(error)) from None
         found += [each for each in records if each.id in ids and not each.finished_at]
-    return partial(_below, found)
-
-
-def _below(records: list[ProcessRecord]) -> list[Stat]:
-    living = {
-        each.pid: (each, now)
-        for each in records
-        if (now := process_table.stat(each.pid))
-        and (now.start_ticks, process_table.boot_id()) == (each.start_ticks, each.boot_id)
-    }
-    ids = {each.id for each, _ in living.values()}
-    views = {_mounts(pid) for pid, (each, _) in living.items() if each.has_namespace} - {""}
-    found: dict[int, Stat] = {}
-    for shim in {now.parent for _, now in living.values()}:
-        for now in filter(None, map(process_table.stat, process_table.descendants(shim))):
-            if (
-                now.parent in found
-                or now.pid in living
-                or now.session in living
-                or _mounts(now.pid) in views
-                or process_table.environment_value(now.pid, MARKER).partition("/")[2] in ids
-            ):
-                found[now.pid] = now
-    return list(found.values())
+    return partial(container_processes.below, found)
 
 
 def _names(folder: Path) -> list[str]:
@@ -172,10 +148,3 @@ def _names(folder: Path) -> list[str]:
             return [f"{each.name}/{each.inode()}" for each in entries]
     except FileNotFoundError, NotADirectoryError:
         return []
-
-
-def _mounts(pid: int) -> str:
-    try:
-        return str(inspection.read_proc(pid, "ns/mnt", lambda path: Path(path).readlink()))
-    except OSError:
-        return ""
