@@ -57,6 +57,7 @@ class About:
     """Whether the cluster's only nodes are hollow."""
     has_acme: bool = False
     username: str = ""
+    replica_machines: int = 1
 
 
 @dataclass(frozen=True, slots=True)

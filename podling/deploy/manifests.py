@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 import orjson
 
-from podling.deploy import addresses, checks, model
+from podling.deploy import addresses, checks, model, standbys
 from podling.deploy.model import Project, Service
 from podling.deploy.own_objects import (
     RUN,
@@ -50,11 +50,12 @@ def objects(project: Project, images: Mapping[str, str], secrets: Secrets) -> li
 def _claims(project: Project, images: Mapping[str, str]) -> Iterator[Object]:
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     claims = {claim.name: claim for each in project.services for claim in each.claims}
+    of_servers = standbys.annotations(project)
     for name, claim in sorted(claims.items()):
         made = own(kinds.PERSISTENT_VOLUME_CLAIM, project.name, name, spec=spec)
         notes = {VOLUME: claim.identity, SEED: images.get(model.seed_key(claim))}
         notes[IMPLIED] = "true" if claim.is_implied else ""
-        notes |= dict(claim.settings)
+        notes |= dict(claim.settings) | of_servers.get(name, {})
         notes[DECLARED] = " ".join(key.partition("/")[2] for key, _ in claim.settings)
         made["metadata"] |= present(annotations=present(**notes))
         yield made

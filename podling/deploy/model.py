@@ -197,6 +197,7 @@ class Service:
     may_complete: bool = False
     """Whether an exit with status 0 counts as finished work, so that the pod is not restarted."""
     schedule: str = ""
+    declines_standby: bool = False
     order: str = ""
     """Whether an update starts the new pod first (START_FIRST) or stops the old one first
     (STOP_FIRST). By default, only a service that writes to a volume stops first.

@@ -13,7 +13,7 @@ from podling.deploy.model import ProjectError
 from podling.deploy.releases.drafts import Draft, Drafts
 from podling.deploy.releases.history import History
 from podling.deploy.releases.release import Release
-from podling.deploy.rollouts import preflight, stand_ins
+from podling.deploy.rollouts import preflight, stand_ins, standby_reports
 from podling.deploy.rollouts.deploy_lock import DeployLock, LockNotHeld
 from podling.deploy.rollouts.diagnoser import Diagnoser
 from podling.deploy.rollouts.project_objects import ProjectObjects
@@ -72,6 +72,11 @@ class Releaser:
             release = await self._rollout.run(drafts.history, live, draft)
         for note in await stand_ins.notes(self._client, self._name, self._target.is_stand_in):
             self._say(f"note: {note}")
+        if self._target.has_standbys():
+            for note in draft.standby_notes:
+                self._say(f"note: {note}")
+            for line in await standby_reports.lines(self._client, self._name, release):
+                self._say(line)
         return release
 
     async def take_down(self, check: Callable[[History], None], *, with_volumes: bool) -> bool:

@@ -52,6 +52,9 @@ class Target(Protocol):
     def has_acme(self) -> bool:
         """Return whether the cluster orders certificates."""
 
+    def has_standbys(self) -> bool:
+        """Return whether the cluster has enough machines to give databases a standby."""
+
     def trusts_proxies(self) -> bool:
         """Return whether the cluster's Ingress accepts `X-Forwarded-*` headers from a proxy in
         front of it.

@@ -8,7 +8,7 @@ from podling.diagnosis import pod_summary
 from podling.diagnosis.facts import Facts
 from podling.diagnosis.findings import Subject
 from podling.kube import kinds
-from podling.kube.objects import meta, pod_state
+from podling.kube.objects import database_roles, meta, pod_state
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_labels import ONE_OFF
 
@@ -70,7 +70,8 @@ def group(facts: Facts) -> Sequence[Workload]:
         if (workload := workload_of(kind, obj)).obj is not obj:
             workload.parts.append(obj)
     for pod in sorted(facts.all(kinds.POD), key=pod_state.age_rank, reverse=True):
-        if not pod_summary.is_control_plane(pod):
+        # The record of a database's roles says what is wrong with its standby.
+        if not (pod_summary.is_control_plane(pod) or database_roles.is_standby(pod)):
             workload_of(kinds.POD.kind, pod).pods.append(pod)
     ordered = (found[subject] for subject in sorted(found, key=lambda s: (s[1:], s.kind)))
     return [it for it in ordered if ONE_OFF not in meta.labels(it.obj or it.pods[0])]

@@ -156,7 +156,8 @@ def _hostname(service: Service, value: Any) -> None:
 
 
 def _extension(service: Service, value: Any) -> None:
-    given = values.mapping(value, ("schedule", "domains"))
+    given = values.mapping(value, ("schedule", "domains", "standby"))
+    service.declines_standby = not values.flag(given.get("standby", "true"))
     service.schedule = values.text(given.get("schedule", ""))
     service.domains = [*map(values.text, values.items(given.get("domains", [])))]
 

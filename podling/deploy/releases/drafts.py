@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import msgspec
 
-from podling.deploy import manifests, model, own_objects
+from podling.deploy import manifests, model, own_objects, standbys
 from podling.deploy.live import Live
 from podling.deploy.model import Project, ProjectError
 from podling.deploy.own_objects import Secrets
@@ -33,6 +33,8 @@ class Draft:
     """Whether the release succeeds even if `GET /` used to work and now gives a 4xx or a redirect
     loop.
     """
+    standby_notes: Sequence[str] = ()
+    """Notes that apply only to a cluster with enough machines for standbys."""
 
 
 class Drafts:
@@ -59,7 +61,8 @@ class Drafts:
         objects = manifests.objects(project, images, self._secrets)
         given = [each.name for each in project.services if each.replicas is not None]
         summary = msgspec.structs.replace(source, needs=model.needs_of(project.services))
-        return self._draft("deploy", summary, objects, project.settings, given)
+        draft = self._draft("deploy", summary, objects, project.settings, given)
+        return dataclasses.replace(draft, standby_notes=standbys.obstacles(project))
 
     def down(self) -> Draft:
         """Prepare a release without any objects, which takes the project down.

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from podling.deploy.live import CLAIM, Live, key
 from podling.deploy.rollouts.steps import Annotate
-from podling.kube.objects import meta
+from podling.kube.objects import database_roles, meta
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_labels import DECLARED
 
@@ -26,7 +26,8 @@ def restore(live: Live, previous: Iterable[Object]) -> Iterator[Annotate]:
     for obj in previous:
         kind, name = key(obj)
         if kind == CLAIM and (stored := live.own(CLAIM).get(name)):
-            notes = {k: v for k, v in meta.annotations(obj).items() if k in _declared(obj)}
+            settings = (*_declared(obj), database_roles.WANTED)
+            notes = {k: v for k, v in meta.annotations(obj).items() if k in settings}
             yield from update(stored, _with(obj, notes))
 
 

@@ -13,6 +13,7 @@ from podling.cluster import platforms
 from podling.cluster.config import optional_parts
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import ADMIN, Layout
+from podling.cluster.machines import roster
 from podling.cluster.project_api import (
     BLOBS_MAX,
     BYTES_MAX,
@@ -71,7 +72,9 @@ class UploadService:
         machines = applications.machines(self._layout, cluster) if cluster else {}
         entrance = _entrance(cluster) if cluster else Entrance()
         is_simulated = bool(cluster and cluster.hollow_nodes and not (cluster.nodes or machines))
-        return About(platforms.own(), self._clock(), self._salt(), machines, entrance, is_simulated)
+        replicas = len(roster.load(self._layout).replicas) if cluster and cluster.machine else 1
+        known = platforms.own(), self._clock(), self._salt(), machines, entrance, is_simulated
+        return About(*known, replica_machines=replicas)
 
     def image(self, name: str) -> KnownImage:
         """Return what this machine knows about an image, such as its volumes.

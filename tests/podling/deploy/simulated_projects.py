@@ -33,6 +33,8 @@ def job(version="1", **settings):
 class Shop:
     """Deploys and inspects the project `shop`. It also acts as the `Target` of its own deploys."""
 
+    machine_count = 1
+
     def __init__(self, user, client=None, name="admin"):
         self.user, self.client, self.said = user, client or user.client, []
         self.now, self.username = user.clock, lambda: name
@@ -42,6 +44,9 @@ class Shop:
 
     def machines(self):
         return {}
+
+    def has_standbys(self):
+        return self.machine_count >= 3
 
     def aimed(self, diagnosis):
         return diagnosis

@@ -2,7 +2,7 @@
 
 from podling.diagnosis import workloads
 from podling.diagnosis.facts import LISTED, Facts
-from podling.kube.objects import meta, project_labels
+from podling.kube.objects import database_roles, meta, project_labels
 from tests.podling.diagnosis.cluster_picture import NOW, made
 
 
@@ -12,6 +12,12 @@ def grouped(*objects):
         (each.subject.kind, each.subject.name): list(map(meta.name, each.pods))
         for each in workloads.group(Facts(listed, NOW))
     }
+
+
+def test_the_pod_of_a_standby_is_no_workload():
+    standby = made("Pod", "standby", owner=made("PersistentVolumeClaim", "data"))
+    standby["metadata"]["labels"] = {database_roles.STANDBY_POD: "1"}
+    assert grouped(standby) == {}
 
 
 def test_pods_belong_to_their_topmost_built_in_owner_newest_first():

@@ -7,6 +7,7 @@ from podling.aiokit.timing import durations
 from podling.controlplane.apiserver.admission.project_limits import violations
 from podling.controlplane.apiserver.admission.project_limits.violations import Violation
 from podling.kube.objects import meta
+from podling.kube.objects.database_roles import WANTED
 from podling.kube.objects.meta import Object
 from podling.kube.objects.own_volumes import MAX_PAUSE
 from podling.kube.objects.project_labels import DECLARED, FAILED_INIT, IMPLIED, SEED, VOLUME
@@ -18,7 +19,7 @@ PAUSE_MAX = 10.0
 delay the copies of other projects.
 """
 _CLAIM_FIELDS = frozenset({"accessModes", "resources", "storageClassName", "volumeMode"})
-_CLAIM_KEYS = DECLARED, FAILED_INIT, IMPLIED, INTERVAL, MAX_PAUSE, SEED, VOLUME
+_CLAIM_KEYS = DECLARED, FAILED_INIT, IMPLIED, INTERVAL, MAX_PAUSE, SEED, VOLUME, WANTED
 _SECRET_TYPES = ("Opaque", "kubernetes.io/dockerconfigjson", "kubernetes.io/tls")
 
 

@@ -10,7 +10,7 @@ from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.kube import kinds
 from podling.kube.kinds import Kind
-from podling.kube.objects import errors, meta, pod_state, volume_state
+from podling.kube.objects import database_roles, errors, meta, pod_state, volume_state
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import owner
 
@@ -29,6 +29,8 @@ class DrainedVolumes:
         """Return whether the pod is on a cordoned node, and uses a local volume that can move."""
         node, namespace = pod_state.node_name(pod), meta.namespace(pod)
         if not node or meta.is_deleting(pod) or volume_state.FINALIZER in meta.finalizers(pod):
+            return False
+        if database_roles.is_standby(pod):  # It names the claim, but has a directory of its own.
             return False
         for volume in pod["spec"].get("volumes") or ():
             # An ephemeral volume ends with its pod.

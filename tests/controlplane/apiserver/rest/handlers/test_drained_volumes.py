@@ -3,6 +3,7 @@
 import pytest
 
 from podling.kube.objects import meta, own_volumes
+from podling.kube.objects.database_roles import STANDBY_POD
 from podling.kube.objects.volume_state import FINALIZER, State
 from tests.controlplane.apiserver.api import PODS
 from tests.kube.objects.placed import placed, record
@@ -33,6 +34,10 @@ async def test_a_pod_with_a_local_volume_gets_a_finalizer_when_evicted_from_a_co
     await api.create("/api/v1/namespaces/default/persistentvolumeclaims", claim)
     volumes = [{"name": "tmp", "emptyDir": {}}, {"name": "data", **CLAIMED}]
     await api.create(PODS, pod("a", nodeName="node-a", volumes=volumes))
+    standby = {"metadata": {"name": "standby", "labels": {STANDBY_POD: "1"}}}
+    await api.create(PODS, pod("standby", nodeName="node-a", volumes=volumes) | standby)
+    await api.post(f"{PODS}/standby/eviction", {"metadata": {"name": "standby"}})
+    assert not meta.finalizers((await api.get(f"{PODS}/standby")).json)
 
     evicted = await api.post(f"{PODS}/a/eviction{query}", {"metadata": {"name": "a"}})
 
