@@ -10,6 +10,7 @@
     problems     the causes and objects of the cluster's own problems
 
 `volume_safety` judges the copies of volumes on several machines, which `local_volumes` reads.
+`standbys` does that for the standbys of databases.
 
 A false finding is worse than a missing one, so a rule stays silent about what may still pass by
 itself, and about what it has no evidence for.

@@ -4,7 +4,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Self
 
-from podling.kube.objects import meta, own_volumes, volume_retention, volume_state, volumes
+from podling.kube.objects import (
+    database_roles,
+    meta,
+    own_volumes,
+    volume_retention,
+    volume_state,
+    volumes,
+)
+from podling.kube.objects.database_roles import Roles
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import Request, State, VolumeRecord
 
@@ -25,6 +33,8 @@ class Volume:
     """The Unix time at which the volume will be erased, if its claim in a project was deleted, or
     else None.
     """
+    roles: Roles | None = None
+    """Where the volume's PostgreSQL has its standby, if its claim asks for one."""
 
     @classmethod
     def of(cls, volume: Object) -> Self | None:
@@ -42,7 +52,9 @@ class Volume:
         claim = volumes.claim_key(reference) if reference else ""
         owner, record = volume_state.owner(volume), volume_state.of(volume)
         if not volume_retention.is_released(volume):
-            return cls(meta.name(volume), claim, folder, owner, record)
+            return cls(
+                meta.name(volume), claim, folder, owner, record, roles=database_roles.of(volume)
+            )
         retention = volume_retention.of(volume) if volume_retention.is_retained(volume) else None
         until = retention.until if retention else None
         return cls(meta.name(volume), "", folder, owner, record, claim, until)
@@ -54,6 +66,31 @@ class Volume:
     @property
     def holder(self) -> str:
         return self.record.holder if self.record else ""
+
+    @property
+    def standby(self) -> str:
+        """The node with a standby that is a whole database, or ""."""
+        return self.roles.standby.node if self.roles and self.roles.standby else ""
+
+    @property
+    def current_standby(self) -> str:
+        """The node with a standby that has every synchronous commit, or ""."""
+        return self.standby if self.roles and self.roles.current else ""
+
+    @property
+    def recovers_from_standby(self) -> bool:
+        """Whether a recovery promotes the standby, because there is no newer copy."""
+        if not (self.record and self.roles and self.roles.standby):
+            return False
+        is_copy_newer = self.holder and self.record.moment > self.roles.standby.current_until
+        return bool(self.current_standby) or not is_copy_newer
+
+    @property
+    def spare(self) -> str:
+        """What a recovery would start from, such as `copy on vm2`, or "" if there is nothing."""
+        if self.recovers_from_standby:
+            return f"standby on {machine_of(self.standby)}"
+        return f"copy on {machine_of(self.holder)}" if self.holder else ""
 
     @property
     def state(self) -> State | None:

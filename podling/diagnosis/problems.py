@@ -14,6 +14,14 @@ class Trouble(NamedTuple):
     name: str = ""
 
 
+class Event(NamedTuple):
+    """Something that has happened, such as a failover, and is alerted once."""
+
+    time: float
+    trouble: Trouble
+
+
+EVENT_CAUSES: Final = frozenset({"failover", "recovery"})
 NO_QUORUM: Final = Trouble("no-quorum")
 NOT_CHECKED: Final = Trouble("not-checked")
 OTHER: Final = Trouble("cluster-problem")

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from podling.aiokit.timing import durations
-from podling.diagnosis import wording
+from podling.diagnosis import standbys, wording
 from podling.diagnosis.local_volumes import Volume, machine_of
 from podling.diagnosis.problems import Problem, Trouble
 from podling.kube.objects import meta, volume_state
@@ -48,6 +48,10 @@ class Situation:
     being deleted.
     """
 
+    @property
+    def answering(self) -> Set[str]:
+        return self.members - self.silent - self.unreached
+
 
 class Concern(NamedTuple):
     """Something that `podling status` reports about a volume or its copy."""
@@ -64,6 +68,8 @@ class Concern(NamedTuple):
     """Whether the volume cannot be mounted, or lacks the copy that it should have."""
     is_exposed: bool = True
     """Whether losing the volume's machine would lose its data, because it has no recent copy."""
+    time: float = 0.0
+    """The Unix time of an event, such as a failover, which is alerted once. It is 0 for a state."""
 
     @property
     def trouble(self) -> Trouble:
@@ -86,7 +92,7 @@ def concerns(situation: Situation) -> list[Concern]:
         concern
         for volume in situation.volumes
         if volume.owner and volume.claim
-        for concern in _of_volume(situation, volume)
+        for concern in (*_of_volume(situation, volume), *_of_database(situation, volume))
     ]
     for node, paths in sorted(situation.aside.items()):
         for path in paths:
@@ -110,14 +116,20 @@ def verdict(situation: Situation, found: Iterable[Concern]) -> str:
     if not local:
         return ""
     exposed = {each.subject for each in found if each.is_exposed}
-    if count := sum(each.claim in exposed or not each.holder for each in local):
+    copied = [each for each in local if not standbys.is_guarded(each, situation.answering)]
+    exposed |= {each.claim for each in copied if not each.holder}
+    if count := sum(each.claim in exposed for each in local):
         return (
             f"not all data would survive the loss of a machine: {count} of {len(local)} local "
             "volume(s) are unavailable or have no recent copy; see: podling volume list"
         )
-    oldest = max(each.copy_age(situation.now) or 0 for each in local)
-    but = f", except for the last {seconds(oldest)} of writes" if oldest else ""
-    return f"the data survives the loss of any machine{but}: every local volume has a copy"
+    oldest = max(each.copy_age(situation.now) or 0 for each in copied) if copied else 0
+    losses = [f"the last {seconds(oldest)} of writes"] if oldest else []
+    if any(each.roles and each.roles.weaknesses for each in local if each not in copied):
+        losses.append("what a database does not commit synchronously")
+    but = f", except for {' and '.join(losses)}" if losses else ""
+    spare = "a copy" if copied == local else "a copy or a current standby"
+    return f"the data survives the loss of any machine{but}: every local volume has {spare}"
 
 
 def seconds(age: float) -> str:
@@ -130,10 +142,12 @@ def after_removal(volume: Volume) -> str:
     the cluster.
     """
     rejoin = f"join again as {machine_of(volume.owner)} after `podling down --purge --keep-volumes`"
-    if volume.holder:
+    if volume.current_standby:
+        return f"Its {volume.spare} has every commit. If it has not taken over: {_recover(volume)}"
+    if volume.spare:
         return (
-            f"To lose nothing, have that machine {rejoin}. Otherwise, start from the copy on "
-            f"{machine_of(volume.holder)}: podling volume recover {volume}"
+            f"To lose nothing, have that machine {rejoin}. Otherwise, start from the "
+            f"{volume.spare}: {_recover(volume)}"
         )
     return (
         f"It has no copy, so have that machine {rejoin}. Only if its disk is lost, delete the "
@@ -144,16 +158,33 @@ def after_removal(volume: Volume) -> str:
 
 def without_data(volume: Volume) -> str:
     """Return advice on how to repair a volume whose directory is missing, emptied or outdated."""
-    if volume.holder:
-        return (
-            f"Start from its copy on {machine_of(volume.holder)}: podling volume recover {volume}"
-        )
+    if volume.spare:
+        return f"Start from its {volume.spare}: {_recover(volume)}"
     accept = wording.kubectl("", "annotate", "pv", volume.name, f"{volume_state.ANNOTATION}-")
     return (
         f"It has no copy. On {machine_of(volume.owner)}, run `podling volume restore {volume} "
         f"--from BACKUP`. Or put other files, or none, into data/volumes/{volume.folder} in that "
         f"machine's cluster directory, and declare them to be the volume: {accept}"
     )
+
+
+def _recover(volume: Volume) -> str:
+    return f"podling volume recover {volume}"
+
+
+def _of_database(situation: Situation, volume: Volume) -> Iterator[Concern]:
+    if volume.roles is None:
+        return
+    lack = standbys.lack(volume, situation.members, situation.answering, situation.now)
+    for each in filter(None, [lack, *standbys.remarks(volume.roles, situation.now)]):
+        text = f"the database {volume} {each.predicate}"
+        is_exposed = each is lack and _has_only_a_standby(volume)
+        is_exposed &= not standbys.is_guarded(volume, situation.answering)
+        yield Concern(each.cause, volume.claim, text, each.is_problem, is_exposed, each.time)
+
+
+def _has_only_a_standby(volume: Volume) -> bool:
+    return bool(volume.roles and (volume.roles.replaces_copies or volume.roles.current))
 
 
 def _of_volume(situation: Situation, volume: Volume) -> Iterator[Concern]:
@@ -165,10 +196,11 @@ def _of_volume(situation: Situation, volume: Volume) -> Iterator[Concern]:
         text = f"the volume {volume} waits for the machine {machine}. {after_removal(volume)}"
         yield Concern("waits", volume.claim, text)
     elif record is not None:
-        if lack := _lack(situation, volume, record):
+        is_copied = not _has_only_a_standby(volume)
+        if is_copied and (lack := _lack(situation, volume, record)):
             is_problem = lack[0] in ("late-copy", "no-copy") and len(situation.members) > 1
             yield Concern(lack[0], volume.claim, f"the volume {volume} {lack[1]}", is_problem)
-        elif record.problem:
+        elif is_copied and record.problem:
             text = f"the volume {volume} has a recent copy, but {record.problem}"
             yield Concern("copy-trouble", volume.claim, text, is_exposed=False)
         if record.failure and volume.owner in situation.cordoned:
@@ -195,7 +227,9 @@ def _unusable(situation: Situation, volume: Volume) -> tuple[str, str] | None:
     if volume.owner not in situation.silent:
         return None
     why, remove = f"{machine} is down", f"`podling machine remove {machine}`"
-    if not volume.holder:
+    if volume.current_standby in situation.answering:
+        return "owner-down", f"{why}, and its {volume.spare} has not taken over yet"
+    if not volume.spare:
         return "owner-down", f"{why}, and it has no copy: run `podling up` there"
     then = f"and then `podling volume recover {volume}`, which loses the latest writes"
     if is_complete:

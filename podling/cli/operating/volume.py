@@ -48,8 +48,8 @@ volume.add_command(deleted_volumes.discard)
 def list_volumes(layout: Layout, output: str) -> None:
     """List the volumes, with their machines, copies and last backups.
 
-    Only the backups that this machine has made are known. The deleted volumes of projects that are
-    still set aside follow in a second table.
+    Only the backups that this machine has made are known. Further tables show the standbys of
+    databases, their failovers, and the deleted volumes of projects that are still set aside.
     """
     records = Records(layout, say)
     rows = listing.rows(records, system_wall_clock())
@@ -60,6 +60,9 @@ def list_volumes(layout: Layout, output: str) -> None:
     titles = "CLAIM", "MACHINE" if is_several else "NODE", "SIZE", "COPY", "COPY AGE", "LAST BACKUP"
     in_use = (each for each in rows if not each.set_aside_until)
     click.echo("\n".join(aligned([titles, *map(_cells, in_use)])))
+    for table in _standby_table(rows), _takeover_table(rows):
+        if table[1:]:
+            click.echo("\n".join(["", *aligned(table)]))
     if deleted := [each for each in rows if each.set_aside_until]:
         heading = "DELETED CLAIM", titles[1], "SIZE", "VOLUME", "SET ASIDE UNTIL"
         click.echo("\n".join(["", *aligned([heading, *map(_cells_of_deleted, deleted)])]))
@@ -90,9 +93,25 @@ def _cells(row: listing.Row) -> tuple[str, ...]:
 def _copy_cell(row: listing.Row) -> str:
     if row.copy_machine:
         return row.copy_machine
+    if row.standbys:
+        return "standby"
     if row.gets_copies:
         return "none"
     return "off" if row.state else "-"
+
+
+def _standby_table(rows: Iterable[listing.Row]) -> list[tuple[str, ...]]:
+    table: list[tuple[str, ...]] = [("DATABASE", "PRIMARY", "STANDBY", "STATE", "LAG")]
+    for row in rows:
+        for each in row.standbys:
+            lag = "-" if each.lag_bytes is None else size(each.lag_bytes)
+            table.append((row.claim, row.machine, each.machine, each.stage, lag))
+    return table
+
+
+def _takeover_table(rows: Iterable[listing.Row]) -> list[tuple[str, ...]]:
+    found = ((row.claim, *dataclasses.astuple(each)) for row in rows for each in row.takeovers)
+    return [("DATABASE", "TAKEOVER", "CAUSE", "FROM", "TO"), *found]
 
 
 def _cells_of_deleted(row: listing.Row) -> tuple[str, ...]:
@@ -108,7 +127,8 @@ def _cells_of_deleted(row: listing.Row) -> tuple[str, ...]:
 def move(layout: Layout, claim: str, node: str) -> None:
     """Move a local volume to another node, and lose nothing.
 
-    Its pods are replaced, and the volumes that are used with it move too.
+    Its pods are replaced, and the volumes that are used with it move too. Moving a database to
+    the machine of its standby is a switchover.
     """
     records = Records(layout, say)
     if asked := moves.begin(records, claim, node):
@@ -124,7 +144,7 @@ def move(layout: Layout, claim: str, node: str) -> None:
 @click.option("--yes", is_flag=True, help="Do not ask whether the volume's machine is off.")
 @click.pass_obj
 def recover(layout: Layout, claim: str | None, takes_all: bool, yes: bool) -> None:
-    """Start a volume from its copy, which may lose writes.
+    """Start a volume from its copy or standby, which may lose writes.
 
     Its machine must have been removed, or have lost the volume's data. If that machine comes back,
     its files are set aside. Volumes that are used with this one are recovered too.
@@ -138,7 +158,7 @@ def recover(layout: Layout, claim: str | None, takes_all: bool, yes: bool) -> No
         return
     click.echo("\n".join(plan.describe(system_wall_clock())))
     if not yes:
-        question = "Start from the copy?"
+        question = f"Start from the {plan.asked[0].spare}?"
         if plan.gone:  # Pods that still run there would take writes that nobody ever sees.
             question = f"{'Are' if plan.gone[1:] else 'Is'} {' and '.join(plan.gone)} turned off?"
         if not sys.stdin.isatty():

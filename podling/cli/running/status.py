@@ -25,7 +25,7 @@ from podling.cluster.machines import membership, roster
 from podling.cluster.network import pod_paths
 from podling.cluster.state import clock_file, cluster_file
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
-from podling.diagnosis import volume_safety
+from podling.diagnosis import standbys, volume_safety
 from podling.diagnosis.problems import NOT_CHECKED as UNCHECKED
 from podling.diagnosis.problems import Problem, Trouble
 from podling.kube.objects import meta
@@ -311,7 +311,7 @@ def _of_backups(layout: Layout) -> Iterator[Problem]:
 def _several(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health.Host) -> _Whole:
     machines = diagnosis.observe(layout, cluster)
     version = diagnosis.cluster_version(machines)
-    verdict, concerns = _volumes(layout, cluster, seen, machines)
+    verdict, concerns, databases = _volumes(layout, cluster, seen, machines)
     unusable = stuck_objects.first((e.sentence for e in concerns if e.is_problem), "volumes")
     remarks = [each.text for each in concerns if not each.is_problem]
     if len(remarks) > (shown := stuck_objects.LISTED_MAX):
@@ -330,6 +330,7 @@ def _several(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health
             "",
             *([f"the cluster version is {version}"] if version else []),
             *filter(None, [verdict]),
+            *databases[: stuck_objects.LISTED_MAX],
         ],
         notes=[*diagnosis.slow_links(machines), *_early_warnings(cluster, machines), *remarks],
         concerns=concerns,
@@ -351,17 +352,23 @@ def _early_warnings(cluster: Cluster, machines: list[MachineState]) -> Iterator[
 
 def _volumes(
     layout: Layout, cluster: Cluster, seen: ClusterStatus, machines: list[MachineState]
-) -> tuple[str, list[volume_safety.Concern]]:
-    """Return whether the data would survive the loss of a machine, and the details."""
+) -> tuple[str, list[volume_safety.Concern], list[str]]:
+    """Return whether the data would survive the loss of a machine, the details, and the roles of
+    the databases.
+    """
     if cluster.strict or not any(replica.serves for replica in seen.replicas):
-        return "", []
+        return "", [], []
     try:
         direct = through_serving_replica(cluster, seen.replicas)
         situation = survey.situation(layout, direct, machines, system_wall_clock())
     except ProbeError as error:
-        return Problem.of(UNCHECKED, f"not checked: the copies of volumes: {error}"), []
+        return Problem.of(UNCHECKED, f"not checked: the copies of volumes: {error}"), [], []
     concerns = volume_safety.concerns(situation)
-    return volume_safety.verdict(situation, concerns), concerns
+    return (
+        volume_safety.verdict(situation, concerns),
+        concerns,
+        [*standbys.lines(situation.volumes)],
+    )
 
 
 def _of_machines(layout: Layout, cluster: Cluster, states: list[MachineState]) -> Iterator[str]:

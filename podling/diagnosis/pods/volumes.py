@@ -43,8 +43,9 @@ def on_absent_node(case: Case) -> Finding | None:
         pinned = meta.name(node) or pinned
         waits, own = f"waits for {pinned}, which has its volume", Volume.of(bound or {})
         evidence = [f"The data of the claim {name} is only on that node."]
-        if own and own.holder:
-            evidence = [f"The claim {name} has a copy on {own.holder}; see: podling volume list"]
+        if own and (own.standby or own.holder):
+            spare = f"standby on {own.standby}" if own.standby else f"copy on {own.holder}"
+            evidence = [f"The claim {name} has a {spare}; see: podling volume list"]
         if own and own.target and not is_placed:
             waits, evidence = f"waits for its volume, which is moving to {own.target}", []
             remedy = "Wait for the move to end; see: podling volume list"

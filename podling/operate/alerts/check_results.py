@@ -2,12 +2,12 @@
 a cause, and the object that it affects.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
 from podling.diagnosis.findings import STARTING, Diagnosis
 from podling.diagnosis.network.seen import ONLY_A_KUBELET
-from podling.diagnosis.problems import MACHINE, NOT_CHECKED, OTHER, Problem, Trouble
+from podling.diagnosis.problems import MACHINE, NOT_CHECKED, OTHER, Event, Problem, Trouble
 from podling.diagnosis.volume_safety import Concern
 
 type Place = tuple[str, str, str]
@@ -23,6 +23,8 @@ class CheckResult:
     troubles: frozenset[Trouble] = frozenset()
     hidden: frozenset[Place] = frozenset()
     """The objects that could not be checked, such as the disk of a lost machine."""
+    events: frozenset[Event] = frozenset()
+    """What has happened recently, whether or not it was alerted already."""
 
     def clears(self, trouble: Trouble) -> bool:
         """Return whether this run of the checks shows that a problem is gone: its object was
@@ -38,7 +40,7 @@ def summarize(
     problems: Iterable[str],
     notes: Iterable[str],
     diagnosis: Diagnosis,
-    concerns: Iterable[Concern],
+    concerns: Collection[Concern],
     here: str,
 ) -> CheckResult:
     """Return the problems that deserve an alert among the results of `podling status`.
@@ -54,7 +56,9 @@ def summarize(
     # Such a node never tells more, so waiting for it would silence the heartbeat for good.
     if any(not each.endswith(ONLY_A_KUBELET) for each in diagnosis.not_checked):
         troubles.add(NOT_CHECKED)
-    return CheckResult(frozenset(troubles), frozenset(_hidden(troubles, diagnosis, concerns)))
+    hidden = frozenset(_hidden(troubles, diagnosis, concerns))
+    events = frozenset(Event(each.time, each.trouble) for each in concerns if each.time)
+    return CheckResult(frozenset(troubles), hidden, events)
 
 
 def _trouble(sentence: str, here: str) -> Trouble:

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator, Set
 from typing import Final
 
-from podling.diagnosis.problems import Trouble
+from podling.diagnosis.problems import EVENT_CAUSES, Trouble
 from podling.kube.objects import meta
 from podling.operate.alerts.notifier import Notification
 
@@ -25,9 +25,11 @@ def of(news: Notification, sender: str) -> dict[str, object]:
     if news.is_restored:
         lines.append("The cluster was restored, so earlier messages no longer apply.")
     lines += _lines("Wrong", news.firing - both)
-    lines += _lines("Was wrong, and is right again", both)
+    events = {each for each in both if each.cause in EVENT_CAUSES}
+    lines += _lines("Has happened", events)
+    lines += _lines("Was wrong, and is right again", both - events)
     lines += _lines("Right again", news.resolved - both)
-    if news.firing - both:
+    if news.firing - both or events:
         lines.append("For the details and remedies, run `podling status`.")
     return _message(lines, news, sender, is_test=False)
 

@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from podling.aiokit.timing import backoff
-from podling.diagnosis.problems import Trouble
+from podling.diagnosis.problems import Event, Trouble
 from podling.operate.alerts.check_results import UNCHECKED, CheckResult
 
 MISSED_MAX: Final = 100
@@ -44,6 +44,8 @@ class AlertState(Struct, frozen=True):
     firing: frozenset[Trouble] = frozenset()
     accounts: dict[str, WebhookState] = {}
     """The state of each webhook, by its name."""
+    announced: frozenset[Event] = frozenset()
+    """The latest events that need no further message."""
 
     def restored(self) -> AlertState:
         return AlertState(accounts=dict.fromkeys(self.accounts, WebhookState(is_restored=True)))
@@ -99,8 +101,12 @@ class Notifier:
         for each in begun | ended:
             self._wrong.pop(each, None)
             self._right.pop(each, None)
-        accounts = {name: self._account(name, before & ended, begun) for name in webhooks}
-        self.ledger = AlertState((before | begun) - ended, accounts)
+        happened = {each.trouble for each in result.events - self.ledger.announced}
+        # An event needs no patience. It is sent like an alert that has fired and is resolved.
+        over = (before & ended) | happened
+        accounts = {name: self._account(name, over, begun) for name in webhooks}
+        announced = result.events.union(sorted(self.ledger.announced)[-MISSED_MAX:])
+        self.ledger = AlertState((before | begun) - ended, accounts, announced)
 
     def due(self, now: float) -> dict[str, Notification]:
         """Return the notification that is due now for each webhook, by the webhook's name.

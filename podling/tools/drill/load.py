@@ -83,6 +83,8 @@ class Load:
                 stack.enter_context(
                     self._stops.watching(self._observer.api, self._scenario.namespace)
                 )
+            if self._record.node:  # The round before may have used up a database's standby.
+                self._observer.wait(self._observer.have_standbys_caught_up, self._scenario.timeout)
             self.logs.open(self._observer.pods, os.SEEK_END)
             if self._record.quiet:  # The requests of the round before must come to an end.
                 self.wait(lambda: False, 2 * CALM_SECONDS)

@@ -8,7 +8,7 @@ from podling.diagnosis import local_volumes
 from podling.diagnosis.pods.volumes import pinned_node
 from podling.kube import kinds
 from podling.kube.kinds import Kind
-from podling.kube.objects import conditions, meta, pod_state, volume_state
+from podling.kube.objects import conditions, database_roles, meta, pod_state, volume_state
 from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
 from podling.launcher import hollow_nodes
@@ -81,6 +81,12 @@ class Observer:
         found = local_volumes.among(self.items(kinds.PERSISTENT_VOLUME))
         return any(each.record and each.claim.startswith(f"{self._namespace}/") for each in found)
 
+    def have_standbys_caught_up(self) -> bool:
+        """Return whether each of the namespace's databases with standbys has a current one."""
+        found = local_volumes.among(self.items(kinds.PERSISTENT_VOLUME))
+        own = (each.roles for each in found if each.claim.startswith(f"{self._namespace}/"))
+        return all(each.current or each.obstacle or not each.numbers for each in own if each)
+
     def pods_on(self, node: str) -> list[Object]:
         """Return the node's running pods of all namespaces, except clients of the drill."""
         query = f"fieldSelector=spec.nodeName={node}&labelSelector=!{CLIENT_LABEL}"
@@ -128,12 +134,14 @@ class Observer:
         for each in self.items(kinds.HORIZONTAL_POD_AUTOSCALER):
             target = each["spec"]["scaleTargetRef"]
             record.autoscalers[f"{target['kind'].lower()}/{target['name']}"] = meta.name(each)
-        for each in self.items(kinds.PERSISTENT_VOLUME) if record.node else ():
+        for each in self.items(kinds.PERSISTENT_VOLUME):
             claim = each["spec"].get("claimRef") or {}
             if claim.get("namespace") == self._namespace and (node := pinned_node(each)):
                 record.claim_nodes[claim["name"]] = node
                 if (stored := volume_state.of(each)) and stored.holder:
                     record.copied_claims.add(claim["name"])
+                if (roles := database_roles.of(each)) and roles.current:
+                    record.guarded_claims.add(claim["name"])
         pods = self.api.request("GET", f"{kinds.POD.path()}?labelSelector=!{CLIENT_LABEL}")["items"]
         for pod in filter(pod_state.is_active, pods):
             if not pod["spec"].get("hostNetwork") and (address := pod["status"].get("podIP")):

@@ -194,6 +194,8 @@ class Record:
     """For each claim whose volume only one node has, that node."""
     copied_claims: set[str] = field(default_factory=set)
     """Those of these claims whose volume has a copy on another machine."""
+    guarded_claims: set[str] = field(default_factory=set)
+    """Those of these claims whose database has a current standby."""
     own_node: str = ""
     """With `--advertise`, the only node with a journal, a lag and pods that can be inspected."""
     called: set[str] = field(default_factory=set)

@@ -106,6 +106,11 @@ class Adviser:
             if pod.workload == self._finding.workload:
                 tied = f"Its claim {claim} is tied to {pod.node}."
                 return Remedy(f"{tied} {revival.remedy(self._record, claim)} Otherwise, {accept}")
+        if any(each.claims & self._record.guarded_claims for each in self._pods):
+            return Remedy(
+                "A standby needs some seconds to take over, and does not for a mere restart. Have "
+                f"the database's callers reconnect and retry, or {accept}"
+            )
         return Remedy(
             "Two pods on one volume can destroy its data. Use the application's own "
             f"replication, or {accept}"

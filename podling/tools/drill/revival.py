@@ -16,6 +16,10 @@ REMEDY = (
 
 def remedy(record: Record, claim: str) -> str:
     """Return how the pod of a claim can do without its node."""
+    if claim in record.guarded_claims:
+        return (
+            "Its standby has not taken over in time; see `podling status`, or raise `--recovery`."
+        )
     if claim not in record.copied_claims:
         return REMEDY
     return (

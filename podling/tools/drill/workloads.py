@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from podling.kube import kinds
-from podling.kube.objects import conditions, meta, pod_state
+from podling.kube.objects import conditions, database_roles, meta, pod_state
 from podling.kube.objects.meta import Object
 
 KINDS = {
@@ -89,9 +89,9 @@ def group(
 
 
 def owner(pod: Object) -> str:
-    """Return the pod's workload, or nothing if no controller keeps it running."""
+    """Return the pod's workload, or nothing for a standby, or if no controller keeps it running."""
     reference = meta.controller_of(pod)
-    if reference is None or reference["kind"] in ("Job", "Node"):
+    if reference is None or reference["kind"] in ("Job", "Node") or database_roles.is_standby(pod):
         return ""
     suffix = f"-{meta.labels(pod).get('pod-template-hash')}"
     if reference["kind"] == "ReplicaSet" and reference["name"].endswith(suffix):

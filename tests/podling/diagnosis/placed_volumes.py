@@ -2,7 +2,8 @@
 
 import msgspec
 
-from podling.kube.objects import own_volumes, volume_state
+from podling.kube.objects import database_roles, own_volumes, volume_state
+from podling.kube.objects.database_roles import Roles, Stage, Standby
 from podling.kube.objects.volume_state import State, VolumeRecord
 
 NOW = 1_800_000_000.0
@@ -30,6 +31,18 @@ def volume(claim="data", node="node-b", *, recorded=True, **record):
     }
     volume_record = msgspec.structs.replace(RECORD, **record) if recorded else None
     return volume_state.recorded(stored, volume_record)
+
+
+def database(stored=None, **roles):
+    """Return a volume that by default has a current standby on `c`, and no copy."""
+    stored = stored or volume(holder="", is_copied=False)
+    usual = {"standby": Standby("node-c", 1, Stage.CURRENT), "numbers": 1}
+    usual["replaces_copies"] = not volume_state.of(stored).is_copied
+    return database_roles.recorded(stored, Roles(format=1, identity="id", **usual | roles))
+
+
+def behind(until):
+    return Standby("node-c", 1, Stage.FOLLOWING, until)
 
 
 def changed(stored, **record):

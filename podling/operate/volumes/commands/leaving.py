@@ -62,18 +62,20 @@ class Leaving:
         """
         node, now = self._machine.node_name, {each.name: each for each in self._left}
         complete = {name for name, each in now.items() if each.state is State.COMPLETE}
+        guarded = {name for name, each in now.items() if each.current_standby}
 
         def have_started(found: dict[str, Volume]) -> bool:
             now.update((name, found[name]) for name in now.keys() & found.keys())
-            return all(now[name].owner != node for name in complete)
+            return all(now[name].owner != node for name in complete | guarded)
 
-        self._records.step = "starting the machine's volumes from their complete copies"
+        self._records.step = "starting the machine's volumes from their complete copies or standbys"
         with contextlib.suppress(LauncherError):  # The removal has succeeded all the same.
-            if complete:
+            if complete | guarded:
                 self._records.wait(have_started, START_SECONDS)
         for volume in now.values():
             if volume.owner != node:
-                yield f"{volume} is now on {machine_of(volume.owner)}, and has lost nothing"
+                loss = "no synchronous commit" if volume.name in guarded else "nothing"
+                yield f"{volume} is now on {machine_of(volume.owner)}, and has lost {loss}"
         if not (staying := [each for each in now.values() if each.owner == node]):
             yield "no volumes stay on the removed machine's disk"
             return

@@ -11,9 +11,28 @@ from pathlib import Path
 from podling.cluster.user_ids import user_namespace
 from podling.diagnosis.local_volumes import Volume, machine_of
 from podling.kube.objects import timestamps
+from podling.kube.objects.database_roles import Roles, Takeover
 from podling.kube.objects.volume_state import State
 from podling.operate.volumes import last_backups
 from podling.operate.volumes.commands.records import Records
+
+
+@dataclass(frozen=True, slots=True)
+class StandbyRow:
+    machine: str
+    stage: str
+    """`building`, `following` or `current`."""
+    lag_bytes: int | None
+    """The bytes of log that it lacked when that was last recorded, if it is a whole database."""
+
+
+@dataclass(frozen=True, slots=True)
+class TakeoverRow:
+    time: str
+    cause: str
+    """`failover`, `switchover` or `recovery`."""
+    former_machine: str
+    machine: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +65,9 @@ class Row:
     """The name of the volume's claim if that was deleted. `claim` is then empty."""
     set_aside_until: str | None
     """The time at which a project's deleted volume is erased."""
+    standbys: Sequence[StandbyRow] = ()
+    takeovers: Sequence[TakeoverRow] = ()
+    """The latest times that a standby became the primary, oldest first."""
 
 
 def rows(records: Records, now: float) -> list[Row]:
@@ -59,7 +81,7 @@ def rows(records: Records, now: float) -> list[Row]:
     def row(volume: Volume) -> Row:
         record, saved = volume.record, backups.get(last_backups.key(volume.folder))
         has_copy = volume.holder in members  # The record learns of a removal a little later.
-        until = volume.set_aside_until
+        until, roles = volume.set_aside_until, volume.roles
         size = record.size if record and (volume.holder or record.size) else None
         return Row(
             claim=volume.claim,
@@ -73,13 +95,27 @@ def rows(records: Records, now: float) -> list[Row]:
             copy_machine=machine_of(volume.holder) if has_copy else "",
             copy_age_seconds=volume.copy_age(now) if has_copy else None,
             is_copy_complete=has_copy and volume.state is State.COMPLETE,
-            problem=record.problem if record else "",
+            problem=(record.problem if record else "") or (roles.problem if roles else ""),
             last_backup=None if saved is None else timestamps.format_time(saved),
             deleted_claim=volume.deleted_claim,
             set_aside_until=None if until is None else timestamps.format_time(until),
+            standbys=_standbys(roles) if roles else (),
+            takeovers=[*map(_takeover, roles.takeovers)] if roles else (),
         )
 
     return list(map(row, volumes))
+
+
+def _standbys(roles: Roles) -> list[StandbyRow]:
+    return [
+        StandbyRow(machine_of(each.node), each.stage, roles.lag if each is roles.standby else None)
+        for each in roles.standbys
+    ]
+
+
+def _takeover(takeover: Takeover) -> TakeoverRow:
+    machines = machine_of(takeover.former), machine_of(takeover.node)
+    return TakeoverRow(timestamps.format_time(takeover.time), takeover.cause, *machines)
 
 
 def measure(root: Path, folders: Sequence[str]) -> dict[str, int]:

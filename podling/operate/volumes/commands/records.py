@@ -239,6 +239,9 @@ def _identity(volume: Volume) -> str:
 def _step(volume: Volume) -> str:
     target = volume.target or (volume.record.destination if volume.record else "")
     to = f" to {target}" if target else ""
+    is_promoted = volume.request is Request.RECOVER and volume.recovers_from_standby
+    if is_promoted or (target and target == volume.current_standby):
+        return f"promoting the standby of {volume} on {volume.standby}"
     if volume.state in (State.COMPLETE, State.ARRIVING) or volume.request is Request.RECOVER:
         problem = one_line(volume.record.problem) if volume.record else ""
         is_stuck = problem and volume.state is State.ARRIVING

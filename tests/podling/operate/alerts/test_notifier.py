@@ -5,7 +5,8 @@ from random import Random
 import msgspec
 import pytest
 
-from podling.diagnosis.problems import NOT_CHECKED, Trouble
+from podling.diagnosis.problems import NOT_CHECKED, Event, Trouble
+from podling.operate.alerts import messages
 from podling.operate.alerts.check_results import UNCHECKED, CheckResult
 from podling.operate.alerts.notifier import AlertState, Notification, Notifier
 
@@ -146,3 +147,18 @@ def test_a_webhook_gets_at_most_one_message_a_minute():
         run.look(seen(*troubles))
     times = [time for time, _ in run.heard]
     assert times == list(range(90, 600, 60))
+
+
+def test_each_event_is_sent_once_and_at_once_even_across_restarts_and_failed_checks():
+    failover = Trouble("failover", "PersistentVolumeClaim", "shop", "data")
+    once, twice = (
+        CheckResult(events=frozenset(Event(time, failover) for time in times))
+        for times in ([1.0], [1.0, 2.0])
+    )
+    news = Notification(frozenset({failover}), frozenset({failover}))
+    run = Run().look(seen()).look(once)
+    assert run.news == [news]
+    assert "Has happened: `failover`" in messages.of(news, "vm1")["text"]
+    run.look(once, 120).restart().look(UNCHECKED).look(once, 120)
+    assert run.news == [news]
+    assert run.look(twice, 120).news == [news, news]

@@ -19,6 +19,8 @@ STORED = json.loads((Path(releases.__file__).parent / "formats/alerts-1.json").r
 )
 def test_alert_records_of_format_1_are_read_in_full_and_a_newer_format_is_refused(name, form):
     stored = STORED[name]
-    assert json.loads(msgspec.json.encode(records.decode(json.dumps(stored), form, ""))) == stored
+    read = json.loads(msgspec.json.encode(records.decode(json.dumps(stored), form, "")))
+    assert not read.get("ledger", {}).pop("announced", ())  # Earlier releases ignore this field.
+    assert read == stored
     with pytest.raises(records.Unreadable, match="newer"):
         records.decode(json.dumps(stored | {"version": 2}), form, "it")

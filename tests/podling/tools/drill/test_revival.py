@@ -53,6 +53,16 @@ def test_the_finding_s_remedy_names_the_claim_and_the_class_that_can_move():
     assert "`podling-shared`" in finding.remedy and "--ignore one-replica" in finding.remedy
 
 
+def test_a_database_with_a_standby_is_not_told_to_recover_or_to_replicate():
+    record = lost_database()
+    record.guarded_claims = {"data"}
+    (finding,) = reported(record, ignore=()).findings
+    assert "Its standby has not taken over in time" in finding.remedy
+    record.claim_nodes = {}
+    (finding,) = reported(record, ignore=()).findings
+    assert "reconnect and retry" in finding.remedy
+
+
 def test_the_remedy_for_a_volume_with_a_copy_is_its_recovery():
     record = lost_database()
     record.copied_claims = {"data"}

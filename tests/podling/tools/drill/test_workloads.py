@@ -4,6 +4,7 @@ import pytest
 
 from podling.cluster.layout import Layout
 from podling.cluster.waiting import Deadline
+from podling.kube.objects.database_roles import STANDBY_POD
 from podling.tools.drill import workloads
 from podling.tools.drill.drills import Drill
 from podling.tools.drill.observer import Observer
@@ -64,6 +65,12 @@ def test_a_workload_of_an_operator_needs_as_many_pods_as_it_had_at_first():
     assert first == {"db/web": Workload("db/web", 1, None, pods[:2])}
     assert workloads.group({}, [], first) == {"db/web": Workload("db/web", 1)}
     assert workloads.group({}, pods[:1], first)["db/web"].replicas == 1
+
+
+def test_the_pod_of_a_standby_belongs_to_no_workload():
+    owners = [{"kind": "PersistentVolumeClaim", "name": "data", "controller": True}]
+    metadata = {"labels": {STANDBY_POD: "1"}, "ownerReferences": owners}
+    assert workloads.owner({"metadata": metadata}) == ""
 
 
 def test_the_pods_of_a_replica_set_belong_to_its_deployment():

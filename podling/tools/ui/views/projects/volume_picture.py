@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final
 
-from podling.diagnosis import volume_safety
+from podling.diagnosis import standbys, volume_safety
 from podling.diagnosis.local_volumes import Volume, machine_of
 from podling.diagnosis.volume_safety import Concern, Situation
 from podling.kube.objects.meta import Object
@@ -43,6 +43,9 @@ def _judged(volume: Volume, situation: Situation, concerns: Sequence[Concern]) -
     else:
         how = "complete" if volume.state is State.COMPLETE else f"{volume_safety.seconds(age)} old"
         tone, copy = "good", f"on {machine_of(volume.holder)}, {how}"
+    if volume.roles and (described := standbys.describe(volume.roles)):
+        copy = described if age is None else f"{copy}; {described}"
+        tone = "good" if standbys.is_guarded(volume, situation.answering) else tone
     if concerns:
         tone = "bad" if any(each.is_problem for each in concerns) else "warning"
     return _row(volume, machine_of(volume.owner), tone, copy, [each.text for each in concerns])

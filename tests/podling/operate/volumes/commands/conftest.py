@@ -9,6 +9,7 @@ from click.testing import CliRunner
 from podling.cli.main import main
 from podling.cluster.machines import roster
 from podling.cluster.machines.machine_messages import Hello
+from podling.diagnosis.local_volumes import Volume
 from podling.kube import kinds
 from podling.kube.objects import meta, own_volumes, volume_state
 from podling.kube.objects.volume_state import Request, State
@@ -60,7 +61,11 @@ class Stage:
             return 200, asked
         for name in meta.name(asked), *record.together:
             volume = self.served.api.get(kinds.PERSISTENT_VOLUME, name)
-            if to := record.destination or volume_state.of(volume).holder:
+            if (
+                to := record.destination
+                or Volume.of(volume).standby
+                or volume_state.of(volume).holder
+            ):
                 volume = changed(volume, state=State.OPEN, holder="")
                 self.replace(own_volumes.relocated(volume, to, to))
         return 200, asked

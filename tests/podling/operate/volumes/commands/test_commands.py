@@ -9,12 +9,13 @@ import pytest
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.diagnosis.local_volumes import Volume
 from podling.kube import kinds
+from podling.kube.objects.database_roles import Cause, Standby, Takeover
 from podling.kube.objects.volume_state import Request, State
 from podling.operate.volumes import last_backups
 from podling.operate.volumes.commands import listing
 from podling.operate.volumes.commands.records import Records
 from tests.podling.cluster.served import in_turn
-from tests.podling.diagnosis.placed_volumes import changed, volume
+from tests.podling.diagnosis.placed_volumes import behind, changed, database, volume
 
 LIST = f"GET {kinds.PERSISTENT_VOLUME.path()}"
 
@@ -167,3 +168,36 @@ def test_a_volume_on_a_machine_that_is_still_a_member_is_recovered_only_if_damag
     stage.replace(volume(state=State.UNFIT))
     assert "recovered shop/data on node-a" in stage.run("volume recover shop/data --yes")
     assert "either" in stage.run("volume recover", 2)
+
+
+def test_volume_list_shows_the_roles_the_lag_and_the_takeovers_of_a_database(stage):
+    failover = Takeover(0, Cause.FAILOVER, "node-a", "node-b")
+    stage.add(database(lag=2_000_000, successor=Standby("node-a", 2), takeovers=(failover,)))
+    lines = [line.split() for line in stage.run("volume list").splitlines()]
+    assert lines[1][3] == "standby"
+    assert lines[4:6] == [
+        ["shop/data", "b", "c", "current", "2.0", "MB"],
+        ["shop/data", "b", "a", "building", "-"],
+    ]
+    assert lines[8] == ["shop/data", "1970-01-01T00:00:00Z", "failover", "a", "b"]
+    [row] = json.loads(stage.run("volume list -o json"))["volumes"]
+    assert row["standbys"][0] == {"machine": "c", "stage": "current", "lag_bytes": 2_000_000}
+
+
+@pytest.mark.parametrize(
+    ("stored", "words"),
+    [
+        (
+            database(weaknesses=("unlogged tables",)),
+            "is current. It may lose more, because of: unl",
+        ),
+        (database(standby=behind(0)), "may lose any number of commits"),
+        (database(volume(moment=60), standby=behind(120)), "since 1970-01-01T00:02:00Z, when its"),
+        (database(volume(moment=180), standby=behind(120)), "00:03:00Z, the moment of its copy"),
+    ],
+)
+def test_a_database_is_recovered_from_its_standby_unless_its_copy_is_newer(stage, stored, words):
+    stage.keep_machines("ac")
+    stage.add(stored)
+    assert words in stage.run("volume recover shop/data --yes")
+    assert stage.requests == [("pv-data", Request.RECOVER, "")]
