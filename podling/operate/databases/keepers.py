@@ -6,13 +6,13 @@ Until one has a primary or a standby here, it only watches for that, and loads n
 import asyncio
 import contextlib
 from collections.abc import Callable, Sequence
-from random import Random
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from podling.aiokit.concurrency.tasks import TaskSet, contain
 from podling.aiokit.files import room
+from podling.aiokit.system.ids import system_rng
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.layout import Layout
 from podling.cluster.machines.roster import Machine, MachineError
@@ -47,7 +47,7 @@ class Keepers:
     ) -> None:
         self._layout, self._node, self._client = layout, node, client
         self._machines, self._leases = machines, leases
-        self._informers = InformerFactory(client, Random())
+        self._informers = InformerFactory(client, system_rng())
         self._volumes = self._informers.informer(
             kinds.PERSISTENT_VOLUME, label_selector=database_roles.ANNOTATION
         )
@@ -113,5 +113,7 @@ class Keepers:
         if self._around is None:
             machine = LocalMachine(self._layout, self._node)
             peers = Peers(self._layout, self._machines)
-            self._around = Surroundings(self._node, machine, peers, *self._leases, system_wall_clock)
+            self._around = Surroundings(
+                self._node, machine, peers, *self._leases, system_wall_clock
+            )
         return Keeper(self._around, Records(self._client, volume, self._node))

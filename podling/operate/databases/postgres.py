@@ -1,18 +1,16 @@
 """One PostgreSQL server of this machine: its container, and the files in its volume."""
 
-import secrets
 import zlib
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final, Protocol
 
 import msgspec
-from cryptography.hazmat.primitives import serialization
 
 from podling.aiokit.concurrency.own_threads import in_own_thread
 from podling.aiokit.files import room
 from podling.aiokit.timing.clock import system_wall_clock
-from podling.cluster.identity.certificates import Authority
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.kube.objects.database_roles import OWN_NAME
 from podling.operate.databases import configuration, queries
 from podling.operate.databases.configuration import CERTIFICATE, KEY, PASSWORD, RULES, SETTINGS
@@ -73,14 +71,17 @@ class Postgres:
             return None
         return msgspec.structs.replace(server, build=build)
 
-    async def prepare(self, name: str) -> int:
-        """Make all that a standby needs, and return the size of the databases."""
+    async def prepare(self, name: str, password: str) -> int:
+        """Make all that a standby needs, and return the size of the databases.
+
+        The role gets `password` only if it has none yet, since an older standby may be using that.
+        """
         needs = await self._ask(queries.NEEDS, tuple[bool, bool, int], CHANGE_SECONDS)
         needs_tls, is_unlimited, size = needs
 
         def write(directory: DataDirectory) -> None:
             if not directory.read(PASSWORD):
-                directory.write(PASSWORD, configuration.password_file(secrets.token_hex(24)))
+                directory.write(PASSWORD, configuration.password_file(password))
             if needs_tls and not directory.read(CERTIFICATE):
                 for file, content in _certificate().items():
                     directory.write(file, content)
@@ -198,7 +199,6 @@ def unpacked(files: Mapping[str, bytes]) -> dict[str, bytes]:
 
 
 def _certificate() -> dict[str, bytes]:
-    made = Authority.create(OWN_NAME, system_wall_clock)
-    pem, form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8
-    key = made.key.private_bytes(pem, form, serialization.NoEncryption())
-    return {KEY: key, CERTIFICATE: made.certificate.public_bytes(pem)}
+    """Return a certificate that nobody verifies, so its authority is thrown away."""
+    certificate, key = Authority.create("podling", system_wall_clock).sign(Subject(OWN_NAME))
+    return {KEY: key, CERTIFICATE: certificate}

@@ -4,7 +4,6 @@ import asyncio
 import hashlib
 import logging
 import math
-import secrets
 from typing import Final
 
 import msgspec
@@ -90,7 +89,9 @@ class Primary:
     async def _observe(self, volume: Object, roles: Roles, *, is_leaving: bool) -> View:
         around, record = self._around, state.of(volume)
         assert record is not None
-        pods = [e for e in self._objects.application_pods() if pod_state.node_name(e) == around.node]
+        pods = [
+            e for e in self._objects.application_pods() if pod_state.node_name(e) == around.node
+        ]
         self._postgres.container = standby_pods.running_container(pods[0]) if pods else ""
         files = await self._postgres.files()
         is_serving = bool(files and files.is_serving and self._postgres.container)
@@ -183,7 +184,8 @@ class Primary:
             source if self._digests.get(standby.number) != digest else None,
             self._size,
             standby_pods.owner_of(pods[0]).get("uid", "") if is_settled else "",
-            asks_server=not (is_calm and source) or self._time() > self._progress + PROGRESS_SECONDS,
+            asks_server=not (is_calm and source)
+            or self._time() > self._progress + PROGRESS_SECONDS,
         )
         report = await self._around.peers.lead(standby.node, lead)
         self._digests[standby.number] = report.digest if report else ""
@@ -202,7 +204,8 @@ class Primary:
                     self._tasks.spawn(self._confirm(name), name="confirm")
                 return BUSY
             case steps.Prepare(name):
-                self._size, self._rejection = await self._postgres.prepare(name), ""
+                self._size = await self._postgres.prepare(name, self._around.new_id())
+                self._rejection = ""
             case steps.DropSlot(name):
                 await self._postgres.drop_slot(name)
                 return URGENT
@@ -211,8 +214,14 @@ class Primary:
                 seconds = min(self._avoided.get(node, (0.0, 0.0))[1] * 4 or first, longest)
                 self._avoided[node] = self._time() + seconds, seconds
                 self._rejection, self._survey = why, (-math.inf, ())
+            case Act():
+                return await self._act(step, view.roles)
+        return 0.0
+
+    async def _act(self, step: Act, roles: Roles) -> float:
+        match step:
             case Act.SURVEY:
-                self._survey = self._time(), await self._candidates(view.roles)
+                self._survey = self._time(), await self._candidates(roles)
             case Act.WITHDRAW:
                 await self._postgres.withdraw()
             case Act.SHUT_DOWN:
@@ -233,7 +242,7 @@ class Primary:
             assert step.roles is not None and step.roles.standby is not None
             lease = Lease(
                 format=volume_lease.FORMAT,
-                term=secrets.token_hex(12),
+                term=self._around.new_id(),
                 grantor=step.roles.standby.node,
                 seconds=steps.LEASE_SECONDS,
             )
@@ -267,7 +276,9 @@ class Primary:
             return ()
         nodes = (await self._objects.client.list(kinds.NODE)).items
         open_nodes = {meta.name(each) for each in nodes if not each["spec"].get("unschedulable")}
-        fitting = [e for e in others if e in open_nodes and (free[e] or 0) > self._size + ROOM_BYTES]
+        fitting = [
+            e for e in others if e in open_nodes and (free[e] or 0) > self._size + ROOM_BYTES
+        ]
         if not fitting:
             self._rejection = "no other machine is up and uncordoned, and has room for a standby"
         ready = [each for each in fitting if self._avoided.get(each, (now,))[0] <= now]

@@ -2,9 +2,9 @@
 
 import asyncio
 import contextlib
-from random import Random
 from typing import Final
 
+from podling.aiokit.system.ids import system_rng
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
@@ -33,7 +33,7 @@ class Records:
         self.claim_key = volumes.claim_key(volume["spec"].get("claimRef") or {})
         self.namespace, self._claim_name = meta.split_key(self.claim_key)
         self._node = node
-        self._informers = informers = InformerFactory(client, Random())
+        self._informers = informers = InformerFactory(client, system_rng())
         self._pods = informers.informer(kinds.POD, namespace=self.namespace)
         self._claims = informers.informer(kinds.PERSISTENT_VOLUME_CLAIM, namespace=self.namespace)
         self._nodes = informers.informer(kinds.NODE, field_selector=f"metadata.name={node}")

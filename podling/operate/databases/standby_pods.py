@@ -100,7 +100,9 @@ def server_pod(primary: Object, claim: Object, standby: Standby) -> Object:
     kept = {"labels": meta.labels(primary), "ownerReferences": meta.owner_references(primary)}
     notes = {**meta.annotations(primary), ORIGINAL: orjson.dumps(kept).decode()}
     # The primary's anti-affinity would keep its own replacement from being scheduled.
-    spec = {k: v for k, v in primary["spec"].items() if k not in ("affinity", "ephemeralContainers")}
+    spec = {
+        k: v for k, v in primary["spec"].items() if k not in ("affinity", "ephemeralContainers")
+    }
     labels = {STANDBY_POD: str(standby.number)}
     return {
         "apiVersion": "v1",

@@ -22,6 +22,7 @@ from podling.operate.agent.registrar import Registrar
 from podling.operate.agent.replica_monitor import ReplicaMonitor
 from podling.operate.agent.reporter import Reporter
 from podling.operate.agent.store_members import CHANNEL_OPTIONS, StoreMembers
+from podling.operate.databases.keepers import Keepers
 from podling.operate.images.keeper import ImageKeeper
 from podling.operate.leases.grants import Grantor
 from podling.operate.leases.held import Holder
@@ -73,14 +74,19 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
         )
         peers = Peers(layout, lease_session, lambda: monitor.roster.machines)
         leases, grants = Holder(layout, api_client, peers), Grantor(layout.volumes)
+        databases = None
+        if cluster.replicas and cluster.nodes:
+            node, known = cluster.nodes[0].name, lambda: monitor.roster.machines
+            databases = Keepers(layout, node, api_client, known, (leases, grants))
         watches = socket.create_server((cluster.api_address, addresses.GRPC_PORT))
         parts: list[Component] = [
             monitor,
             Forwarder(api, monitor.finder),
             Forwarder(watches, monitor.finder),
             *([] if registrar is None else [registrar]),
-            AgentServer(layout, address, reporter, registrar, images, grants),
+            AgentServer(layout, address, reporter, registrar, images, grants, databases),
             leases,
+            *([] if databases is None else [databases]),
             images,
             Lifecycle(layout, cluster, session, monitor, clock, stop.fail),
         ]
