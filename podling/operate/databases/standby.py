@@ -41,6 +41,7 @@ class Standby:
         self._lead = Lead("", 0, number, "")
         self._source: tuple[str, Source] | None = None
         self._applied = self._refused = self._failure = ""
+        self._slots: tuple[str, ...] = ()
         self._report: Report | None = None
         self._answer: tuple[Server | None] | None = None
         self._renewal: tuple[object, float] = None, 0.0
@@ -62,6 +63,7 @@ class Standby:
         if lead.asks_server:
             with contextlib.suppress(TimeoutError):
                 server = await asyncio.wait_for(self._postgres.observe(), ANSWER_SECONDS)
+            self._slots = tuple(server.slots) if server else ()
             self._needs_restart = bool(server and server.needs_restart and lead.template)
         if server and not server.is_standby and not self._has_stopped_receiving:
             self._failure = "its directory no longer has the standby's files"
@@ -137,6 +139,7 @@ class Standby:
             has_source=self._source is not None and not self._failure,
             is_configured=self._source is None or self._source[0] == self._applied,
             has_stopped_receiving=self._has_stopped_receiving,
+            slots=self._slots,
         )
 
     def _pods(self) -> tuple[Object | None, Object | None]:
@@ -169,6 +172,11 @@ class Standby:
         match step:
             case Record():
                 await objects.update(records.changed_by(volume, step))
+            case steps.DropSlot(name):
+                self._slots = ()
+                await self._postgres.drop_slot(name)
+            case Act.DEMOTE | Act.MAKE_DIRECTORY | Act.CONFIGURE:
+                await self._change_directory(step, view)
             case Act.QUERY:
                 self._answer = (await self._postgres.observe(),)
             case Act.REFUSE:
@@ -183,31 +191,28 @@ class Standby:
                 await self._postgres.promote()
             case Act.SUCCEED:
                 await self._succeed(volume, view)
-            case Act.DEMOTE:
-                await self._postgres.demote()
-                await around.leases.forget(self._folder)
-                await around.machine.set_mark(self._folder, self._mark(view.record))
-            case Act.CONFIGURE:
-                assert self._source is not None
-                digest, source = self._source
-                await self._postgres.follow(view.me.name, source)
-                self._applied = digest
-            case Act.MAKE_DIRECTORY:
-                await self._make_directory(view)
             case _:
                 await self._change_pods(step, view)
                 return CALM  # The cache's update comes sooner.
         return 0.0
 
-    async def _make_directory(self, view: View) -> None:
-        assert self._source is not None
-        machine = self._around.machine
-        if machine.free() < self._lead.size + ROOM_BYTES:
-            self._failure = "its disk has no room for the database"
+    async def _change_directory(self, step: Step, view: View) -> None:
+        machine, leases, mark = self._around.machine, self._around.leases, self._mark(view.record)
+        if step is Act.DEMOTE:
+            await self._postgres.demote()
+            await leases.forget(self._folder)
+            await machine.set_mark(self._folder, mark)
             return
-        mark, written_by = self._mark(view.record), self._source[1].written_by
-        await machine.make_directory(self._folder, mark, written_by)
-        await self._around.leases.forget(self._folder)
+        assert self._source is not None
+        digest, source = self._source
+        if step is Act.CONFIGURE:
+            await self._postgres.follow(view.me.name, source)
+            self._applied = digest
+        elif machine.free() < self._lead.size + ROOM_BYTES:
+            self._failure = "its disk has no room for the database"
+        else:
+            await leases.forget(self._folder)
+            await machine.make_directory(self._folder, mark, source.written_by)
 
     async def _change_pods(self, step: Step, view: View) -> None:
         objects, (pod, backup_pod) = self._objects, self._pods()

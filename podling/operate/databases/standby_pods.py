@@ -95,7 +95,7 @@ def template_of(pod: Object) -> str:
 
 
 def server_pod(primary: Object, claim: Object, standby: Standby) -> Object:
-    prefix = meta.metadata(primary).get("generateName", f"{meta.name(primary)}-")[:58]
+    prefix = f"{owner_of(primary).get('name', meta.name(claim))}-"[:58]
     suffix = hashlib.sha256(f"{meta.uid(claim)} {standby.number}".encode()).hexdigest()[:5]
     kept = {"labels": meta.labels(primary), "ownerReferences": meta.owner_references(primary)}
     notes = {**meta.annotations(primary), ORIGINAL: orjson.dumps(kept).decode()}

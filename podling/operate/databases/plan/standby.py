@@ -13,7 +13,7 @@ from podling.kube.objects.volume_state import Request, State, Version, VolumeRec
 from podling.operate.databases.plan import steps
 from podling.operate.databases.plan.health import why_unfit
 from podling.operate.databases.plan.observations import Files, Server
-from podling.operate.databases.plan.steps import Act, LeaseChange, Record, Step
+from podling.operate.databases.plan.steps import Act, DropSlot, LeaseChange, Record, Step
 from podling.operate.leases.interfaces import Silence
 
 START_SECONDS: Final = 120.0
@@ -70,6 +70,8 @@ class View:
     is_configured: bool = True
     """Whether the files have the latest `Source`, or there is none."""
     has_stopped_receiving: bool = False
+    slots: tuple[str, ...] = ()
+    """The slots that the server has kept from its time as a primary, which hold back its log."""
 
 
 def decide(view: View) -> Step:
@@ -80,7 +82,7 @@ def decide(view: View) -> Step:
             return Act.QUERY
         if view.server and not why_unfit(_expected(view.roles, cause), view.server):
             return steps.takeover(view.roles, view.record, view.owner, cause, view.now)
-    return _build(view) or _keep_pod(view)
+    return _build(view) or _keep_pod(view) or next(map(DropSlot, view.slots), None)
 
 
 def _cause(view: View) -> Cause | None:
