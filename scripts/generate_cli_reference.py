@@ -44,6 +44,7 @@ ONLY_NAMED = (
     "podling chaos api add",
     "podling conformance",
     "podling simulate cluster",
+    "podling simulate databases",
     "podling simulate store",
 )
 """The commands whose options the page only names: they run single components, serve to test

@@ -12,6 +12,8 @@ from podling.kube.encoding import config_files
 from podling.tools.simulate.cluster import injected_bugs as cluster_bugs
 from podling.tools.simulate.cluster import runs as cluster_runs
 from podling.tools.simulate.cluster.scenarios import SCENARIOS
+from podling.tools.simulate.databases import runs as database_runs
+from podling.tools.simulate.databases.world import Bug
 from podling.tools.simulate.store.damaging import generate_with_repairs
 from podling.tools.simulate.store.director import Outcome
 from podling.tools.simulate.store.generator import generate
@@ -163,6 +165,38 @@ def cluster(
                 )
     kills = ", ".join(f"{name} {count}" for name, count in sorted(killed.items()))
     click.echo(f"all is well; killed at a write: {kills or 'none'}")
+
+
+@simulate.command()
+@_seed_option
+@_seeds_option
+@click.option("--trace", is_flag=True, help="Print a line for every step and every fault.")
+@click.option(
+    "--inject",
+    type=click.Choice([each.value for each in Bug]),
+    help="Inject a known bug, to see how the checks find it.",
+)
+def databases(seed: int | None, seeds: int, trace: bool, inject: str | None) -> None:
+    """Simulate the failovers of a database with a standby.
+
+    The faults are power cuts, dead agents, cut links, crashes of the server, and writes to the
+    store whose outcome is unknown.
+
+    No two servers may be the primary at once, and neither the primary nor a current standby may
+    lack an acknowledged commit. The same seed gives exactly the same run.
+    """
+    for number in _seeds(seed, seeds):
+        outcome = database_runs.run(number, Bug(inject) if inject else None)
+        if trace:
+            click.echo("\n".join(outcome.trace))
+        click.echo(f"seed {number}: {outcome}")
+        if outcome.violation:
+            replay = f"--seed {number}" + (f" --inject {inject}" if inject else "")
+            raise click.ClickException(
+                f"violated: {outcome.violation}\n"
+                f"Replay it with: podling simulate databases {replay} --trace"
+            )
+    click.echo("all is well")
 
 
 def _seeds(seed: int | None, count: int) -> range:

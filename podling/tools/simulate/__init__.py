@@ -2,6 +2,7 @@
 
     store/       simulates a replicated store, with its disks and network
     cluster/     simulates API servers, the scheduler, controllers and kubelets
+    databases/   simulates the roles of a primary and its standby
     checkers/    judges recorded histories of the store, also for `podling chaos`
     event_loop   runs many simulated processes in one, on virtual time
     api_server   is the real API server without sockets; `api_link` is a faulty connection to it
