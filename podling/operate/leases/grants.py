@@ -11,11 +11,6 @@ from podling.operate.leases.interfaces import Silence
 
 FOLDER: Final = ".refused-leases.1"
 TERM: Final = re.compile(r"[\w-]{1,64}", re.ASCII)
-PATIENCE: Final = 120.0
-"""For how long after its agent's start a grantor does not take over, unless it has granted since.
-
-The holder may have served alone meanwhile, and needs this time to say so.
-"""
 REMEMBERED: Final = 4096
 
 

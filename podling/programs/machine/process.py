@@ -7,6 +7,7 @@ import grpc.aio
 
 from podling.aiokit.concurrency import components
 from podling.aiokit.concurrency.components import Component, Shutdown
+from podling.aiokit.system import ids
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.identity import tls
 from podling.cluster.layout import ADMIN, Layout
@@ -27,6 +28,7 @@ from podling.operate.leases.grants import Grantor
 from podling.operate.leases.held import Holder
 from podling.operate.leases.peers import Peers
 from podling.operate.machines import agent_client
+from podling.operate.standing_orders.keeper import OrderKeeper
 
 REQUEST_SECONDS = 10.0
 
@@ -73,6 +75,17 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
         )
         peers = Peers(layout, lease_session, lambda: monitor.roster.machines)
         leases, grants = Holder(layout, api_client, peers), Grantor(layout.volumes)
+        orders = OrderKeeper(
+            layout,
+            f"node-{membership.entry(cluster).name}",
+            api_client,
+            leases,
+            grants,
+            peers,
+            lambda: [each.node_name for each in monitor.roster.replicas],
+            clock,
+            ids.system_rng(),
+        )
         watches = socket.create_server((cluster.api_address, addresses.GRPC_PORT))
         parts: list[Component] = [
             monitor,
@@ -82,6 +95,7 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
             AgentServer(layout, address, reporter, registrar, images, grants),
             leases,
             images,
+            *([orders] if cluster.replicas else []),
             Lifecycle(layout, cluster, session, monitor, clock, stop.fail),
         ]
         return await components.run(parts, stop)

@@ -19,6 +19,7 @@ from podling.kube.objects import (
     node_selection,
     own_volumes,
     pod_state,
+    standing_orders,
     volume_state,
     volumes,
 )
@@ -144,7 +145,14 @@ class Caches:
         folder, pause = own_volumes.folder(volume["spec"]["csi"]), own_volumes.longest_pause(claim)
         is_named = volume_state.INTERVAL in meta.annotations(claim) and not annotation_error
         return Volume(
-            meta.name(volume), folder, record, interval, pause, annotation_error, is_named
+            meta.name(volume),
+            folder,
+            record,
+            interval,
+            pause,
+            annotation_error,
+            is_named,
+            loss=standing_orders.of(volume).loss if standing_orders.is_forfeited(volume) else None,
         )
 
     def _members(self, claim: Object) -> Iterator[tuple[str, int]]:

@@ -36,7 +36,15 @@ from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.objects import meta, own_volumes, pod_state, volume_state, volumes
+from podling.kube.objects import (
+    meta,
+    own_volumes,
+    pod_state,
+    standing_orders,
+    volume_lease,
+    volume_state,
+    volumes,
+)
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import VolumeRecord
@@ -108,6 +116,8 @@ class VolumeCopyController(KeyController):
             return DONE
         if not self._config.is_on or not all(map(self._record_of, own)):
             return await self._enroll(own)
+        if await self._copy_orders(own):
+            return RequeueAfter(POLL)
         pods = {meta.uid(pod): pod for each in own for pod in self._caches.pods_of(each)}
         cached = self._caches.group(owner, found, pods.values())
         for volume in own:
@@ -184,6 +194,15 @@ class VolumeCopyController(KeyController):
                 changed = volume_state.recorded(volume, record)
                 await self._client.update(kinds.PERSISTENT_VOLUME, changed)
         return DONE
+
+    async def _copy_orders(self, own: Sequence[Object]) -> bool:
+        """Repeat the claims' standing orders on their volumes, and return whether any changed."""
+        for volume in own:
+            seconds = standing_orders.wanted(self._caches.claim_of(volume))
+            if (changed := standing_orders.changed(volume, seconds=seconds)) != volume:
+                await self._client.update(kinds.PERSISTENT_VOLUME, changed)
+                return True
+        return False
 
     async def _stop_following(self, volume: Object) -> None:
         owner, folder = volume_state.owner(volume), own_volumes.folder(volume["spec"]["csi"])
@@ -296,7 +315,10 @@ class VolumeCopyController(KeyController):
         for pod in write.stop:
             with contextlib.suppress(NotFound, Conflict):
                 name, namespace = meta.name(pod), meta.namespace(pod)
-                await self._client.delete(kinds.POD, name, namespace, uid=meta.uid(pod))
+                grace = 0 if write.is_forced else None
+                await self._client.delete(
+                    kinds.POD, name, namespace, uid=meta.uid(pod), grace_period_seconds=grace
+                )
         for pod in write.release:
             await self._release(pod)
 
@@ -305,6 +327,8 @@ class VolumeCopyController(KeyController):
             patch = {"metadata": {"annotations": {volumes.SELECTED_NODE: node}}}
             kind = kinds.PERSISTENT_VOLUME_CLAIM
             await self._client.patch(kind, meta.name(claim), patch, meta.namespace(claim))
+        if standing_orders.has_lease(volume):
+            volume = volume_lease.ended(volume)
         labels = meta.labels(self._caches.nodes.view(node) or {})
         return own_volumes.relocated(volume, node, labels.get(own_volumes.HOSTNAME, node))
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from podling.controlplane.controllers.storage.copies.disks import Disk
 from podling.kube.objects import meta, own_volumes, pod_state, timestamps, volume_state
 from podling.kube.objects.meta import Object
+from podling.kube.objects.standing_orders import Loss
 from podling.kube.objects.volume_state import Directory, Request, State, VolumeRecord
 
 STRANDING_SECONDS = 30.0
@@ -26,6 +27,8 @@ class Volume:
     """Why the copy interval on the volume's claim is invalid, or ""."""
     names_interval: bool = False
     """Whether the interval is from the volume's claim, and not the default."""
+    loss: Loss | None = None
+    """Set if the holder of its copy has revoked its lease, on the user's standing order."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,7 +136,29 @@ class Group:
         """Whether the volumes need more than routine copying: a command's request, a drain or a
         move is under way, or pods are left on the former node.
         """
-        return bool(self.request or self.blocked_pods or self.target or self.stranded)
+        is_asked = self.request or self.is_forfeited
+        return bool(is_asked or self.blocked_pods or self.target or self.stranded)
+
+    @property
+    def is_forfeited(self) -> bool:
+        """Whether the volumes' pods are fenced, and are to start from the copies."""
+        return all(each.loss for each in self.volumes)
+
+    @property
+    def fenced(self) -> list[Object]:
+        """The pods of forfeited volumes whose deletion would wait for the lost node.
+
+        Later ones must have that node in their spec, so replacing them would not help.
+        """
+        times = [each.loss.time for each in self.volumes if each.loss and self.is_forfeited]
+        return [
+            pod
+            for pod in self.pods
+            if pod_state.node_name(pod) == self.owner
+            and any(created(pod) < time + STRANDING_SECONDS for time in times)
+            and meta.metadata(pod).get("deletionGracePeriodSeconds") != 0
+            and not pod_state.is_finished(pod)
+        ]
 
     def are_all(self, *states: State) -> bool:
         return all(each.record.state in states for each in self.volumes)

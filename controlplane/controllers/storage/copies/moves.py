@@ -172,7 +172,7 @@ def recover(group: Group, seen: Observation) -> Step:
 
 
 def _is_lost(group: Group, seen: Observation) -> bool:
-    if not group.is_member:
+    if not group.is_member or group.is_forfeited:
         return True
     return group.owner in seen.disks and any(seen.mismatch(group, each) for each in group.volumes)
 
@@ -201,6 +201,8 @@ def arrive(group: Group, seen: Observation) -> Step:
     ]
     if any(each.record.state is not State.ARRIVING for each in moving):
         return Write(steps.changed(moving, state=State.ARRIVING, target=target))
+    if group.fenced:
+        return Write(stop=group.fenced, is_forced=True, wait=STOPPING_POLL)
     if own and any(own.owned[each.folder].is_used for each in moving):
         return Write(stop=group.writers, wait=POLL)
     arrivals = {

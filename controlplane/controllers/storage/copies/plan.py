@@ -39,7 +39,8 @@ def decide(group: Group, seen: Observation) -> Step:
         return moves.arrive(group, seen)
     if not group.is_member and (found := _found_copies(group, seen)):
         return Write(found)
-    if group.request is Request.RECOVER or (not group.is_member and group.are_all(State.COMPLETE)):
+    is_ordered = group.request is Request.RECOVER or (group.is_forfeited and group.holder)
+    if is_ordered or (not group.is_member and group.are_all(State.COMPLETE)):
         return moves.recover(group, seen)
     if group.owner in seen.disks and (correction := _corrected(group, seen)):
         return correction

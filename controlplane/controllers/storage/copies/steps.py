@@ -40,6 +40,8 @@ class Write:
     release: Iterable[Object] = ()
     failure: str = ""
     wait: float = 0.0
+    is_forced: bool = False
+    """Whether the pods in `stop` are known to have ended, so that nothing waits for their node."""
 
 
 @dataclass(frozen=True, slots=True)
