@@ -49,12 +49,12 @@ def prepare(top):
 
 
 @contextlib.asynccontextmanager
-async def agent(layout):
+async def agent(layout, grantor=None):
     cluster = cluster_file.load(layout.cluster_file)
     async with agent_client.session(layout, AGENT) as session:
         monitor = ReplicaMonitor(layout, cluster.machine.uid, session, print)
         reporter = Reporter(layout, cluster, session, monitor, None, None, system_wall_clock)
-        server = AgentServer(layout, cluster.machine.address, reporter, None)
+        server = AgentServer(layout, cluster.machine.address, reporter, None, grantor=grantor)
         await server.start()
         try:
             yield
