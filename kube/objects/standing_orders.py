@@ -85,7 +85,7 @@ def is_forfeited(volume: Object) -> bool:
 
 
 def changed(volume: Object, **fields: object) -> Object:
-    """Return the PersistentVolume with these fields in its order, which goes once it is of no use."""
+    """Return the PersistentVolume with these fields in its order, or without a useless one."""
     order = msgspec.structs.replace(of(volume), **fields)
     labels = {k: v for k, v in meta.labels(volume).items() if k != ANNOTATION}
     annotations = {k: v for k, v in meta.annotations(volume).items() if k != ANNOTATION}

@@ -87,6 +87,13 @@ if TYPE_CHECKING:
     help="Build images with Docker, Podman or buildah (default: as last time).",
 )
 @click.option(
+    "--recover-after",
+    metavar="DURATION",
+    callback=lambda _context, _option, text: _order(text),
+    help="Start a volume from its copy once its machine has been lost for this long, which can lose "
+    "its last seconds, or `off` (default: as last time).",
+)
+@click.option(
     "--env-file",
     type=UserPath(exists=True, dir_okay=False, path_type=Path),
     metavar="FILE",
@@ -126,7 +133,7 @@ def deploy(context: click.Context, /, **options: Any) -> None:
     """
     command = context.meta[releases.COMMAND]
     for_deploys = "dry_run", "follow", "scale", "include", "replace", "install", "build", "domain"
-    others = [each for each in for_deploys if options[each]]
+    others = [each for each in (*for_deploys, "recover_after") if options[each]]
     if options["down"] and others:
         raise click.UsageError(f"--down excludes --{others[0].replace('_', '-')}")
     if options["domain"] and options["no_domain"]:
@@ -160,6 +167,7 @@ def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
             build=options["build"],
             domains=options["domain"] or (() if options["no_domain"] else None),
             behind_proxy=options["behind_proxy"],
+            recover_after=options["recover_after"],
         )
         folder = Folder(root, os.environ, choices)
         request = Request(folder, options["name"], options["replace"], options["accept_new_answer"])
@@ -204,6 +212,16 @@ def _within(root: Path, file: Path | None) -> str:
         return ""
     path = file.parent.resolve() / file.name
     return str(path.relative_to(root) if path.is_relative_to(root) else path)
+
+
+def _order(text: str | None) -> str:
+    from podling.kube.objects import standing_orders
+
+    try:
+        standing_orders.parse("off" if text is None else text)
+    except ValueError as error:
+        raise click.BadParameter(f"it {error}") from None
+    return text or ""
 
 
 def _replicas(scales: Iterable[str]) -> dict[str, int]:

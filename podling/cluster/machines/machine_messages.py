@@ -15,6 +15,9 @@
     POST   /v1/disk/ORDER      kubernetes-admin adopt, receive, send, arrive, drop-copy or
                                                 drop-directory; see `replication.messages`
     PUT    /v1/copies/TICKET   the owner        the changes that `receive` waits for
+    GET    /v1/databases       kubernetes-admin the free bytes for a new standby
+    POST   /v1/databases       kubernetes-admin a primary's Lead -> its standby's Report
+    DELETE /v1/databases       kubernetes-admin hand all over -> the claims that are still pending
     GET    /v1/encryption      kubernetes-admin the text of `pki/encryption.yaml`
     PUT    /v1/encryption      kubernetes-admin {"expected": TEXT, "text": TEXT}: replace it
     POST   /v1/images          administrators   ImageQuery -> an ImageState for each name

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import msgspec
 
-from podling.deploy import manifests, model, own_objects
+from podling.deploy import manifests, model, own_objects, recovery_orders, standbys
 from podling.deploy.live import Live
 from podling.deploy.model import Project, ProjectError
 from podling.deploy.own_objects import Secrets
@@ -33,6 +33,8 @@ class Draft:
     """Whether the release succeeds even if `GET /` used to work and now gives a 4xx or a redirect
     loop.
     """
+    standby_notes: Sequence[str] = ()
+    """Notes that apply only to a cluster with enough machines for standbys."""
 
 
 class Drafts:
@@ -59,7 +61,9 @@ class Drafts:
         objects = manifests.objects(project, images, self._secrets)
         given = [each.name for each in project.services if each.replicas is not None]
         summary = msgspec.structs.replace(source, needs=model.needs_of(project.services))
-        return self._draft("deploy", summary, objects, project.settings, given)
+        draft = self._draft("deploy", summary, objects, project.settings, given)
+        notes = [*standbys.obstacles(project), *recovery_orders.notes(self.live, objects)]
+        return dataclasses.replace(draft, standby_notes=notes)
 
     def down(self) -> Draft:
         """Prepare a release without any objects, which takes the project down.
@@ -112,14 +116,16 @@ class Drafts:
                 f"{name} stays as it is, because an older image may not read the data that {image} "
                 f"has written to its volume; --downgrade {name} would roll its image back anyway"
             )
+        objects = [*recovery_orders.kept(objects, self.history.need_current().objects)]
         current = self.history.need_current().settings
         settings = msgspec.structs.replace(
             goal.settings,
             recipes=recipes,
-            # These three are defaults for the next deploy, so they keep their current values.
+            # These are defaults for the next deploy, so they keep their current values.
             builds=current.builds,
             domains=current.domains,
             is_behind_proxy=current.is_behind_proxy,
+            recover_after=current.recover_after,
         )
         draft = self._draft(
             f"rollback to {goal.number}", goal.summary, objects, settings, writer=writer

@@ -28,6 +28,7 @@ from podling.launcher import dead_nodes
 from podling.operate.agent import final_sync
 from podling.operate.agent.registrar import Registrar
 from podling.operate.agent.reporter import Reporter
+from podling.operate.databases.keepers import Keepers
 from podling.operate.encryption.key_file import KeyFile
 from podling.operate.leases.grants import Grantor
 from podling.operate.volumes import backup_stream
@@ -64,6 +65,7 @@ class AgentServer:
         registrar: Registrar | None,
         images: SharedImages | None = None,
         grantor: Grantor | None = None,
+        databases: Keepers | None = None,
     ) -> None:
         """`registrar` is None on a machine without a replica."""
         self._layout = layout
@@ -72,6 +74,7 @@ class AgentServer:
         self._own_registrar = registrar
         self._own_images = images
         self._grantor = grantor
+        self._keepers = databases
         self._volumes = VolumeFolders(layout.volumes)
         self._disks = DiskRoutes(layout, self._authorize, self._authorize_administrator)
         application = web.Application(middlewares=[_errors], client_max_size=BODY_MAX)
@@ -95,6 +98,7 @@ class AgentServer:
                 web.delete("/v1/images", self._withdraw),
                 web.get("/v1/images/{manifest}/{blob}", self._blob),
                 web.post("/v1/leases/{term}", self._grant),
+                web.route("*", "/v1/databases", self._databases),
                 *self._disks.routes(),
             ]
         )
@@ -219,6 +223,14 @@ class AgentServer:
     async def _grant(self, request: web.Request) -> web.Response:
         self._authorize(request, MACHINES)
         return _json(self._grantor is not None and self._grantor.grant(request.match_info["term"]))
+
+    async def _databases(self, request: web.Request) -> web.Response:
+        self._authorize_administrator(request)
+        if self._keepers is None:
+            raise MachineError(f"{self._address} takes no standbys")
+        if request.method == "POST":
+            return _json(await self._keepers.answer(await request.read()))
+        return _json(self._keepers.leave() if request.method == "DELETE" else self._keepers.offer())
 
     def _authorize_administrator(self, request: web.Request) -> None:
         self._authorize(request, MASTERS)

@@ -77,7 +77,9 @@ class Keeper:
         if volume_state.owner(volume) != node:
             return volume_lease.of(volume).grantor != node
         # A primary that stays here needs a copy, which the final sync then completes.
-        lacks_copy = bool(roles.standbys) and record.is_copied and not (record.holder or record.problem)
+        lacks_copy = (
+            bool(roles.standbys) and record.is_copied and not (record.holder or record.problem)
+        )
         return not (roles.replaces_copies or lacks_copy)
 
     async def suspend(self) -> None:

@@ -103,7 +103,11 @@ class Standby:
         is_leaving = is_leaving or (is_cordoned and not has_pod)
         is_whole = bool(files and files.is_standby)
         failure = self._failure or standby_pods.failure(backup_pod or {})
-        if me.stage is not Stage.BUILDING and directory is not Directory.HANDED_OVER and not is_whole:
+        if (
+            me.stage is not Stage.BUILDING
+            and directory is not Directory.HANDED_OVER
+            and not is_whole
+        ):
             failure = "its directory no longer has the standby's files"
         self._report = Report("", is_whole, None, is_cordoned, is_leaving, failure)
         is_used = bool(self._objects.claim and self._objects.application_pods())
@@ -246,4 +250,6 @@ class Standby:
             notes[volumes.SELECTED_NODE] = node
         await objects.annotate_claim(notes)
         hostname = meta.labels(objects.node).get(own_volumes.HOSTNAME, node)
-        await objects.update(own_volumes.relocated(records.changed_by(volume, step), node, hostname))
+        await objects.update(
+            own_volumes.relocated(records.changed_by(volume, step), node, hostname)
+        )

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from podling.aiokit.system.ids import IdSource, random_uuid
 from podling.aiokit.timing.clock import WallClock
 from podling.operate.databases.machine import LocalMachine, Peers
 from podling.operate.leases.interfaces import Grants, HeldLeases
@@ -15,3 +16,5 @@ class Surroundings:
     leases: HeldLeases
     grants: Grants
     clock: WallClock
+    new_id: IdSource = random_uuid
+    """Returns a text that nobody can guess."""

@@ -39,5 +39,9 @@ class Peers:
         address = machine.address if machine else ""
         return StandIn(address, str(AGENT_PORT), *map(str, (*files, layout.lock(node))))
 
+    def replicas(self) -> list[str]:
+        """Return the nodes' names of the machines that have a replica."""
+        return [each.node_name for each in self._machines() if each.has_replica]
+
     def _machine(self, node: str) -> Machine | None:
         return next((each for each in self._machines() if each.node_name == node), None)

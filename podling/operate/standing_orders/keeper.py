@@ -4,12 +4,11 @@ import asyncio
 import contextlib
 import logging
 import math
-from collections.abc import Callable, Collection
-from random import Random
 from typing import Final
 
 from podling.aiokit.concurrency.own_threads import in_own_thread
 from podling.aiokit.concurrency.tasks import TaskSet
+from podling.aiokit.system import ids
 from podling.aiokit.timing.clock import WallClock
 from podling.cluster.layout import Layout
 from podling.kube import kinds
@@ -46,14 +45,12 @@ class OrderKeeper:
         leases: Holder,
         grants: Grants,
         peers: Peers,
-        replicas: Callable[[], Collection[str]],
         clock: WallClock,
-        rng: Random,
     ) -> None:
         self._layout, self._node, self._client = layout, node, client
         self._leases, self._grants, self._peers = leases, grants, peers
-        self._replicas, self._clock, self._rng = replicas, clock, rng
-        self._informers = InformerFactory(client, rng)
+        self._clock, self._rng = clock, ids.system_rng()
+        self._informers = InformerFactory(client, self._rng)
         self._volumes = self._informers.informer(
             kinds.PERSISTENT_VOLUME, label_selector=standing_orders.ANNOTATION
         )
@@ -82,7 +79,7 @@ class OrderKeeper:
             self._working = {key: task for key, task in self._working.items() if not task.done()}
             before, self._seen = self._seen, {}
             for group in decisions.groups(self._volumes.views(self._volumes.keys())):
-                wanted = decisions.terms(group, self._replicas())
+                wanted = decisions.terms(group, self._peers.replicas())
                 if is_granted := self._is_granted(group, wanted):
                     self._note(group, before)
                 is_own = volume_state.owner(group[0]) == self._node

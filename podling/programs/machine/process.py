@@ -7,7 +7,6 @@ import grpc.aio
 
 from podling.aiokit.concurrency import components
 from podling.aiokit.concurrency.components import Component, Shutdown
-from podling.aiokit.system import ids
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.identity import tls
 from podling.cluster.layout import ADMIN, Layout
@@ -23,6 +22,7 @@ from podling.operate.agent.registrar import Registrar
 from podling.operate.agent.replica_monitor import ReplicaMonitor
 from podling.operate.agent.reporter import Reporter
 from podling.operate.agent.store_members import CHANNEL_OPTIONS, StoreMembers
+from podling.operate.databases.keepers import Keepers
 from podling.operate.images.keeper import ImageKeeper
 from podling.operate.leases.grants import Grantor
 from podling.operate.leases.held import Holder
@@ -75,27 +75,22 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
         )
         peers = Peers(layout, lease_session, lambda: monitor.roster.machines)
         leases, grants = Holder(layout, api_client, peers), Grantor(layout.volumes)
-        orders = OrderKeeper(
-            layout,
-            f"node-{membership.entry(cluster).name}",
-            api_client,
-            leases,
-            grants,
-            peers,
-            lambda: [each.node_name for each in monitor.roster.replicas],
-            clock,
-            ids.system_rng(),
-        )
+        databases, orders = None, []
+        if cluster.replicas and cluster.nodes:
+            node, known = cluster.nodes[0].name, lambda: monitor.roster.machines
+            databases = Keepers(layout, node, api_client, known, (leases, grants))
+            orders = [OrderKeeper(layout, node, api_client, leases, grants, peers, clock)]
         watches = socket.create_server((cluster.api_address, addresses.GRPC_PORT))
         parts: list[Component] = [
             monitor,
             Forwarder(api, monitor.finder),
             Forwarder(watches, monitor.finder),
             *([] if registrar is None else [registrar]),
-            AgentServer(layout, address, reporter, registrar, images, grants),
+            AgentServer(layout, address, reporter, registrar, images, grants, databases),
             leases,
+            *([] if databases is None else [databases]),
+            *orders,
             images,
-            *([orders] if cluster.replicas else []),
             Lifecycle(layout, cluster, session, monitor, clock, stop.fail),
         ]
         return await components.run(parts, stop)

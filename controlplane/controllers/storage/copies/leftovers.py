@@ -48,14 +48,10 @@ def find(
             yield Leftover(name, replica, sets_aside=False)
     for folder, owned in disk.owned.items():
         volume, mark = volumes.get(folder.rpartition("/")[2], {}), owned.directory.mark
-        if mark is None or owned.is_used:
-            continue
-        if databases.has_standby_on(node, volume):
+        if mark is None or owned.is_used or databases.has_standby_on(node, volume):
             continue
         if standby := StandbyMark.read(mark):
-            fate = databases.fate(standby, volume, cluster)
-            if fate is not databases.Fate.KEEP:
-                yield Leftover(folder, mark, sets_aside=fate is databases.Fate.SET_ASIDE)
+            yield from _standby(folder, standby, volume, cluster)
         elif not volume_state.owner(volume):  # Its policy may have been Retain.
             if not owned.directory.exists:
                 yield Leftover(folder, mark, sets_aside=True)
@@ -67,6 +63,11 @@ def _is_superseded(node: str, replica: Replica, record: VolumeRecord) -> bool:
     has_better = bool(record.holder or (record.handed_over and not record.is_copied))
     is_needed = node in (record.holder, record.target)
     return has_better and not is_needed and replica.version < record.version
+
+
+def _standby(folder: str, found: StandbyMark, volume: Object, cluster: int) -> Iterator[Leftover]:
+    if (fate := databases.fate(found, volume, cluster)) is not databases.Fate.KEEP:
+        yield Leftover(folder, found.mark, sets_aside=fate is databases.Fate.SET_ASIDE)
 
 
 def _former(node: str, folder: str, mark: Mark, volume: Object) -> Iterator[Leftover]:

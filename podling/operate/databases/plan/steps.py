@@ -124,4 +124,6 @@ def describe(step: Step) -> str:
     roles = step.roles
     standbys = ", ".join(f"{each.stage} on {each.node}" for each in roles.standbys) or "none"
     why = roles.problem or roles.obstacle
-    return f"generation {roles.generation} is {roles.phase}; standbys: {standbys}; {why}".strip("; ")
+    return f"generation {roles.generation} is {roles.phase}; standbys: {standbys}; {why}".strip(
+        "; "
+    )

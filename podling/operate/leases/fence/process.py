@@ -82,6 +82,8 @@ class _Fence:
 
 def _main() -> None:
     volumes, folder, node, *asker = sys.argv[1:]
+    if os.fork():
+        os._exit(0)
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     with contextlib.suppress(ValueError, OSError):
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))

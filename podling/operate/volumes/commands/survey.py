@@ -45,6 +45,7 @@ def situation(
         unreached=members.keys() - disks.keys(),
         cordoned={meta.name(each) for each in nodes if each["spec"].get("unschedulable")},
         aside={node: disk.aside for node, disk in disks.items()},
+        replicas={each.machine.node_name for each in machines if each.machine.has_replica},
     )
 
 

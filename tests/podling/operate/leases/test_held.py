@@ -163,8 +163,7 @@ async def test_serving_alone_lasts_until_the_quorum_is_back(rig, is_taken_over):
     assert not alone.problems(rig.layout)
     await rig.holding.aclose()
     await rig.granting.aclose()
-    (problem,) = await until(lambda: alone.problems(rig.layout), "the lease expires")
-    assert problem.endswith("volume serve-alone")
+    await until(lambda: alone.expired(rig.layout), "the lease expires")
 
     reasons = []
     assert alone.serve(rig.layout, [FOLDER], lambda _: reasons.append(rig.why_closed()))

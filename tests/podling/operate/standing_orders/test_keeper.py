@@ -10,7 +10,6 @@ from tests.podling.operate.leases.rig import FOLDER, Rig
 from tests.waiting import until
 
 pytestmark = pytest.mark.release
-REPLICAS = "node-a", "node-b", "node-c"
 
 
 @pytest.fixture
@@ -18,9 +17,7 @@ async def rig(tmp_path):
     async with Rig(tmp_path) as rig:
         for layout, stack in (rig.layout, rig.holding), (rig.other, rig.granting):
             node, leases = layout.root.name, (rig.holder, rig.grantor, rig.peers)
-            keeper = OrderKeeper(
-                layout, node, rig.client, *leases, lambda: REPLICAS, system_wall_clock
-            )
+            keeper = OrderKeeper(layout, node, rig.client, *leases, system_wall_clock)
             await keeper.start()
             stack.push_async_callback(keeper.stop)
         await rig.change(lambda volume: standing_orders.changed(volume, seconds=10.0))
