@@ -90,8 +90,8 @@ if TYPE_CHECKING:
     "--recover-after",
     metavar="DURATION",
     callback=lambda _context, _option, text: _order(text),
-    help="Start a volume from its copy once its machine has been lost for this long, which can lose "
-    "its last seconds, or `off` (default: as last time).",
+    help="Start a volume from its copy once its machine has been lost for this long, which can "
+    "lose its last seconds, or `off` (default: as last time).",
 )
 @click.option(
     "--env-file",

@@ -5,7 +5,7 @@ import pytest
 from podling.deploy import recovery_orders
 from podling.deploy.live import CLAIM, Live, key
 from podling.deploy.model import ProjectError
-from podling.deploy.reading.folder import Folder, Past
+from podling.deploy.reading.folder import Past
 from podling.kube.objects import meta
 from podling.kube.objects.standing_orders import WANTED
 from tests.podling.deploy.reading.folders import Read
@@ -36,10 +36,7 @@ def test_a_volume_beats_the_option_which_beats_the_file(tmp_path, option, expect
 
 def test_the_next_deploy_keeps_the_option(tmp_path):
     past = Past(read(tmp_path, recover_after="1m").project.settings)
-    (service,) = (
-        Folder(next(tmp_path.rglob("compose.yaml")).parent, {}).project("shop", past).services
-    )
-    assert dict(service.claims[0].settings) == {WANTED: "1m"}
+    assert orders(read(tmp_path, past=past).objects.values())["files"] == "1m"
 
 
 def test_a_duration_that_is_too_short_is_refused(tmp_path):

@@ -55,7 +55,7 @@ class Victims:
         if not (pods := self.pods()):
             return []
         containers = set()
-        for path in self._node.glob("runtime/*/container-*.json"):
+        for path in self._node.glob("runtime/sandboxes/*/container-*.json"):
             with contextlib.suppress(FileNotFoundError, ValueError):
                 record = json.loads(path.read_bytes())
                 if any(f"_{uid}/" in record["log_path"] for uid in pods):

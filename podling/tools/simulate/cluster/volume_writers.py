@@ -14,7 +14,14 @@ import itertools
 from msgspec.structs import replace
 
 from podling.kube import kinds
-from podling.kube.objects import meta, own_volumes, pod_state, volume_state, volumes
+from podling.kube.objects import (
+    meta,
+    own_volumes,
+    pod_state,
+    standing_orders,
+    volume_state,
+    volumes,
+)
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import Request, State
 from podling.tools.simulate.cluster.disks import Content, Drive, SimulatedDisks
@@ -62,7 +69,8 @@ class Writers:
 
     def _observe(self, _: Object | None, volume: Object | None) -> None:
         record = volume_state.of(volume) if volume else None
-        if volume and record and record.request is Request.RECOVER:
+        is_ordered = volume and standing_orders.is_forfeited(volume)
+        if volume and record and (record.request is Request.RECOVER or is_ordered):
             # A request covers the group, and the copy of a complete volume lacks nothing.
             moment = float("inf") if record.state is State.COMPLETE else record.moment
             for name in (meta.name(volume), *record.together):

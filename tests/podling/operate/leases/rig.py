@@ -1,7 +1,6 @@
 """The holder node-b and the grantor node-a, with a real API, fence and container process."""
 
 import contextlib
-import json
 import os
 import subprocess
 
@@ -16,7 +15,11 @@ from podling.kube.objects.volume_lease import Lease
 from podling.kube.objects.volume_state import Mark
 from podling.launcher.forking import process_lock
 from podling.node import lease_files
+from podling.node.cripb import api_pb2 as cri
+from podling.node.kubelet.logs.log_directory import LogDirectory
 from podling.node.kubelet.volumes import lease_gate
+from podling.node.runtime.cri.record_files import RecordFiles
+from podling.node.runtime.cri.records import ContainerRecord
 from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.process_files import ProcessFiles
 from podling.node.runtime.shim.protocol import ProcessRecord
@@ -75,9 +78,20 @@ class Rig(contextlib.AsyncExitStack):
         return process
 
     def record_container(self, pid):
-        path = self.layout.data("node-b") / "runtime/sandbox/container-main.json"
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(json.dumps({"id": "main", "log_path": "/logs/shop_db_uid/db/0.log"}))
+        records = RecordFiles(self.layout.data("node-b") / "runtime")
+        records.folder("pod").mkdir(parents=True, exist_ok=True)
+        pod = {"metadata": {"name": "db", "namespace": "shop", "uid": "uid"}}
+        log = str(LogDirectory(self.layout.root).of(pod) / "db/0.log")
+        records.save_container(
+            ContainerRecord(
+                id="main",
+                sandbox_id="pod",
+                config=cri.ContainerConfig(),
+                created_at=0,
+                argv=(),
+                log_path=log,
+            )
+        )
         (files := ProcessFiles(self.layout.shim_state("node-b"))).prepare()
         ticks = process_table.stat(pid).start_ticks
         files.save(ProcessRecord("main", pid, ticks, process_table.boot_id(), 1, ran=True))

@@ -28,6 +28,7 @@ async def fence_ends(pid):
     await until(lambda: not (now := process_table.stat(pid)) or now.state == "Z", "the fence ends")
 
 
+@pytest.mark.ci
 async def test_a_surrendered_lease_kills_and_bars_containers_until_it_is_ended(rig):
     container = rig.container()
     await rig.begin()
@@ -60,8 +61,10 @@ async def test_the_grantor_renews_and_the_quorum_only_if_that_fails(rig):
     container = rig.container()
     await rig.begin()
     first = await rig.lease()
+    await until(lambda: rig.grantor.silence(LEASE.term).has_granted)
     await rig.outlasts_a_lease()
-    assert await rig.lease() == first
+    assert (await rig.lease()).renewals < first.renewals + 3, "only a slow answer costs a write"
+    first = await rig.lease()
 
     await rig.granting.aclose()
     await rig.outlasts_a_lease()

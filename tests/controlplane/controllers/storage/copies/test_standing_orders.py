@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from podling.kube import kinds
 from podling.kube.objects import meta, standing_orders, volume_lease
 from podling.kube.objects.standing_orders import WANTED, Loss
@@ -23,6 +25,7 @@ async def revoke(operator, claim):
     await client.update(kinds.PERSISTENT_VOLUME, standing_orders.changed(volume, loss=loss))
 
 
+@pytest.mark.ci
 @operated()
 async def test_volumes_start_from_their_copies_once_all_their_leases_are_revoked(operator):
     owner, (holder, _) = operator.owner, others(operator)
@@ -42,5 +45,5 @@ async def test_volumes_start_from_their_copies_once_all_their_leases_are_revoked
     await writes_on(operator, holder, 60)
     assert not pods_on(operator, owner)
     assert not volume_lease.of(operator.volume("data")).term
-    operator.power_on(owner)
+    await operator.bring_back(owner)
     await operator.until("it is set aside", lambda: operator.disks.drives[owner].aside == last)
