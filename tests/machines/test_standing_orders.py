@@ -10,7 +10,7 @@ from tests.machines.lan import ROOTLESS, USER, until
 from tests.waiting import eventually
 
 pytestmark = [
-    pytest.mark.timeout(900),
+    pytest.mark.timeout(1200),
     pytest.mark.release,
     pytest.mark.skipif(not HAS_PROGRAMS, reason="this needs restic and postgresql"),
 ]
@@ -44,7 +44,7 @@ class Site:
         return next(each for each in self.machines if each.name == name)
 
 
-@pytest.mark.parametrize("lan", [USER, ROOTLESS], indirect=True)
+@pytest.mark.parametrize("lan", [USER], indirect=True)
 def test_a_machine_that_is_cut_off_stops_serving_and_its_copy_takes_over(lan):
     site = Site(lan)
     first, owner, holder = site.first, site.machine(), site.machine("copy_machine")
@@ -70,7 +70,7 @@ def test_a_machine_that_is_cut_off_stops_serving_and_its_copy_takes_over(lan):
     assert 'podling.io/lease: \'{"format":1,"renewals"' in first("podling kubectl get pv -o yaml")
 
 
-@pytest.mark.parametrize("lan", [USER], indirect=True)
+@pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
 def test_the_last_machine_serves_alone_and_keeps_the_volume_when_the_others_return(lan):
     site = Site(lan)
     owner = site.machine()

@@ -21,6 +21,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import LOCK_SECONDS, locked
 from podling.cluster.state import cluster_file
+from podling.cluster.user_ids import user_namespace
 from podling.cluster.waiting import Deadline
 from podling.diagnosis.local_volumes import Volume
 from podling.diagnosis.volume_safety import seconds
@@ -193,7 +194,11 @@ def serve_alone(layout: Layout, yes: bool) -> None:
         if not sys.stdin.isatty():
             raise VolumeError(f"{question} There is no terminal, so confirm that with --yes")
         click.confirm(question, abort=True, err=True)
-    for folder in alone.serve(layout, folders, partial(stop_waiting, layout)):
+
+    def prepare(folder: str) -> None:
+        user_namespace.call(layout, partial(stop_waiting, layout, folder))
+
+    for folder in alone.serve(layout, folders, prepare):
         click.echo(f"the volume {folder.rpartition('/')[2]} is served by this machine alone")
 
 

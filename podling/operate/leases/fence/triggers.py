@@ -57,7 +57,7 @@ class Pipes:
         for target in wanted - self._ends.keys():
             self._ends[target] = ends = list[int]()
             numbers = [signal.SIGQUIT, signal.SIGTERM] if target.is_init else [signal.SIGKILL]
-            with contextlib.suppress(ProcessLookupError):
+            with contextlib.suppress(OSError):  # It has ended, or only `kill` can reach it.
                 for number in numbers:
                     ends += os.pipe()
                     _arm(ends[-2:], target, number)

@@ -34,9 +34,8 @@ class Victims:
 
     def processes(self) -> set[int]:
         """Return the IDs. The containers are sought only if the shim's children have changed."""
-        records = self._node / "shim" / "processes"
         children = [process_table.children_of_all_threads(each) for each in sorted(self._shims)]
-        present = children, sorted(os.listdir(records)) if records.exists() else []
+        present = children, self._records()
         if present != self._seen:
             found = {each.pid: each for each in self._find()}
             roots = [each for each in found.values() if each.parent not in found]
@@ -50,6 +49,13 @@ class Victims:
         for ending in process_table.kill_all(found):
             process_table.wait_ended([ending], WAIT_SECONDS)
         return bool(found)
+
+    def _records(self) -> set[tuple[str, int]]:
+        try:
+            with os.scandir(self._node / "shim" / "processes") as entries:
+                return {(each.name, each.inode()) for each in entries}
+        except FileNotFoundError:
+            return set()
 
     def _find(self) -> list[Stat]:
         if not (pods := self.pods()):
