@@ -8,12 +8,14 @@ from podling.kube.objects import (
     database_roles,
     meta,
     own_volumes,
+    standing_orders,
     volume_retention,
     volume_state,
     volumes,
 )
 from podling.kube.objects.database_roles import Roles
 from podling.kube.objects.meta import Object
+from podling.kube.objects.standing_orders import Order
 from podling.kube.objects.volume_state import Request, State, VolumeRecord
 
 
@@ -35,6 +37,9 @@ class Volume:
     """
     roles: Roles | None = None
     """Where the volume's PostgreSQL has its standby, if its claim asks for one."""
+    order: Order | None = None
+    is_leased: bool = False
+    """Whether the holder of its copy may take it over, on that order."""
 
     @classmethod
     def of(cls, volume: Object) -> Self | None:
@@ -53,7 +58,14 @@ class Volume:
         owner, record = volume_state.owner(volume), volume_state.of(volume)
         if not volume_retention.is_released(volume):
             return cls(
-                meta.name(volume), claim, folder, owner, record, roles=database_roles.of(volume)
+                meta.name(volume),
+                claim,
+                folder,
+                owner,
+                record,
+                roles=database_roles.of(volume),
+                order=standing_orders.of(volume),
+                is_leased=standing_orders.has_lease(volume),
             )
         retention = volume_retention.of(volume) if volume_retention.is_retained(volume) else None
         until = retention.until if retention else None

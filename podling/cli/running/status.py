@@ -58,6 +58,7 @@ from podling.launcher.status import (
 )
 from podling.operate.alerts import check_results
 from podling.operate.backups import hold, schedule
+from podling.operate.leases import alone
 from podling.operate.machines import diagnosis
 from podling.operate.machines.diagnosis import MachineState
 from podling.operate.volumes.commands import survey
@@ -316,6 +317,8 @@ def _several(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health
     remarks = [each.text for each in concerns if not each.is_problem]
     if len(remarks) > (shown := stuck_objects.LISTED_MAX):
         remarks[shown:] = ["there are more notes about volumes; see: podling status -o json"]
+    if not any(replica.serves for replica in seen.replicas):
+        unusable = [*unusable, *alone.problems(layout)]
     return _Whole(
         # A lost address explains all that the others seem to have.
         problems=[] if host.lost_address else [*_of_machines(layout, cluster, machines), *unusable],

@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from podling.deploy import addresses, domains, model, settings, variables
+from podling.deploy import addresses, domains, model, recovery_orders, settings, variables
 from podling.deploy.model import Domain, Project, ProjectError, Service
 from podling.deploy.reading import compose_values as values
-from podling.deploy.reading import procfile
+from podling.deploy.reading import procfile, volume_settings
 from podling.deploy.reading.compose import ComposeProject, ImageVolumes
 from podling.deploy.reading.compose_files import ComposeFiles
 from podling.deploy.reading.compose_volumes import Claims
@@ -43,6 +43,8 @@ class Choices(NamedTuple):
     """Whether another proxy terminates TLS for the project's domains, or None to keep the setting
     of the last deploy.
     """
+    recover_after: str = ""
+    """The standing order for the project's volumes, or "" to keep that of the last deploy."""
 
 
 class Past(NamedTuple):
@@ -82,6 +84,7 @@ class Folder:
         self._env_file = choices.env_file
         self._notes: list[str] = []
         self._top_domains: list[str] = []
+        self._top_order = ""
         self._is_compose = False
         self._names: list[str] = []
         if not choices.command:
@@ -138,6 +141,8 @@ class Folder:
         if problems:
             raise ProjectError(*problems)
         self._check_nothing_is_lost(past.settings, now)
+        now.recover_after = self._choices.recover_after or (past.settings or now).recover_after
+        recovery_orders.give(services, now.recover_after or self._top_order)
         public = self._domains(name, services, now, past)
         notes = list(dict.fromkeys([*self._notes, *_outages(services)]))
         return Project(name, services, now, notes, str(self.root), self._choices.install, public)
@@ -263,7 +268,8 @@ class Folder:
             [*filter(None, map(str.strip, profiles))], (past.settings or now).recipes
         )
         with file.at("x-podling"):
-            own = values.mapping(file.top.get("x-podling"), ("domains",))
+            own = values.mapping(file.top.get("x-podling"), ("domains", "recover_after"))
+            self._top_order = volume_settings.order(own)
             self._top_domains = [*map(values.text, values.items(own.get("domains", [])))]
         problems = [f"{self._names[0]}: {each}" for each in file.problems]
         problems += self._scale(services)

@@ -57,7 +57,9 @@ def summarize(
     if any(not each.endswith(ONLY_A_KUBELET) for each in diagnosis.not_checked):
         troubles.add(NOT_CHECKED)
     hidden = frozenset(_hidden(troubles, diagnosis, concerns))
-    events = frozenset(Event(each.time, each.trouble) for each in concerns if each.time)
+    events = frozenset(
+        Event(each.time, each.trouble, each.detail) for each in concerns if each.time
+    )
     return CheckResult(frozenset(troubles), hidden, events)
 
 

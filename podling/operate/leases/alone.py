@@ -31,7 +31,8 @@ def serve(layout: Layout, folders: Collection[str], prepare: Callable[[str], obj
 
 def problems(layout: Layout) -> list[str]:
     """Return what `podling status` says about this machine's leases if there is no quorum."""
-    if not (count := len(expired(layout))):
+    files = lease_files.opened(layout.volumes)
+    if not (count := sum(_has_expired(file) for _, file in files if file.agent())):
         return []
     command = " ".join([*layout.program(), "volume", "serve-alone"])
     return [

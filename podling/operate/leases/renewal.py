@@ -5,6 +5,7 @@ import contextlib
 import logging
 import subprocess
 import sys
+from functools import partial
 from typing import Final
 
 from podling.aiokit.concurrency.own_threads import in_own_thread
@@ -47,7 +48,7 @@ class Renewal:
         self.granted = self._node_seen = lease_files.now()
         """When the grantor's last renewal was asked for, or else when this object was made."""
         self._deadline = 0.0
-        self._fence: subprocess.Popen[bytes] | None = None
+        self._starting: asyncio.Task[None] | None = None
         self._tasks = TaskSet(f"lease/{folder}", contain)
         self._sweep: asyncio.Task[None] | None = None
 
@@ -69,18 +70,21 @@ class Renewal:
             return
         self._deadline = max(self._deadline, deadline)
         self.file.claim_as_agent(self._deadline)
-        is_starting = self._fence is not None and self._fence.poll() is None
+        is_starting = self._starting is not None and not self._starting.done()
         is_worthwhile = self._deadline > lease_files.now() + lease_files.START_SECONDS
         if is_worthwhile and not is_starting and not self.file.fence():
-            asker = self._peers.stand_in(self._node, self.file.read().grantor)
-            places = self._layout.volumes, self._folder, self._layout.data(self._node)
-            self._fence = subprocess.Popen(
-                [sys.executable, "-I", "-m", FENCE, *map(str, places), *asker],
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL,
-                cwd="/",
-                start_new_session=True,
+            self._starting = self._tasks.spawn(self._start_fence(), name="fence")
+
+    async def _start_fence(self) -> None:
+        asker = self._peers.stand_in(self._node, self.file.read().grantor)
+        places = self._layout.volumes, self._folder, self._layout.data(self._node)
+        command = [sys.executable, "-I", "-m", FENCE, *map(str, places), *asker]
+        await in_own_thread(
+            partial(
+                subprocess.call, command, stdin=subprocess.DEVNULL, cwd="/", start_new_session=True
             )
+        )
+        await asyncio.sleep(INTERVAL)  # It has detached itself, and is about to take its lock.
 
     async def read(self) -> Object | None:
         """Return the PersistentVolume as the quorum has it, or None if there is none."""
@@ -95,8 +99,6 @@ class Renewal:
             if self.file.read().stage is not Stage.SURRENDERED:
                 await in_own_thread(self._enter, Stage.SURRENDERED)
         finally:
-            if self._fence is not None:
-                self._fence.kill()
             self.file.kill_fence()
             self._deadline = 0.0
         while await in_own_thread(self.victims.kill):

@@ -34,9 +34,8 @@ class Victims:
 
     def processes(self) -> set[int]:
         """Return the IDs. The containers are sought only if the shim's children have changed."""
-        records = self._node / "shim" / "processes"
         children = [process_table.children_of_all_threads(each) for each in sorted(self._shims)]
-        present = children, sorted(os.listdir(records)) if records.exists() else []
+        present = children, self._records()
         if present != self._seen:
             found = {each.pid: each for each in self._find()}
             roots = [each for each in found.values() if each.parent not in found]
@@ -51,11 +50,18 @@ class Victims:
             process_table.wait_ended([ending], WAIT_SECONDS)
         return bool(found)
 
+    def _records(self) -> set[tuple[str, int]]:
+        try:
+            with os.scandir(self._node / "shim" / "processes") as entries:
+                return {(each.name, each.inode()) for each in entries}
+        except FileNotFoundError:
+            return set()
+
     def _find(self) -> list[Stat]:
         if not (pods := self.pods()):
             return []
         containers = set()
-        for path in self._node.glob("runtime/*/container-*.json"):
+        for path in self._node.glob("runtime/sandboxes/*/container-*.json"):
             with contextlib.suppress(FileNotFoundError, ValueError):
                 record = json.loads(path.read_bytes())
                 if any(f"_{uid}/" in record["log_path"] for uid in pods):
