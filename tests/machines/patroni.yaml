@@ -51,6 +51,8 @@ spec:
     metadata: {labels: {app: db, cluster-name: db}}
     spec:
       serviceAccountName: db
+      # As PID 1, Patroni starts a child in a way that fails from Python 3.14 on.
+      shareProcessNamespace: true
       securityContext: {runAsUser: 65534, runAsGroup: 65534}
       # A member may move, so that a second one with its identity would get the same files.
       topologySpreadConstraints:

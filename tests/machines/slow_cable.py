@@ -37,7 +37,8 @@ class SlowCable:
     def _carry(self) -> None:
         under_way: deque[tuple[float, int, bytes]] = deque()
         while not self._closed.is_set():
-            for end in select.select(self._ends, [], [], 0.01)[0]:
+            pause = max(under_way[0][0] - time.monotonic(), 0) if under_way else 0.01
+            for end in select.select(self._ends, [], [], pause)[0]:
                 (other,) = {*self._ends} - {end}
                 under_way.append((time.monotonic() + self.seconds, other, os.read(end, 65536)))
             while under_way and under_way[0][0] <= time.monotonic():

@@ -19,12 +19,12 @@ def row(machine: Machine, claim: str) -> dict[str, Any]:
 
 
 def wait_for_new_copies(machine: Machine) -> None:
-    """Wait until the copy of each volume has everything that was written before this call."""
+    """Wait until the copy of each volume without a standby has all that was written so far."""
     began = time.time()
 
     def are_new() -> bool:
         oldest_allowed = time.time() - began
-        ages = [each["copy_age_seconds"] for each in rows(machine)]
+        ages = [each["copy_age_seconds"] for each in rows(machine) if not each.get("standbys")]
         assert ages
         return all(age is not None and age < oldest_allowed for age in ages)
 

@@ -260,7 +260,6 @@ class RoundRunner:
             self._context.faults.cut(record.node)
         lives = [each for each in record.lives.values() if each.node == record.node]
         has_roles = self._observer.workloads[record.drill.workload].has_roles
-        has_roles |= any(each.claims & record.guarded_claims for each in lives)
 
         def is_over() -> bool:
             if record.failures(limit):

@@ -11,6 +11,8 @@ from datetime import datetime
 
 from tests.machines import volume_list
 from tests.machines.database import OWNERS, start_database
+from tests.machines.failover.clients import Clients
+from tests.machines.failover.project import Project
 from tests.machines.lan import Lan, Machine, join_line, until
 from tests.machines.orders import Customer
 
@@ -34,6 +36,8 @@ class Story:
     def __init__(self, machines: list[Machine], customer: Customer) -> None:
         self.vm1, self.vm2, self.vm3 = machines
         self.customer = customer
+        self.project = Project(self.vm1)
+        self.clients = Clients(machines)
         self.given_up: set[int] = set()
         """The acknowledged orders that a recovery or a restore was allowed to lose."""
         self.before_backup: set[int] = set()
@@ -61,10 +65,23 @@ class Story:
         self.owners = self.vm2(OWNERS)
         self._check_that_no_more_is_lost()
 
-    def the_volume_waits_when_its_machine_is_lost(self) -> None:
-        volume_list.wait_for_new_copies(self.vm1)
-        self.customer.is_served()
-        self.vm2.power_off()
+    def a_deployed_database_on_the_same_machine_gets_a_standby(self) -> None:
+        self.vm1("podling kubectl cordon node-vm1 node-vm3")
+        self.project.deploy()
+        self.vm1("podling kubectl uncordon node-vm1 node-vm3")
+        assert self.project.wait_for_standby().primary == "vm2"
+
+    def that_database_fails_over_by_itself_when_the_power_is_cut(self) -> None:
+        with self.clients.committing():
+            volume_list.wait_for_new_copies(self.vm1)
+            self.customer.is_served()
+            self.vm2.power_off()
+            self.clients.wait_for_commits([self.vm1, self.vm3], self.project.describe)
+        self.clients.check(self.vm1)
+        assert "failed over from vm2" in until(self.vm1, "podling status", "failed over")
+        self.vm1("podling deploy bank --down --volumes")
+
+    def the_other_volume_waits_for_its_machine(self) -> None:
         # The lost machine may have led the store, and the others then elect a new leader.
         until(self.vm1, "podling kubectl annotate --overwrite namespace default lost=vm2")
 
