@@ -80,10 +80,8 @@ class Volume:
     @property
     def recovers_from_standby(self) -> bool:
         """Whether a recovery promotes the standby, because there is no newer copy."""
-        if not (self.record and self.roles and self.roles.standby):
-            return False
-        is_copy_newer = self.holder and self.record.moment > self.roles.standby.current_until
-        return bool(self.current_standby) or not is_copy_newer
+        roles, record = self.roles, self.record
+        return bool(roles and record and database_roles.recovers_from_standby(roles, record))
 
     @property
     def spare(self) -> str:
