@@ -16,7 +16,7 @@ from tests.waiting import eventually
 CLAIM = "bank/data"
 SITE_PORT = 30080
 INSTALLED = Path("/usr/lib/postgresql")
-_DRIVER = "pg8000", "scramp", "asn1crypto", "dateutil", "six"
+_DRIVER = "pg8000", "scramp", "asn1crypto", "dateutil"
 
 
 class Places(NamedTuple):
