@@ -16,7 +16,13 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.annotation_values import LISTENING
 from podling.kube.objects.meta import Object
-from podling.kube.objects.service_annotations import ALIASES, ALL_PORTS, FALLBACK, HOST_PORTS
+from podling.kube.objects.service_annotations import (
+    ALIASES,
+    ALL_PORTS,
+    FALLBACK,
+    FENCED,
+    HOST_PORTS,
+)
 from podling.proxy.mesh import names
 
 VERSION = 1
@@ -47,7 +53,7 @@ FIELDS = {
     kinds.POD: _fields(spec=_POD_SPEC, status=_fields("podIP", "phase")),
 }
 _ANNOTATION_PREFIXES: dict[Kind, str | tuple[str, ...]] = {
-    kinds.SERVICE: (names.PREFIX, ALIASES, ALL_PORTS, HOST_PORTS),
+    kinds.SERVICE: (names.PREFIX, ALIASES, ALL_PORTS, FENCED, HOST_PORTS),
     kinds.ENDPOINT_SLICE: LISTENING,
     kinds.NETWORK_POLICY: FALLBACK,
     kinds.NAMESPACE: names.PREFIX,

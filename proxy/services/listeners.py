@@ -97,6 +97,8 @@ class Callers:
     full: FullPorts = field(default_factory=FullPorts, kw_only=True)
     api_finder: ReplicaFinder | None = field(default=None, kw_only=True)
     failures: FailureRecords = field(default_factory=FailureRecords, kw_only=True)
+    relays: list[Relays] = field(default_factory=list, kw_only=True)
+    """Collects what carries the connections of Services, so that a failover can reset them."""
 
 
 #: Called with the key of a Service, and reason and message of a Warning Event about it.
@@ -200,6 +202,7 @@ class Listeners:
         self._errors: dict[Frontend, tuple[str, str]] = {}
         """The Service of each of those, and why its last attempt failed."""
         self._relays = Relays("service-proxy")
+        self._callers.relays.append(self._relays)
         self._tasks = TaskSet("service-proxy")
 
     async def apply(

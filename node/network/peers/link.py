@@ -138,6 +138,7 @@ class Link(TlsLink):
             return
         number = next(self._numbers) % (1 << 32)
         stream = self._add(number)
+        stream.call = source[0], destination[0]
         self._send(number, Type.OPEN, frames.pack_ends(self._source_for_peer(source), destination))
         self._node.transports.open(client, stream)
 

@@ -111,6 +111,12 @@ class Links:
     def streams(self) -> list[Stream]:
         return [stream for link in self._links.values() for stream in link.streams()]
 
+    def reset(self, callers: Collection[str], called: str) -> None:
+        """Reset the connections from these addresses of this machine to one of a peer."""
+        for stream in self.streams():
+            if stream.call[1] == called and stream.call[0] in callers:
+                stream.reset()
+
     def announce_restart(self) -> None:
         for link in self._links.values():
             link.announce_restart()

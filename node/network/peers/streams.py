@@ -23,6 +23,8 @@ class Stream(asyncio.Protocol):
     """The local end of a stream. Frames may arrive before the local connection is made."""
 
     def __init__(self, send: Callable[[Type, bytes], None], ended: Callable[[], object]) -> None:
+        self.call = "", ""
+        """The addresses of the caller and of the called pod, if the caller is on this machine."""
         self._send = send
         self._ended = ended
         self._transport: SocketTransport | None = None
@@ -59,6 +61,12 @@ class Stream(asyncio.Protocol):
     def release(self) -> None:
         self._held = False
         self._resume()
+
+    def reset(self) -> None:
+        """Reset both ends."""
+        if not self._aborted:
+            self._send(Type.RESET, b"")
+            self.abort()
 
     def abort(self) -> None:
         """Reset the local connection, once it has been given all that has arrived."""

@@ -11,7 +11,7 @@ from pathlib import Path
 from prometheus_client import CollectorRegistry
 
 from podling.aiokit.concurrency.components import Component
-from podling.aiokit.concurrency.on_demand import OnDemand
+from podling.aiokit.concurrency.on_demand import Lazy, OnDemand
 from podling.aiokit.concurrency.tasks import OnDeath
 from podling.aiokit.system import ids
 from podling.aiokit.timing.clock import WallClock, system_wall_clock
@@ -70,6 +70,7 @@ from podling.proxy.routes import entrances
 from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.services import kernel_targets
 from podling.proxy.services.announcer import Announcer
+from podling.proxy.services.fences import Fence, Fences
 from podling.proxy.services.listeners import Callers
 from podling.proxy.services.metrics import ProxyMetrics
 from podling.proxy.services.routing_table import ProxyNode, Table
@@ -335,6 +336,8 @@ class NodeNetwork:
             ProxyMetrics(metrics, self._clock),
         )
         yield proxy
+        resetter = Lazy(partial(self._resetter, runtime, callers))
+        yield Fences(context.informers, lambda fence: resetter.get()(fence), context.on_death)
         yield self._http_proxy(context, metrics)
         builders = {ALL_PORTS: partial(self._listening_ports, context, api, runtime)}
         if self.host_ports is not None:
@@ -342,6 +345,17 @@ class NodeNetwork:
                 self._host_ports, context, proxy, callers, self.host_ports
             )
         yield from annotated_services.features(context, builders, warns=HOST_PORTS in builders)
+
+    def _resetter(self, runtime: RuntimeServer, callers: Callers) -> Callable[[Fence], None]:
+        from podling.programs.node.fenced_connections import FencedConnections
+
+        return FencedConnections(
+            runtime.table,
+            callers.relays,
+            self._peers if isinstance(self._peers, Links) else None,
+            is_private=self._router is not None,
+            has_kernel_services=not self._cluster.endpoint_failover,
+        ).reset
 
     def _listening_ports(
         self, context: NodeContext, api: ApiAccess, runtime: RuntimeServer

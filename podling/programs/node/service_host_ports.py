@@ -78,6 +78,7 @@ class ServiceHostPorts:
         self._open: dict[Frontend, _Listener] = {}
         self._changed = asyncio.Event()
         self._relays = Relays(self.name)
+        parts.callers.relays.append(self._relays)
         self._tasks = TaskSet(self.name, parts.context.on_death)
 
     async def start(self) -> None:

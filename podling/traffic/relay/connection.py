@@ -86,6 +86,10 @@ class Connection:
         """The endpoint that it is dialing or connected to."""
         return self._endpoints[0]
 
+    @property
+    def destinations(self) -> Destinations:
+        return self._shared.destinations
+
     def start(self) -> None:
         tcp.reset_on_close(self._client)
         self._endpoints = self._shared.destinations.order(self._source, self._shared.loop.time())

@@ -92,7 +92,7 @@ class Relays:
         descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         self._owner = owner
         self.connections_max = min(connections_max, descriptors // 5)  # Each takes two.
-        self._connections: set[Connection] = set()
+        self.connections: set[Connection] = set()
         self._means: tuple[Poller, Pipe, LostPeers] | None = None
         """Opened for the first TCP listener."""
 
@@ -120,11 +120,11 @@ class Relays:
 
         def ended(connection: Connection) -> None:
             own.discard(connection)
-            self._connections.discard(connection)
+            self.connections.discard(connection)
 
         def accepted(client: socket.socket, source: str, on_dial: OnDial | None = None) -> None:
             nonlocal warned
-            if len(own) >= 3 * (self.connections_max - len(self._connections)):
+            if len(own) >= 3 * (self.connections_max - len(self.connections)):
                 if not warned:
                     text = "%s: %s has %d connections; resetting new ones"
                     log.warning(text, self._owner, address, len(own))
@@ -136,7 +136,7 @@ class Relays:
             called = only_address or client.getsockname()[0]
             connection = Connection(shared, client, source, called, on_dial)
             own.add(connection)
-            self._connections.add(connection)
+            self.connections.add(connection)
             connection.start()
 
         self._means = self._means or (Poller(), Pipe(), LostPeers())
@@ -147,7 +147,7 @@ class Relays:
 
     async def close(self) -> None:
         """Reset all open connections. Close the listeners before calling this."""
-        for connection in list(self._connections):
+        for connection in list(self.connections):
             connection.end(False)
         for each in self._means or ():
             each.close()
