@@ -15,11 +15,15 @@
     POST   /v1/disk/ORDER      kubernetes-admin adopt, receive, send, arrive, drop-copy or
                                                 drop-directory; see `replication.messages`
     PUT    /v1/copies/TICKET   the owner        the changes that `receive` waits for
+    GET    /v1/databases       kubernetes-admin the free bytes for a new standby
+    POST   /v1/databases       kubernetes-admin a primary's Lead -> its standby's Report
+    DELETE /v1/databases       kubernetes-admin hand all over -> the claims that are still pending
     GET    /v1/encryption      kubernetes-admin the text of `pki/encryption.yaml`
     PUT    /v1/encryption      kubernetes-admin {"expected": TEXT, "text": TEXT}: replace it
     POST   /v1/images          administrators   ImageQuery -> an ImageState for each name
     DELETE /v1/images          kubernetes-admin digests by name: stop sharing these images
     GET    /v1/images/M/BLOB   a machine        a blob of the shared image with the manifest M
+    POST   /v1/leases/TERM     a machine        whether that lease is renewed
 
 An error is `{"message": ...}`; 503 means "try again". Machines of two versions talk to each other:
 unknown fields are ignored, so a new field needs a default.

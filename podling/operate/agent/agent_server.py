@@ -28,7 +28,9 @@ from podling.launcher import dead_nodes
 from podling.operate.agent import final_sync
 from podling.operate.agent.registrar import Registrar
 from podling.operate.agent.reporter import Reporter
+from podling.operate.databases.keepers import Keepers
 from podling.operate.encryption.key_file import KeyFile
+from podling.operate.leases.grants import Grantor
 from podling.operate.volumes import backup_stream
 from podling.operate.volumes.agent import capture_stream
 from podling.operate.volumes.agent.disk_routes import DEADLINE, DiskRoutes
@@ -62,6 +64,8 @@ class AgentServer:
         reporter: Reporter,
         registrar: Registrar | None,
         images: SharedImages | None = None,
+        grantor: Grantor | None = None,
+        databases: Keepers | None = None,
     ) -> None:
         """`registrar` is None on a machine without a replica."""
         self._layout = layout
@@ -69,6 +73,8 @@ class AgentServer:
         self._reporter = reporter
         self._own_registrar = registrar
         self._own_images = images
+        self._grantor = grantor
+        self._keepers = databases
         self._volumes = VolumeFolders(layout.volumes)
         self._disks = DiskRoutes(layout, self._authorize, self._authorize_administrator)
         application = web.Application(middlewares=[_errors], client_max_size=BODY_MAX)
@@ -91,6 +97,8 @@ class AgentServer:
                 web.post("/v1/images", self._image_states),
                 web.delete("/v1/images", self._withdraw),
                 web.get("/v1/images/{manifest}/{blob}", self._blob),
+                web.post("/v1/leases/{term}", self._grant),
+                web.route("*", "/v1/databases", self._databases),
                 *self._disks.routes(),
             ]
         )
@@ -211,6 +219,18 @@ class AgentServer:
         # The file is sent in chunks after this returns, so IDLE_SECONDS does not limit it.
         wanted = request.match_info
         return web.FileResponse(await self._images.blob(wanted["manifest"], wanted["blob"]))
+
+    async def _grant(self, request: web.Request) -> web.Response:
+        self._authorize(request, MACHINES)
+        return _json(self._grantor is not None and self._grantor.grant(request.match_info["term"]))
+
+    async def _databases(self, request: web.Request) -> web.Response:
+        self._authorize_administrator(request)
+        if self._keepers is None:
+            raise MachineError(f"{self._address} takes no standbys")
+        if request.method == "POST":
+            return _json(await self._keepers.answer(await request.read()))
+        return _json(self._keepers.leave() if request.method == "DELETE" else self._keepers.offer())
 
     def _authorize_administrator(self, request: web.Request) -> None:
         self._authorize(request, MASTERS)
