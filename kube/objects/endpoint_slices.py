@@ -10,6 +10,8 @@ MANAGED_BY_LABEL: Final = "endpointslice.kubernetes.io/managed-by"
 CONTROLLER: Final = "endpointslice-controller.k8s.io"
 """The manager of the slices that follow from a Service's selector."""
 TRIGGER_TIME: Final = "endpoints.kubernetes.io/last-change-trigger-time"
+REPLACING: Final = "podling.io/replacing"
+"""The annotation that says that a release or a move of a volume is replacing the Service's pods."""
 
 
 def by_service(endpoint_slice: Object) -> list[str]:

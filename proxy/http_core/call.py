@@ -7,6 +7,9 @@ A request is sent again for one of three reasons. The first two limits count all
     a listed status, an attempt timeout   an idempotent one, after a     the rule's `retry`, and
                                           back-off                       the backend's budget
 
+If no endpoint is left for an attempt while the Service's pods are being replaced, the request is
+*held* until there is a new one.
+
 Without failover, a request stays with its first endpoint unless the rule has `retry`.
 
 For a repeat the body is kept, up to `limits.BUFFER_BYTES`. Once more than that has been sent, or
@@ -16,11 +19,14 @@ the caller has seen the head of a response, the current attempt is the last.
 import asyncio
 import math
 from collections.abc import Sequence
+from functools import partial
+from itertools import chain
 from typing import Protocol
 
-from podling.proxy.http_core import limits, replies, table
+from podling.proxy.http_core import holds, limits, replies, table
 from podling.proxy.http_core.balancing import Address, Balancer
 from podling.proxy.http_core.forwarding import Forwarding
+from podling.proxy.http_core.holds import Hold
 from podling.proxy.http_core.messages import Header, Headers, Peer, Request, Upstream
 from podling.proxy.http_core.pools import Connection, Destination
 from podling.proxy.http_core.replies import Reply
@@ -31,6 +37,8 @@ UNSENT_ATTEMPTS = 8
 """The attempts for a request that no endpoint has received."""
 BROKEN_ATTEMPTS = 3
 """The attempts for an idempotent request whose connections break before a response."""
+_NO_ENDPOINT = Reply(503, "the backend has no ready endpoint")
+_CROWDED = Reply(503, "too many requests are waiting for the backend")
 
 
 class Caller(Protocol):
@@ -70,6 +78,7 @@ class Call:
         dialing       None        the task that connects          attached, or another attempt
         attached      set         the attempt's timeout, if any   backing off, or another attempt
         backing off   None        the timer of the next attempt   another attempt
+        held          None        the hold                        another attempt
         over          None        nothing pending
 
     Attempts never overlap. Each begins with dialing, unless the pool has a connection.
@@ -87,8 +96,11 @@ class Call:
     http2 = False
     """Whether that attempt uses HTTP/2."""
     _stream: Upstream | None = None
-    _waiting: asyncio.Task[None] | asyncio.TimerHandle | None = None
-    """The dial or the back-off that is in progress, or the timeout of the attempt."""
+    _waiting: asyncio.Task[None] | asyncio.TimerHandle | Hold | None = None
+    """The dial, back-off or hold that is in progress, or the timeout of the attempt."""
+    _held_until = 0.0
+    _outdated = 0
+    """How many of `tried` came before a time without endpoints, and so may be new pods."""
     _unreachable: tuple[Address, ...] = ()
     """The endpoints that could not be dialed since the last one that could."""
     _trailers: Sequence[Header] | None = None
@@ -123,7 +135,7 @@ class Call:
     def start(self) -> None:
         if self._rule.retry is not None:
             self._balancer.earn_retry(self._rule.retry)
-        self._attempt(Reply(503, "the backend has no ready endpoint"))
+        self._attempt(_NO_ENDPOINT)
 
     def write(self, data: bytes) -> None:
         self._body_size += len(data)
@@ -132,6 +144,11 @@ class Call:
         if self._stream is not None:
             self._limit_kept_body()
             self._stream.write(data)
+        elif isinstance(hold := self._waiting, Hold):
+            if not self._forwarding.holds.grow(hold, len(data), self._forwarding.limits):
+                self._caller.failed(_CROWDED)
+            elif self._body_size > holds.BODY_BYTES:
+                self._caller.backlog(True)
         elif self._body_size > limits.BUFFER_BYTES:
             # Nothing can be sent or dropped yet, so the client must pause until `_send`.
             self._caller.backlog(True)
@@ -230,17 +247,17 @@ class Call:
         forwarding = self._forwarding
         backend = self._backend
         request = self._request
-        if self.attempts:
+        if self.attempts or self._held_until:
             self._balancer = forwarding.balancers.get(self._target)
         try:
-            endpoint = self._choose(self.tried)
+            endpoint = self._choose(self.tried[self._outdated :])
             if endpoint is None and same_endpoint:
                 endpoint = self._choose(())
         except Refused as refusal:
             self._caller.failed(Reply(refusal.status, str(refusal)))
             return
         if endpoint is None:
-            self._caller.failed(otherwise if self.attempts else self._why_no_endpoint(otherwise))
+            self._hold_or_fail(otherwise)
             return
         self.endpoint = endpoint
         self.tried = (*self.tried, endpoint)
@@ -258,6 +275,31 @@ class Call:
             self._send(connection)
         else:
             self._waiting = forwarding.tasks.spawn(self._dial(destination), name="dial")
+
+    def _hold_or_fail(self, otherwise: Reply) -> None:
+        forwarding, service = self._forwarding, self._target.service
+        now, is_empty = forwarding.loop.time(), not self._balancer.endpoints.addresses
+        self._held_until = self._held_until or now + forwarding.limits.hold
+        may_wait = self._fails_over if self.attempts else is_empty
+        if not (may_wait and now < self._held_until and forwarding.holds.is_expected(service)):
+            self._caller.failed(otherwise if self.attempts else self._why_no_endpoint(otherwise))
+            return
+        if is_empty:
+            self._outdated = len(self.tried)
+            otherwise = _NO_ENDPOINT
+        hold = Hold(forwarding.holds, service, self._rule.name, partial(self._resume, otherwise))
+        self._waiting = hold
+        head = len(self._request.target) + sum(map(len, chain(*self._request.headers)))
+        if not forwarding.holds.enter(hold, head + self._body_size, forwarding.limits):
+            self._caller.failed(_CROWDED)
+            return
+        hold.resume_in(max(self._held_until - now, 0.001))
+        self._caller.backlog(self._body_size > holds.BODY_BYTES)
+
+    def _resume(self, otherwise: Reply) -> None:
+        self._waiting = None
+        self._caller.backlog(self._body_size > holds.BODY_BYTES)  # It also counts as progress.
+        self._attempt(otherwise)
 
     @property
     def _fails_over(self) -> bool:

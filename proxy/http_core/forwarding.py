@@ -11,6 +11,7 @@ from podling.aiokit.concurrency.tasks import TaskSet, contain
 from podling.aiokit.timing.clock import WallClock
 from podling.proxy.failover import Failover
 from podling.proxy.http_core.balancing import Address, Balancers
+from podling.proxy.http_core.holds import Holds
 from podling.proxy.http_core.limits import Limits, for_this_process
 from podling.proxy.http_core.messages import Peer, Request
 from podling.proxy.http_core.passwords import Passwords
@@ -79,6 +80,7 @@ class Forwarding:
     passwords: Passwords = field(default_factory=Passwords)
     tasks: TaskSet = field(default_factory=lambda: TaskSet("http-requests", contain))
     loop: asyncio.AbstractEventLoop = field(default_factory=asyncio.get_running_loop)
+    holds: Holds = field(default_factory=Holds)
     in_progress: int = 0
     held_bytes: int = 0
     """The size of the uploads that are, or have been, collected for the requests in progress."""

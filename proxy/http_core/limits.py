@@ -47,6 +47,12 @@ class Limits:
     """For which a body without a length may pause before it is streamed."""
     mesh_upload: float = 0.25
     """After which such a body is streamed in the mesh, whether it pauses or not."""
+    hold: float = 30.0
+    """For which a request may wait for a pod that replaces another."""
+    held_requests: int = 1000
+    """The requests of one route that may wait so."""
+    held_bytes: int = 64 << 20
+    """The size of all those requests. One route gets at most half of what the others leave free."""
     half_closed: float = 60.0
     """For which a client that has closed its side may wait for a response to begin."""
     keep_alive: float = 75.0

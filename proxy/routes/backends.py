@@ -21,6 +21,7 @@ APP_PROTOCOLS = {
     "kubernetes.io/h2c": Protocol.HTTP2,
 }
 _BY_SERVICE = "http-backends"
+_REPLACING = "http-replacing"
 _BY_ALIASED = "http-aliases"
 
 
@@ -52,6 +53,11 @@ def _pods_in(endpoint_slice: Object) -> Iterator[tuple[str, Object]]:
             yield from ((address, pod) for address in each.get("addresses") or ())
 
 
+def _if_replacing(endpoint_slice: Object) -> list[str]:
+    is_replacing = endpoint_slices.REPLACING in meta.annotations(endpoint_slice)
+    return endpoint_slices.by_service(endpoint_slice) if is_replacing else []
+
+
 class Backends:
     """Resolves Service ports. `changed` gets the key of each Service whose result may differ."""
 
@@ -70,6 +76,7 @@ class Backends:
         self._services = informers.informer(kinds.SERVICE)
         self._slices = informers.informer(kinds.ENDPOINT_SLICE)
         self._slices.add_index(_BY_SERVICE, endpoint_slices.by_service)
+        self._slices.add_index(_REPLACING, _if_replacing)
         if external is not None:
             self._services.add_index(_BY_ALIASED, lambda one: [external.service_at(host_of(one))])
         self._services.subscribe(self._service_changed, existing=False)
@@ -92,6 +99,13 @@ class Backends:
         return Endpoints(
             ((host, port),), APP_PROTOCOLS.get((listed or {}).get("appProtocol") or "")
         )
+
+    def is_replacing(self, service: str) -> bool:
+        """Whether a release or a move of a volume is replacing the pods of a Service."""
+        return self._slices.count_by_index(_REPLACING, service) > 0
+
+    def has_ready(self, service: str) -> bool:
+        return any(each.ready for port in self._ports_of(service).values() for each in port)
 
     def pods(self, service: str) -> Mapping[str, Object]:
         """Return the pods of a Service by their addresses, each with only its identity."""

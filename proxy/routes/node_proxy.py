@@ -121,6 +121,8 @@ class NodeProxy:
 
     async def _follow(self) -> None:
         await self._backends.wait_synced()
+        for key in filter(self._backends.is_replacing, self._services.keys()):
+            self._service_changed(key)
         await self._settling.run()
 
     async def _apply(self) -> None:
@@ -166,7 +168,13 @@ class NodeProxy:
             self._pruned_at = len(self.metrics)
 
     def _service_changed(self, key: str) -> None:
-        self.forwarding.balancers.changed(key, exists=bool(self._services.resource_version(key)))
+        exists = bool(self._services.resource_version(key))
+        self.forwarding.balancers.changed(key, exists=exists)
+        self.forwarding.holds.changed(
+            key,
+            is_replacing=exists and self._backends.is_replacing(key),
+            is_settled=lambda: not exists or self._backends.has_ready(key),
+        )
 
     async def _dial(self, endpoint: Address) -> socket.socket:
         host, port = endpoint

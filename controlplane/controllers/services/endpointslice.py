@@ -2,7 +2,7 @@
 readiness.
 """
 
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 from random import Random
@@ -13,6 +13,7 @@ from podling.controlplane.controllers.housekeeping.pod_gc import runs_on_replica
 from podling.controlplane.controllers.pod_control import is_namespace_terminating
 from podling.controlplane.controllers.services import endpoints, topology_hints
 from podling.controlplane.controllers.services.endpoints import Ports
+from podling.controlplane.controllers.services.replacements import Replacements
 from podling.controlplane.controllers.services.selected_pods import (
     SelectedPodsController,
     annotated,
@@ -22,7 +23,7 @@ from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import annotation_values, generated_names, meta, pod_state
 from podling.kube.objects.annotation_values import LISTENING
-from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL, TRIGGER_TIME
+from podling.kube.objects.endpoint_slices import REPLACING, SERVICE_NAME_LABEL, TRIGGER_TIME
 from podling.kube.objects.errors import Forbidden, Invalid
 from podling.kube.objects.meta import Object
 
@@ -98,6 +99,16 @@ def _note_listening(
         text = " ".join(f"{address}={ports[uid]}" for uid, address in held if ports.get(uid))
         return annotated(one, LISTENING, text)
 
+    _annotate(plan, slices, noted)
+
+
+def note_replacing(plan: SlicePlan, slices: Sequence[Object], *, is_replacing: bool) -> None:
+    """Have each slice say whether the Service's pods are being replaced."""
+    if is_replacing or any(REPLACING in meta.annotations(one) for one in slices):
+        _annotate(plan, slices, lambda one: annotated(one, REPLACING, "true" * is_replacing))
+
+
+def _annotate(plan: SlicePlan, slices: Sequence[Object], noted: Callable[[Object], Object]) -> None:
     planned = set(map(meta.name, (*plan.update, *plan.delete)))
     others = (one for one in slices if meta.name(one) not in planned)
     stale = [one for one in others if meta.annotations(noted(one)) != meta.annotations(one)]
@@ -231,11 +242,21 @@ class EndpointSliceController(SelectedPodsController):
         """The Services that have pods on missing nodes."""
         self._hinted: set[str] = set()
         """The Services that have topology aware hints."""
+        self._deployments = context.informers.informer(kinds.DEPLOYMENT)
+        self._volumes = context.informers.informer(kinds.PERSISTENT_VOLUME)
+        self._replacements = Replacements(self._deployments, self._volumes, self._enqueue_all)
 
     async def _subscribe(self) -> None:
         await self._subscriptions.add(self._nodes, self._node_changed)
         await self._subscriptions.add(self._slices, self._slice_changed)
+        await self._subscriptions.add(self._deployments, self._replacements.deployment_changed)
+        await self._subscriptions.add(self._volumes, self._replacements.volume_changed)
         await super()._subscribe()
+
+    def _enqueue_all(self, namespace: str) -> None:
+        for key in self._services.keys():  # noqa: SIM118
+            if meta.split_key(key)[0] == namespace:
+                self._reconciler.enqueue(key)
 
     def _node_changed(self, name: str) -> None:
         if self._incomplete and self._nodes.previous(name) is None:
@@ -270,6 +291,7 @@ class EndpointSliceController(SelectedPodsController):
             return RequeueAfter(wait)
         pods = self._selected(service)
         self._reconciler.pace(key, len(pods))
+        is_replacing = self._replacements.affects(service, pods)
         zones = {
             node: labels.get(endpoints.TOPOLOGY_ZONE, "")
             for node in set(map(pod_state.node_name, pods))
@@ -284,6 +306,7 @@ class EndpointSliceController(SelectedPodsController):
         if topology_hints.is_wanted(service):
             shares = topology_hints.zone_shares(self._nodes.read(topology_hints.node_weight))
         plan = plan_slices(service, pods, slices, zones, self._capacity, self._context.rng, shares)
+        note_replacing(plan, slices, is_replacing=is_replacing)
         self._report_hints(service, plan.unhinted)
         try:
             await self._carry_out(key, plan)

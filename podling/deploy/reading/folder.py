@@ -300,7 +300,7 @@ class Folder:
 
 
 def _outages(services: Sequence[Service]) -> Iterator[str]:
-    """Yield a note for each HTTP service that is down during updates because it
+    """Yield a note for each HTTP service whose visitors wait during updates because it
     writes to a volume.
     """
     servers = addresses.servers(services)
@@ -308,8 +308,8 @@ def _outages(services: Sequence[Service]) -> Iterator[str]:
         is_database = any(model.is_database(each, claim.target) for claim in each.claims)
         if each.name in servers and each.stops_first and not (each.order or is_database):
             yield (
-                f"{each.name} writes to a volume, so it is down whenever a deploy replaces it. If "
-                "two of its pods may share the volume, as for uploads, add "
+                f"{each.name} writes to a volume, so requests wait whenever a deploy replaces it. "
+                "If two of its pods may share the volume, as for uploads, add "
                 "`deploy: {update_config: {order: start-first}}`"
             )
 
