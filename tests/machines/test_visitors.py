@@ -16,6 +16,7 @@ COMPOSE = """
 services:
   web:
     image: python
+    environment: {A: a}
     command: [python, -c, "%s"]
     ports: ["8000:8000"]
     volumes: [data:/data]
@@ -58,7 +59,7 @@ def test_no_request_fails_while_a_pod_with_a_volume_is_replaced(lan):
     (folder / "compose.yaml").write_text(COMPOSE % SERVER)
     one("podling deploy shop")
     for machine in machines:
-        until(machine, "curl -fH 'Host: shop.localhost' %s:10080" % machine.address)  # noqa: UP031
+        until(machine, f"curl -fH 'Host: shop.localhost' {machine.address}:10080")
     first = one("podling kubectl -n shop get pods -o jsonpath={..nodeName}")
     (other,) = {"node-vm1", "node-vm2"} - {first}
     for command in (

@@ -3,6 +3,7 @@
 import asyncio
 import ssl
 from collections.abc import Mapping
+from functools import partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import Protocol
@@ -92,6 +93,7 @@ class AgentServer:
                 web.put("/v1/volumes", self._volume),
                 web.delete("/v1/volumes", self._volume),
                 web.post("/v1/captures", self._capture),
+                web.post("/v1/base-backups", partial(self._capture, is_base_backup=True)),
                 web.get("/v1/encryption", self._encryption),
                 web.put("/v1/encryption", self._encryption),
                 web.post("/v1/images", self._image_states),
@@ -188,13 +190,14 @@ class AgentServer:
         await change(await request.json())
         return _json({})
 
-    async def _capture(self, request: web.Request) -> web.Response:
+    async def _capture(self, request: web.Request, is_base_backup: bool = False) -> web.Response:
         self._authorize_administrator(request)
         folders = msgspec.json.decode(limits := await request.read(), type=dict[str, float])
         if request.query.get("format") != str(backup_stream.FORMAT):
             return web.Response(body=capture_stream.refusal(folders))
         # The body is sent after this returns, so IDLE_SECONDS does not limit it.
-        return web.Response(body=capture_stream.read(self._layout, limits))
+        stream = capture_stream.read(self._layout, limits, is_base_backup=is_base_backup)
+        return web.Response(body=stream)
 
     async def _encryption(self, request: web.Request) -> web.Response:
         self._authorize_administrator(request)

@@ -16,6 +16,7 @@ from podling.cluster.errors import LauncherError
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.shared_store import OFFERED, SharedStore
 from podling.operate.backups import backup_files, contents
+from podling.operate.databases import restored
 from podling.operate.volumes import restoring
 from podling.operate.volumes.backup_stream import Begin, Group
 
@@ -45,6 +46,7 @@ def fill_volumes(backup: Path, targets: Mapping[str, Path]) -> None:
         if lacking := targets.keys() - staged.keys():
             raise ValueError(f"the volume {min(lacking)} is incomplete")
         for stage in staged.values():
+            restored.detach(stage / "volume")
             _sync(stage)
         for folder, stage in staged.items():
             durable_files.move(stage / "volume", targets[folder])

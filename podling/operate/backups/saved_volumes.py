@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import logging
 import subprocess
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -21,9 +22,12 @@ from podling.cluster.state.cluster_file import Cluster
 from podling.controlplane.apiserver.storage import encoded, interface
 from podling.controlplane.store.key_values import KeyValue
 from podling.kube import kinds
-from podling.kube.objects import meta, own_volumes, volume_retention
+from podling.kube.objects import database_roles, meta, own_volumes, volume_retention
+from podling.kube.objects.meta import Object
 from podling.operate.volumes import backup_stream, sender_command
 from podling.operate.volumes.backup_stream import Begin, End, Failed, Group, Record, Working
+
+log = logging.getLogger(__name__)
 
 VOLUMES: Final = b"/registry/persistentvolumes/"
 CLAIMS: Final = b"/registry/persistentvolumeclaims/"
@@ -37,6 +41,8 @@ class Volume:
     """The claim as NAMESPACE/NAME, or the PersistentVolume's own name if it is not bound."""
     pause: float = own_volumes.PAUSE
     """The longest pause that its claim allows."""
+    is_database: bool = False
+    """Whether its claim is that of a PostgreSQL, which can make a base backup."""
 
     @property
     def node(self) -> str:
@@ -62,42 +68,69 @@ def find(stored: Sequence[KeyValue], failed: dict[str, str]) -> list[Volume]:
             name = meta.join_key(claim.get("namespace", ""), claim.get("name", ""))
         with contextlib.suppress(KeyError, ValueError):  # It is not one of Podling's own.
             folder = own_volumes.folder(spec["csi"])
-            found[folder] = Volume(folder, name, _pause(claims.get(CLAIMS + name.encode())))
+            own = _claim(claims.get(CLAIMS + name.encode()))
+            is_database = database_roles.WANTED in meta.annotations(own)  # It may say `false`.
+            found[folder] = Volume(folder, name, own_volumes.longest_pause(own), is_database)
     return list(found.values())
 
 
-def _pause(record: KeyValue | None) -> float:
+def _claim(record: KeyValue | None) -> Object:
     with contextlib.suppress(encoded.Undecodable):
         if record is not None:
-            claim = encoded.load(kinds.PERSISTENT_VOLUME_CLAIM, interface.KeyValue(*record))
-            return own_volumes.longest_pause(claim)
-    return own_volumes.PAUSE
+            return encoded.load(kinds.PERSISTENT_VOLUME_CLAIM, interface.KeyValue(*record))
+    return {}
 
 
 def collect(
     layout: Layout, cluster: Cluster, volumes: Iterable[Volume], failed: dict[str, str]
 ) -> Generator[Record]:
-    """Yield the records of the volumes. Why one is not complete goes into `failed`, by its name."""
+    """Yield the records of the volumes. Why one is not complete goes into `failed`, by its name.
+
+    Base backups come first, so that the files which a database names are in the backup too.
+    """
     machines = {m.node_name: m for m in roster.load(layout).machines} if cluster.machine else {}
     own = {"", *(node.name for node in cluster.nodes)}
     shares: dict[str, dict[str, Volume]] = {}
-    for volume in volumes:
-        is_here = not cluster.machine or volume.node in own
-        shares.setdefault("" if is_here else volume.node, {})[volume.folder] = volume
+    for volume in sorted(volumes, key=lambda each: not each.is_database):
+        node = "" if not cluster.machine or volume.node in own else volume.node
+        if volume.is_database:
+            reasons: dict[str, str] = {}
+            alone = {volume.folder: volume}
+            yield from _from_node(layout, machines, node, alone, reasons, is_base_backup=True)
+            if not reasons:
+                continue
+            log.info("%s gets no base backup: %s", volume.name, reasons[volume.name])
+            yield Failed(volume.folder, "")  # It ends the part that may have arrived.
+        shares.setdefault(node, {})[volume.folder] = volume
     for node, lacking in shares.items():
-        limits = {folder: each.pause for folder, each in lacking.items()}
-        why = "its capture was interrupted"
-        try:
-            if node and node not in machines:
-                raise OSError(f"no machine of the cluster has the node {node}")
-            with (
-                _remote(layout, machines[node], limits) if node else _local(layout, limits) as read
-            ):
-                yield from _checked(backup_stream.decode(read), lacking, failed)
-        except (OSError, ValueError, http.client.HTTPException) as error:
-            why = os_errors.describe(error)
-            why = f"machine {machines[node].name}: {why}" if node in machines else why
-        failed |= {each.name: why for each in lacking.values()}
+        yield from _from_node(layout, machines, node, lacking, failed, is_base_backup=False)
+
+
+def _from_node(
+    layout: Layout,
+    machines: Mapping[str, Machine],
+    node: str,
+    lacking: dict[str, Volume],
+    failed: dict[str, str],
+    *,
+    is_base_backup: bool,
+) -> Iterator[Record]:
+    """`node` is "" for this machine."""
+    limits = {folder: each.pause for folder, each in lacking.items()}
+    why = "its capture was interrupted"
+    try:
+        if node and node not in machines:
+            raise OSError(f"no machine of the cluster has the node {node}")
+        with (
+            _remote(layout, machines[node], limits, is_base_backup)
+            if node
+            else _local(layout, limits, is_base_backup)
+        ) as read:
+            yield from _checked(backup_stream.decode(read), lacking, failed)
+    except (OSError, ValueError, http.client.HTTPException) as error:
+        why = os_errors.describe(error)
+        why = f"machine {machines[node].name}: {why}" if node in machines else why
+    failed |= {each.name: why for each in lacking.values()}
 
 
 def _checked(
@@ -120,9 +153,11 @@ def _checked(
 
 
 @contextlib.contextmanager
-def _local(layout: Layout, limits: Mapping[str, float]) -> Iterator[Callable[[int], bytes]]:
+def _local(
+    layout: Layout, limits: Mapping[str, float], is_base_backup: bool
+) -> Iterator[Callable[[int], bytes]]:
     pipe = subprocess.PIPE
-    command = sender_command(layout.root)
+    command = sender_command(layout.root, is_base_backup=is_base_backup)
     with subprocess.Popen(command, stdin=pipe, stdout=pipe, start_new_session=True) as process:
         assert process.stdin is not None and process.stdout is not None
         try:
@@ -135,13 +170,15 @@ def _local(layout: Layout, limits: Mapping[str, float]) -> Iterator[Callable[[in
 
 @contextlib.contextmanager
 def _remote(
-    layout: Layout, machine: Machine, limits: Mapping[str, float]
+    layout: Layout, machine: Machine, limits: Mapping[str, float], is_base_backup: bool
 ) -> Iterator[Callable[[int], bytes]]:
     context = tls.client_context(layout, ADMIN)
     connection = AgentConnection(machine.address, context, CONNECT_SECONDS, SILENCE_SECONDS)
     with contextlib.closing(connection):
         # An agent of an older release ignores the query, and answers in format 3.
-        path = f"/v1/captures?format={backup_stream.FORMAT}"
+        path = (
+            f"/v1/{'base-backups' if is_base_backup else 'captures'}?format={backup_stream.FORMAT}"
+        )
         connection.request("POST", path, msgspec.json.encode(limits))
         with connection.getresponse() as response:
             if response.status != HTTPStatus.OK:

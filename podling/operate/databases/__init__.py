@@ -14,5 +14,7 @@ queries         the SQL, and `configuration` the settings, that `postgres` uses
 data_directory  safe access to files that a pod can change
 standby_pods    the pods that build and run a standby
 succession      makes a promoted standby's pod the application's database
+sending         the process that makes a `base_backup` for a backup, through `container_output`
+restored        makes a server that comes out of a backup a lone primary
 alone           lets a primary commit without its standby, when a person says so
 """

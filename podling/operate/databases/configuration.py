@@ -80,6 +80,17 @@ def detached(text: bytes) -> bytes:
     return _changed(awaiting(text, ""), dict.fromkeys(_FOLLOWING, ""))
 
 
+def without_standby(text: bytes) -> bytes:
+    """Return settings without the lines that wait for our standby, or make the server one."""
+    names = {each.encode() for each in (AWAITED, *_FOLLOWING[:2])}
+
+    def is_ours(line: bytes) -> bool:
+        found = _LINE.match(line)
+        return bool(found and found[1].lower() in names and OWN_NAME.encode() in found[0])
+
+    return b"".join(line for line in text.splitlines(keepends=True) if not is_ours(line))
+
+
 def admitting(rules: bytes) -> bytes:
     """Return `pg_hba.conf` with our rule. It comes first, so that no `trust` of another applies."""
     return _RULE + without_rule(rules)

@@ -27,9 +27,10 @@ import sys
 from pathlib import Path
 
 
-def sender_command(root: Path) -> list[str]:
-    """Return the command of `sending` for a cluster's directory.
+def sender_command(root: Path, *, is_base_backup: bool = False) -> list[str]:
+    """Return the command of `sending` for a cluster's directory, or that of `databases.sending`.
 
     Its input is a JSON object with the longest pause in seconds for each volume's directory.
     """
-    return [sys.executable, "-I", "-m", "podling.operate.volumes.sending", str(root)]
+    package = "databases" if is_base_backup else "volumes"
+    return [sys.executable, "-I", "-m", f"podling.operate.{package}.sending", str(root)]

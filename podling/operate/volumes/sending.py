@@ -103,7 +103,7 @@ def send_group(
     write(records.encode(End()))
 
 
-def _write_output(content: bytes) -> None:
+def write_output(content: bytes) -> None:
     try:
         sys.stdout.buffer.write(content)
         sys.stdout.buffer.flush()
@@ -111,9 +111,9 @@ def _write_output(content: bytes) -> None:
         os._exit(1)  # The reader is gone.
 
 
-def _show_life() -> None:
+def show_life() -> None:
     while not threading.Event().wait(SIGN_SECONDS):
-        _write_output(records.encode(Working()))
+        write_output(records.encode(Working()))
 
 
 def _main() -> None:
@@ -124,11 +124,11 @@ def _main() -> None:
         for folder in limits:
             own_volumes.source_of(folder)
         user_namespace.enter(layout)
-        threading.Thread(target=_show_life, daemon=True).start()
-        send(layout, limits, _write_output)
+        threading.Thread(target=show_life, daemon=True).start()
+        send(layout, limits, write_output)
     except (LauncherError, OSError, ValueError) as error:
         for folder in limits:  # The reader ignores this for those that have ended.
-            _write_output(records.encode(Failed(folder, os_errors.describe(error))))
+            write_output(records.encode(Failed(folder, os_errors.describe(error))))
     os._exit(0)
 
 

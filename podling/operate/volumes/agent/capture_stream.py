@@ -23,13 +23,16 @@ def refusal(folders: Iterable[str]) -> bytes:
     return b"".join(records.encode(Failed(folder, why)) for folder in folders)
 
 
-async def read(layout: Layout, limits: bytes) -> AsyncIterator[bytes]:
+async def read(
+    layout: Layout, limits: bytes, *, is_base_backup: bool = False
+) -> AsyncIterator[bytes]:
     """Start a process that reads this machine's volumes for a backup, and yield its output. The
     process is ended when the caller stops reading.
     """
     pipe = asyncio.subprocess.PIPE
+    command = sender_command(layout.root, is_base_backup=is_base_backup)
     process = await asyncio.create_subprocess_exec(
-        *sender_command(layout.root), stdin=pipe, stdout=pipe, start_new_session=True, limit=CHUNK
+        *command, stdin=pipe, stdout=pipe, start_new_session=True, limit=CHUNK
     )
     assert process.stdin is not None and process.stdout is not None
     try:

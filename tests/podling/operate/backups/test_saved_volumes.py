@@ -5,11 +5,11 @@ import json
 import pytest
 
 from podling.cluster.network.addresses import AGENT_PORT
-from podling.operate.backups import saved_volumes
+from podling.operate.backups import filling, saved_volumes
 from podling.operate.backups.saved_volumes import Volume
 from podling.operate.volumes.backup_stream import Failed, Group, Working
 from tests.podling.cluster.served import closed_port, machines
-from tests.podling.operate.backups.made_backups import as_bytes, whole, whole_in_format_3
+from tests.podling.operate.backups.made_backups import as_bytes, backup, whole, whole_in_format_3
 
 A, B, C = (f"local.podling.io/{each}" for each in ("node-b/a", "node-b/b", "node-c/c"))
 VOLUMES = [Volume(A, "a", pause=5), Volume(B, "b"), Volume(C, "c")]
@@ -85,3 +85,26 @@ def test_a_machine_captures_its_own_volumes_and_the_shared_ones_itself(served):
     found, failed = collect(served, None, [Volume(each, each) for each in folders])
     groups = [each for each in found if isinstance(each, Group)]
     assert (groups, failed) == ([Group(((each, 0),)) for each in folders], {})
+
+
+@pytest.mark.parametrize(
+    ("base", "asked"),
+    [
+        ((200, as_bytes(whole(B))), {A}),
+        ((200, as_bytes(whole(B)[:-1])), {A, B}),
+        ((404, b""), {A, B}),
+    ],
+    ids=["whole", "cut off", "older release"],
+)
+def test_a_database_comes_first_and_is_read_as_files_if_its_base_backup_fails(
+    served, tmp_path, base, asked
+):
+    served.join()
+    agent = served.agent(machines()[1])
+    agent.answers["POST /v1/base-backups"] = base
+    agent.answers["POST /v1/captures"] = 200, as_bytes(whole(*sorted(asked)))
+    volumes, failed = [Volume(A, "a"), Volume(B, "b", is_database=True)], {}
+    stream = [*saved_volumes.collect(served.layout, served.cluster, volumes, failed)]
+    assert [json.loads(each.body).keys() for each in served.servers["b"].requests] == [{B}, asked]
+    filling.fill_volumes(backup(tmp_path / "backup", stream), {B: tmp_path / "to/b"})
+    assert not failed and (tmp_path / "to/b/file").read_text() == B
