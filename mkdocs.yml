@@ -92,6 +92,7 @@ nav:
       - docs/reference/releases.md
       - docs/reference/mapping.md
       - docs/reference/storage.md
+      - docs/reference/databases.md
       - docs/reference/network.md
       - docs/reference/scheduler.md
       - docs/reference/store.md

@@ -48,8 +48,11 @@ class Records:
         await self._informers.stop()
 
     def _pod_changed(self, key: str) -> None:
-        if any(standby_pods.uses(each, self._claim_name) for each in self._pods.states(key)):
+        if any(map(self.is_claimed_by, self._pods.states(key))):
             self.changed.set()
+
+    def is_claimed_by(self, pod: Object) -> bool:
+        return any(name == self._claim_name for _, name in volumes.claims_of(pod))
 
     def note(self, volume: Object) -> None:
         """Take in a version of the PersistentVolume, unless a later one is known."""
@@ -81,11 +84,11 @@ class Records:
 
     def _claiming(self) -> list[Object]:
         pods = self._pods.views(self._pods.keys())
-        return [each for each in pods if standby_pods.uses(each, self._claim_name)]
+        return [*filter(self.is_claimed_by, pods)]
 
     async def fresh_pods(self) -> list[Object]:
         pods = (await self.client.list(kinds.POD, self.namespace)).items
-        return [each for each in pods if standby_pods.uses(each, self._claim_name)]
+        return [*filter(self.is_claimed_by, pods)]
 
     async def update(self, volume: Object) -> None:
         async with asyncio.timeout(REQUEST_SECONDS):

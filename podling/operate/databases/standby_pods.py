@@ -11,7 +11,7 @@ from typing import Final
 
 import orjson
 
-from podling.kube.objects import meta, pod_state, service_annotations, volumes
+from podling.kube.objects import meta, pod_state, service_annotations
 from podling.kube.objects.database_roles import STANDBY_POD, Standby
 from podling.kube.objects.meta import Object
 from podling.operate.databases import queries
@@ -148,10 +148,6 @@ def network_policy(claim: Object) -> Object:
         "metadata": metadata | {"annotations": {service_annotations.FALLBACK: "true"}},
         "spec": {"podSelector": selector, "policyTypes": ["Ingress"]},
     }
-
-
-def uses(pod: Object, claim: str) -> bool:
-    return any(name == claim for _, name in volumes.claims_of(pod))
 
 
 def _owned(claim: Object, name: str) -> Object:

@@ -54,7 +54,8 @@ def plan(records: Records, claim: str | None, now: float) -> Plan:
     members = records.members()
 
     def is_lost(volume: Volume) -> bool:
-        return volume.owner not in members or volume.state is State.UNFIT
+        is_estranged = volume.roles is not None and volume.roles.is_estranged
+        return volume.owner not in members or volume.state is State.UNFIT or is_estranged
 
     known = [each for each in records.volumes() if each.owner]
     if claim is None:
