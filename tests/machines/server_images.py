@@ -22,6 +22,7 @@ NEEDED = {
     "redis": ["/usr/bin/redis-cli"],
     "postgres": [
         "/usr/lib/postgresql/*/bin/*", "/usr/lib/postgresql/*/lib/[dp][il]*.so",
+        "/usr/lib/postgresql/*/lib/libpqwalreceiver.so",
         "/usr/share/postgresql/**", "/usr/lib/locale/C.utf8/**", "/usr/share/zoneinfo/UTC",
     ],
 }  # fmt: skip

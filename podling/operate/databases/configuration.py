@@ -71,7 +71,7 @@ def following(text: bytes, name: str, address: str, port: int) -> bytes:
         f"sslmode=require channel_binding=require application_name={name} "
         "options='-c wal_sender_timeout=5s'"
     )
-    values = dict(zip(_FOLLOWING, (connection, name, "5s", "200ms"), strict=True))
+    values = dict(zip(_FOLLOWING, (connection, name, "5s", "1s"), strict=True))
     return _changed(awaiting(text, ""), values)
 
 
