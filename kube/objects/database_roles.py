@@ -17,11 +17,6 @@ from podling.kube.objects.volume_state import Mark, State, VolumeRecord
 
 WANTED: Final = "podling.io/standby"
 """The annotation of a claim that asks for a standby, with the value `true`."""
-STATUS: Final = "podling.io/standby-status"
-"""The annotation of a claim that sums up its standby for users who cannot read PersistentVolumes.
-
-It is `building on NODE`, `current on NODE`, `behind on NODE` or `none: REASON`.
-"""
 ANNOTATION: Final = "podling.io/roles"
 """Also the label of the PersistentVolumes that have this annotation, which the agents watch."""
 STANDBY_POD: Final = "podling.io/standby-number"

@@ -29,6 +29,11 @@ DECLARED: Final = "podling.io/declared"
 """The annotation of a claim that lists the settings that are from the compose file, such as
 `copy-interval max-pause`. A deploy removes no others.
 """
+STANDBY_STATUS: Final = "podling.io/standby-status"
+"""The annotation of a claim that sums up its standby for users who cannot read PersistentVolumes.
+
+It is `building on NODE`, `current on NODE`, `behind on NODE` or `none: REASON`.
+"""
 FAILED_INIT: Final = "podling.io/failed-init"
 """The annotation of a claim whose database is only partly initialized."""
 

@@ -16,6 +16,7 @@ import msgspec
 
 from podling.kube.objects import meta, project_labels
 from podling.kube.objects.meta import Object
+from podling.kube.objects.project_labels import STANDBY_STATUS
 
 ANNOTATION: Final = "podling.io/retention"
 FORMAT: Final = 1
@@ -70,7 +71,8 @@ def while_claimed(volume: Object, claim: Object, namespace: Object) -> Retention
         return current
     if current is None and not project_labels.is_own(claim, meta.namespace(claim)):
         return None
-    annotations = meta.annotations(claim).items()
+    # That status changes often, and would then hold up the updates of a database's roles.
+    annotations = (each for each in meta.annotations(claim).items() if each[0] != STANDBY_STATUS)
     return Retention(
         format=FORMAT,
         namespace_uid=meta.uid(namespace),

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from podling.deploy.live import CLAIM, Live, key
 from podling.deploy.model import Service
-from podling.kube.objects import database_roles, meta, standing_orders
+from podling.kube.objects import database_roles, meta, project_labels, standing_orders
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_labels import DECLARED
 from podling.kube.objects.standing_orders import WANTED
@@ -44,7 +44,9 @@ def notes(live: Live, objects: Iterable[Object]) -> list[str]:
         stored = live.own(CLAIM).get(meta.name(claim), {})
         is_by_hand = _DECLARED_AS not in meta.annotations(stored).get(DECLARED, "").split()
         given = claim if WANTED in meta.annotations(claim) or not is_by_hand else stored
-        has_none = meta.annotations(stored).get(database_roles.STATUS, "").startswith("none")
+        has_none = (
+            meta.annotations(stored).get(project_labels.STANDBY_STATUS, "").startswith("none")
+        )
         has_standby = database_roles.is_wanted(claim) and not has_none
         is_declined = meta.annotations(given).get(WANTED) == "off"
         if not (standing_orders.wanted(given) or has_standby or is_declined):

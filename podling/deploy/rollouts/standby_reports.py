@@ -11,7 +11,7 @@ from podling.deploy.rollouts.project_objects import look
 from podling.deploy.rollouts.watch import POLL_SECONDS
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
-from podling.kube.objects import database_roles, meta
+from podling.kube.objects import database_roles, meta, project_labels
 from podling.kube.objects.errors import ApiError
 
 WAIT_SECONDS: Final = 3.0
@@ -36,7 +36,7 @@ async def lines(client: Client, project: str, release: Release) -> list[str]:
             while writers:
                 claims = (await look(client, project, [CLAIM])).own(CLAIM)
                 statuses = {
-                    writers[name]: meta.annotations(claim).get(database_roles.STATUS, "")
+                    writers[name]: meta.annotations(claim).get(project_labels.STANDBY_STATUS, "")
                     for name, claim in claims.items()
                     if name in writers and database_roles.is_wanted(claim)
                 }

@@ -78,9 +78,9 @@ class Primary:
             self._progress = self._time()
         if view.files and view.server and view.server.awaited != view.files.awaited:
             await self._postgres.reload()  # The signal after the last change may have been lost.
+        if roles.phase is not Phase.SERVING:
+            return URGENT if roles.phase is Phase.HANDING_OVER else CALM
         await self._objects.tidy(roles)
-        if roles.phase is Phase.HANDING_OVER:
-            return URGENT
         if not roles.standbys:
             return IDLE if roles.obstacle or view.down_seconds > IDLE else CALM
         is_calm = all(each.is_following for each in view.followers.values()) and roles.current
@@ -173,6 +173,8 @@ class Primary:
         self, roles: Roles, standby: Standby, source: Source | None, pods: list[Object]
     ) -> Report | None:
         digest = hashlib.sha256(msgspec.msgpack.encode(source)).hexdigest() if source else ""
+        if roles.phase is Phase.PROMOTING:
+            return None
         server = self._server
         is_settled = source and server and not server.needs_restart and pod_state.is_ready(pods[0])
         is_calm = server and standby == roles.current and standby.name in server.streams

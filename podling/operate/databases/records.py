@@ -9,7 +9,14 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.kinds import Kind
-from podling.kube.objects import database_roles, meta, volume_lease, volume_state, volumes
+from podling.kube.objects import (
+    database_roles,
+    meta,
+    project_labels,
+    volume_lease,
+    volume_state,
+    volumes,
+)
 from podling.kube.objects.database_roles import STANDBY_POD, Roles, Stage
 from podling.kube.objects.errors import AlreadyExists, Conflict, NotFound
 from podling.kube.objects.meta import Object
@@ -115,8 +122,8 @@ class Records:
             if meta.labels(pod)[STANDBY_POD] not in named:
                 await self.delete_pod(pod, 0)  # Its machine may be dead.
         text = _summary(roles) if roles and database_roles.is_wanted(self.claim) else None
-        if self.claim and meta.annotations(self.claim).get(database_roles.STATUS) != text:
-            await self.annotate_claim({database_roles.STATUS: text})
+        if self.claim and meta.annotations(self.claim).get(project_labels.STANDBY_STATUS) != text:
+            await self.annotate_claim({project_labels.STANDBY_STATUS: text})
 
     async def annotate_claim(self, notes: dict[str, str | None]) -> None:
         kind, patch = kinds.PERSISTENT_VOLUME_CLAIM, {"metadata": {"annotations": notes}}

@@ -6,7 +6,7 @@ import logging
 from typing import Final
 
 from podling.kube import kinds
-from podling.kube.objects import database_roles, meta, own_volumes, pod_state, volume_lease, volumes
+from podling.kube.objects import meta, own_volumes, pod_state, volume_lease, volumes
 from podling.kube.objects import volume_state as state
 from podling.kube.objects.database_roles import STANDBY_POD, Cause, Phase, Roles, Stage, StandbyMark
 from podling.kube.objects.errors import Forbidden, Invalid, NotFound
@@ -250,10 +250,8 @@ class Standby:
         await self._around.leases.forget(self._folder)
         mark = Mark(step.record.identity, step.record.version)
         await self._around.machine.set_mark(self._folder, mark)
-        notes: dict[str, str | None] = {database_roles.STATUS: None}
-        if volumes.SELECTED_NODE in meta.annotations(objects.claim):
-            notes[volumes.SELECTED_NODE] = node
-        await objects.annotate_claim(notes)
+        if meta.annotations(objects.claim).get(volumes.SELECTED_NODE, node) != node:
+            await objects.annotate_claim({volumes.SELECTED_NODE: node})
         hostname = meta.labels(objects.node).get(own_volumes.HOSTNAME, node)
         await objects.update(
             own_volumes.relocated(records.changed_by(volume, step), node, hostname)

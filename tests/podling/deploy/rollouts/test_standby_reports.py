@@ -6,7 +6,7 @@ from podling.deploy.live import CLAIM
 from podling.deploy.model import Claim
 from podling.deploy.rollouts.watch import DeployFailed
 from podling.deploy.users import accounts
-from podling.kube.objects import database_roles, meta
+from podling.kube.objects import database_roles, meta, project_labels
 from podling.kube.objects.errors import Invalid
 from tests.controlplane.controllers.simulated import simulated
 from tests.podling.deploy.simulated_projects import Shop, broken, service
@@ -67,7 +67,7 @@ async def test_a_deploy_on_three_machines_ends_with_the_state_of_the_standby(use
         ("current on node-b", "db: its standby on node-b has every commit"),
         ("none: it has slots", "instead of a standby: it has slots"),
     ]:
-        noted = {"metadata": {"annotations": {database_roles.STATUS: status}}}
+        noted = {"metadata": {"annotations": {project_labels.STANDBY_STATUS: status}}}
         with pytest.raises(Invalid, match="may not set the annotation"):
             await shop.client.patch(CLAIM, "data", noted, "shop")
         await user.client.patch(CLAIM, "data", noted, "shop")
