@@ -14,6 +14,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.user_ids import user_namespace
 from podling.cluster.waiting import reported
 from podling.launcher import hidden_files
+from podling.node import lease_files
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime import open_folders
 
@@ -36,6 +37,7 @@ def purge(layout: Layout, say: Callable[[str], None], *, keep_volumes: bool) -> 
     if keep_volumes and any(layout.volumes.glob("*")):
         with contextlib.suppress(OSError):  # The names of most volumes tell the same.
             (root / ownership.KEPT_VOLUMES).touch()
+    remove_tree(layout.volumes / lease_files.FOLDER)  # Nothing would renew or end them.
     for sandbox in root.glob("data/*/runtime/sandboxes/*"):
         open_folders.remove(sandbox)
     is_complete = True
