@@ -67,7 +67,7 @@ def test_a_machine_that_is_cut_off_stops_serving_and_its_copy_takes_over(lan):
     site.wait_for_lease()
     holder("podling down")
     assert holder.run(FENCE).returncode == 1
-    assert 'podling.io/lease: \'{"format":1,"renewals"' in first("podling kubectl get pv -o yaml")
+    assert '"term"' not in owner("podling kubectl get pv -o yaml")
 
 
 @pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
