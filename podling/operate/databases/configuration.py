@@ -71,13 +71,24 @@ def following(text: bytes, name: str, address: str, port: int) -> bytes:
         f"sslmode=require channel_binding=require application_name={name} "
         "options='-c wal_sender_timeout=5s'"
     )
-    values = dict(zip(_FOLLOWING, (connection, name, "5s", "200ms"), strict=True))
+    values = dict(zip(_FOLLOWING, (connection, name, "5s", "1s"), strict=True))
     return _changed(awaiting(text, ""), values)
 
 
 def detached(text: bytes) -> bytes:
     """Return a standby's settings, changed so that it receives from nobody."""
     return _changed(awaiting(text, ""), dict.fromkeys(_FOLLOWING, ""))
+
+
+def without_standby(text: bytes) -> bytes:
+    """Return settings without the lines that wait for our standby, or make the server one."""
+    names = {each.encode() for each in (AWAITED, *_FOLLOWING[:2])}
+
+    def is_ours(line: bytes) -> bool:
+        found = _LINE.match(line)
+        return bool(found and found[1].lower() in names and OWN_NAME.encode() in found[0])
+
+    return b"".join(line for line in text.splitlines(keepends=True) if not is_ours(line))
 
 
 def admitting(rules: bytes) -> bytes:
