@@ -19,6 +19,7 @@ from podling.kube.objects.meta import Object
 from podling.kube.objects.standing_orders import Loss
 from podling.kube.objects.volume_lease import Lease
 from podling.launcher.forking import process_lock
+from podling.node import lease_files
 from podling.node.lease_files import Stage
 from podling.operate.leases.held import Holder
 from podling.operate.leases.interfaces import Grants
@@ -91,7 +92,7 @@ class OrderKeeper:
         return is_mine and all(decisions.fits(each, wanted) for each in group)
 
     def _note(self, group: Group, before: dict[str, tuple[Lease, float]]) -> None:
-        now = asyncio.get_running_loop().time()
+        now = lease_files.now()
         for volume in group:
             lease = volume_lease.of(volume)
             known, since = before.get(meta.name(volume), (lease, now))
@@ -134,7 +135,7 @@ class OrderKeeper:
 
     def _quiet(self, group: Group, wanted: Terms) -> float:
         """Return for how long the group's machine has been silent, or 0 if it is not lost yet."""
-        now, unchanged = asyncio.get_running_loop().time(), []
+        now, unchanged = lease_files.now(), []
         leases = [*map(volume_lease.of, group)]
         for volume, lease in zip(group, leases, strict=True):
             known, since = self._seen.get(meta.name(volume), (lease, now))

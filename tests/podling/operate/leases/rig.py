@@ -34,7 +34,7 @@ from tests.podling.operate.volumes.agent import disk_rig
 from tests.waiting import until
 
 FOLDER = "local.podling.io/node-b/pv-data"
-LEASE = Lease(format=1, term="one", grantor="node-a", seconds=4.0)
+LEASE = Lease(format=1, term="one", grantor="node-a", seconds=7.0)
 VOLUME = kinds.PERSISTENT_VOLUME
 
 
