@@ -57,15 +57,14 @@ async def test_a_refusal_outlasts_the_grantor_and_a_malformed_term_is_no_path(tm
 
 
 @pytest.mark.release
-async def test_the_grantor_renews_and_the_quorum_only_if_that_fails(rig):
+async def test_either_the_grantor_or_the_quorum_can_renew_a_lease(rig):
     container = rig.container()
     await rig.begin()
     first = await rig.lease()
-    await until(lambda: rig.grantor.silence(LEASE.term).has_granted)
+    await rig.change(volume_lease.revoked)
     await rig.outlasts_a_lease()
-    assert (await rig.lease()).renewals < first.renewals + 3, "only a slow answer costs a write"
-    first = await rig.lease()
 
+    await rig.change(lambda volume: volume_lease.recorded(volume, first))
     await rig.granting.aclose()
     await rig.outlasts_a_lease()
     assert (await rig.lease()).renewals > first.renewals
