@@ -146,6 +146,7 @@ class Call:
             self._stream.write(data)
         elif isinstance(hold := self._waiting, Hold):
             if not self._forwarding.holds.grow(hold, len(data), self._forwarding.limits):
+                self.abort()
                 self._caller.failed(_CROWDED)
             elif self._body_size > holds.BODY_BYTES:
                 self._caller.backlog(True)
@@ -291,6 +292,7 @@ class Call:
         self._waiting = hold
         head = len(self._request.target) + sum(map(len, chain(*self._request.headers)))
         if not forwarding.holds.enter(hold, head + self._body_size, forwarding.limits):
+            self.abort()
             self._caller.failed(_CROWDED)
             return
         hold.resume_in(max(self._held_until - now, 0.001))

@@ -65,7 +65,9 @@ def send(
     remove_tree(layout.root / "run" / "capture")  # A killed backup of an older release leaves it.
     present, due = limits.keys() - missing, system_stopwatch() + patience
     least = min(patience, LEAST_PATIENCE)
-    for group in writers.groups(present, writers.pods(layout, present).values()):
+    groups = writers.groups(present, writers.pods(layout, present).values())
+    places = {folder: place for place, folder in enumerate(limits)}  # Databases come first.
+    for group in sorted(groups, key=lambda each: min(map(places.__getitem__, each))):
         limit = own_volumes.common_pause([limits[folder] for folder in group])
         waits = [max(due - system_stopwatch(), least), *[least] * RETRIES]
         try:
