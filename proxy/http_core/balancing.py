@@ -22,6 +22,8 @@ class Endpoints(NamedTuple):
 
     addresses: tuple[Address, ...] = ()
     protocol: Protocol | None = None
+    are_stopping: bool = False
+    """Whether none is ready, so that the addresses are those of terminating pods."""
 
 
 def weighted(backends: Sequence[Backend], fraction: float) -> Backend | None:

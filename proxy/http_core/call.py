@@ -8,7 +8,8 @@ A request is sent again for one of three reasons. The first two limits count all
                                           back-off                       the backend's budget
 
 If no endpoint is left for an attempt while the Service's pods are being replaced, the request is
-*held* until there is a new one.
+*held* until there is a new one. A pod that is stopping then gets only the first attempts of
+idempotent requests, since it could break off a request that cannot be repeated.
 
 Without failover, a request stays with its first endpoint unless the rule has `retry`.
 
@@ -19,7 +20,6 @@ the caller has seen the head of a response, the current attempt is the last.
 import asyncio
 import math
 from collections.abc import Sequence
-from functools import partial
 from itertools import chain
 from typing import Protocol
 
@@ -231,14 +231,13 @@ class Call:
             witness.broken(self._target.service, self.endpoint[0])
         reply = Reply(502, reason, cause=cause)
         most = BROKEN_ATTEMPTS if processed else UNSENT_ATTEMPTS
-        if (
-            self._repeatable
-            and self.attempts < most
-            and (self._request.idempotent or not processed)
-        ):
-            self._attempt(reply, same_endpoint=True)
-        else:
+        may_repeat = self._repeatable and (self._request.idempotent or not processed)
+        if not (may_repeat and self.attempts < most):
             self._caller.failed(reply)
+        elif self._may_hold():
+            self._hold(reply, same_endpoint=True, seconds=holds.NOTICE_SECONDS)
+        else:
+            self._attempt(reply, same_endpoint=True)
 
     def _attempt(self, otherwise: Reply, *, same_endpoint: bool = False) -> None:
         """Try an endpoint that has not been tried, or else one that has, if `same_endpoint`.
@@ -250,6 +249,12 @@ class Call:
         request = self._request
         if self.attempts or self._held_until:
             self._balancer = forwarding.balancers.get(self._target)
+        is_fragile = self._balancer.endpoints.are_stopping and (
+            self.attempts or not request.idempotent
+        )
+        if is_fragile and self._may_hold():
+            self._hold(otherwise, same_endpoint=same_endpoint)
+            return
         try:
             endpoint = self._choose(self.tried[self._outdated :])
             if endpoint is None and same_endpoint:
@@ -278,30 +283,43 @@ class Call:
             self._waiting = forwarding.tasks.spawn(self._dial(destination), name="dial")
 
     def _hold_or_fail(self, otherwise: Reply) -> None:
-        forwarding, service = self._forwarding, self._target.service
-        now, is_empty = forwarding.loop.time(), not self._balancer.endpoints.addresses
-        self._held_until = self._held_until or now + forwarding.limits.hold
-        may_wait = self._fails_over if self.attempts else is_empty
-        if not (may_wait and now < self._held_until and forwarding.holds.is_expected(service)):
+        is_empty = not self._balancer.endpoints.addresses
+        if not ((is_empty or self.attempts) and self._may_hold()):
             self._caller.failed(otherwise if self.attempts else self._why_no_endpoint(otherwise))
-            return
-        if is_empty:
+        elif is_empty:
             self._outdated = len(self.tried)
-            otherwise = _NO_ENDPOINT
-        hold = Hold(forwarding.holds, service, self._rule.name, partial(self._resume, otherwise))
-        self._waiting = hold
+            self._hold(_NO_ENDPOINT)
+        else:
+            self._hold(otherwise)
+
+    def _may_hold(self) -> bool:
+        forwarding = self._forwarding
+        return (
+            forwarding.holds.is_expected(self._target.service)
+            and (self._fails_over or not self.attempts)
+            and forwarding.loop.time() < (self._held_until or math.inf)
+        )
+
+    def _hold(
+        self, otherwise: Reply, *, same_endpoint: bool = False, seconds: float = math.inf
+    ) -> None:
+        """Put off the next attempt until the Service changes, or at most for `seconds`."""
+        forwarding, now = self._forwarding, self._forwarding.loop.time()
+        self._held_until = self._held_until or now + forwarding.limits.hold
+
+        def resume() -> None:
+            self._waiting = None
+            self._caller.backlog(self._body_size > holds.BODY_BYTES)  # It also counts as progress.
+            self._attempt(otherwise, same_endpoint=same_endpoint)
+
+        hold = self._waiting = Hold(forwarding.holds, self._target.service, self._rule.name, resume)
         head = len(self._request.target) + sum(map(len, chain(*self._request.headers)))
-        if not forwarding.holds.enter(hold, head + self._body_size, forwarding.limits):
+        if forwarding.holds.enter(hold, head + self._body_size, forwarding.limits):
+            hold.resume_in(max(min(self._held_until - now, seconds), 0.001))
+            self._caller.backlog(self._body_size > holds.BODY_BYTES)
+        else:
             self.abort()
             self._caller.failed(_CROWDED)
-            return
-        hold.resume_in(max(self._held_until - now, 0.001))
-        self._caller.backlog(self._body_size > holds.BODY_BYTES)
-
-    def _resume(self, otherwise: Reply) -> None:
-        self._waiting = None
-        self._caller.backlog(self._body_size > holds.BODY_BYTES)  # It also counts as progress.
-        self._attempt(otherwise)
 
     @property
     def _fails_over(self) -> bool:

@@ -11,6 +11,8 @@ BODY_BYTES = 1 << 20
 """How much of a held request's body is read. Only a client that is read is seen to leave."""
 STARTING_SECONDS = 60.0
 """For how long after a replacement its new pod may take to become ready."""
+NOTICE_SECONDS = 0.5
+"""How long a pod may have been stopping before the proxy hears of it."""
 PACE_SECONDS = 0.002
 """The time between two requests that go on, so that they do not overflow the pod's backlog."""
 

@@ -122,7 +122,8 @@ class Backends:
         found = self._ports_of(target.service).get(port.get("name") or "", ())
         ready = sorted({one for each in found for one in each.ready if self._is_safe(one)})
         draining = sorted({one for each in found for one in each.draining if self._is_safe(one)})
-        return Endpoints(tuple(ready or draining), APP_PROTOCOLS.get(port.get("appProtocol") or ""))
+        protocol = APP_PROTOCOLS.get(port.get("appProtocol") or "")
+        return Endpoints(tuple(ready or draining), protocol, bool(draining and not ready))
 
     def _ports_of(self, service: str) -> dict[str, list[PortEndpoints]]:
         """Return the endpoints of a Service's TCP ports by name, read once for all backends."""

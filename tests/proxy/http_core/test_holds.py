@@ -6,6 +6,7 @@ import pytest
 from aiohttp import web
 
 from podling.proxy.http_core import holds
+from podling.proxy.http_core.balancing import Balancers, Endpoints
 from podling.proxy.http_core.table import Match
 from tests.proxy.http_core.rig import HOST, echo, rule
 from tests.waiting import until
@@ -121,3 +122,25 @@ async def test_a_route_beyond_its_limits_leaves_room_for_others(rig, limit):
     await successor(rig)
     assert [each.status for each in await asyncio.gather(*requests)] == [200] * 3
     assert not (rig.forwarding.holds._routes or rig.forwarding.holds._size)
+
+
+async def test_a_stopping_pod_gets_what_cannot_be_repeated_only_as_a_last_resort(rig):
+    stopping = Endpoints(((HOST, await rig.endpoint()),), are_stopping=True)
+    rig.forwarding.balancers = Balancers(lambda _: stopping)
+    rig.set_limits(hold=0.1)
+    rig.serve()
+    tell(rig)
+    request = begin(rig.fetch(method="POST"))
+    await until(lambda: rig.finished or rig.forwarding.holds._waiting)
+    assert (await rig.fetch()).status == (await request).status == 200
+    assert next(it.seconds for it in rig.finished if it.request.method == b"POST") >= 0.09
+
+
+async def test_the_repeats_of_a_request_are_not_spent_before_the_pod_is_known_to_stop(rig):
+    await rig.saying(b"")
+    rig.serve()
+    tell(rig)
+    request = begin(rig.fetch())
+    await until(lambda: rig.finished or rig.forwarding.holds._waiting)
+    await successor(rig)
+    assert (await request).status == 200
