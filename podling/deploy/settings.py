@@ -72,6 +72,8 @@ class Settings(msgspec.Struct, omit_defaults=True):
     None.
     """
     is_behind_proxy: bool = False
+    recover_after: str = ""
+    """The value of the last `--recover-after`, or ""."""
 
     @property
     def known(self) -> Mapping[str, str]:

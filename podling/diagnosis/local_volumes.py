@@ -8,12 +8,14 @@ from podling.kube.objects import (
     database_roles,
     meta,
     own_volumes,
+    standing_orders,
     volume_retention,
     volume_state,
     volumes,
 )
 from podling.kube.objects.database_roles import Roles
 from podling.kube.objects.meta import Object
+from podling.kube.objects.standing_orders import Order
 from podling.kube.objects.volume_state import Request, State, VolumeRecord
 
 
@@ -35,6 +37,9 @@ class Volume:
     """
     roles: Roles | None = None
     """Where the volume's PostgreSQL has its standby, if its claim asks for one."""
+    order: Order | None = None
+    is_leased: bool = False
+    """Whether the holder of its copy may take it over, on that order."""
 
     @classmethod
     def of(cls, volume: Object) -> Self | None:
@@ -53,7 +58,14 @@ class Volume:
         owner, record = volume_state.owner(volume), volume_state.of(volume)
         if not volume_retention.is_released(volume):
             return cls(
-                meta.name(volume), claim, folder, owner, record, roles=database_roles.of(volume)
+                meta.name(volume),
+                claim,
+                folder,
+                owner,
+                record,
+                roles=database_roles.of(volume),
+                order=standing_orders.of(volume),
+                is_leased=standing_orders.has_lease(volume),
             )
         retention = volume_retention.of(volume) if volume_retention.is_retained(volume) else None
         until = retention.until if retention else None
@@ -80,10 +92,8 @@ class Volume:
     @property
     def recovers_from_standby(self) -> bool:
         """Whether a recovery promotes the standby, because there is no newer copy."""
-        if not (self.record and self.roles and self.roles.standby):
-            return False
-        is_copy_newer = self.holder and self.record.moment > self.roles.standby.current_until
-        return bool(self.current_standby) or not is_copy_newer
+        roles, record = self.roles, self.record
+        return bool(roles and record and database_roles.recovers_from_standby(roles, record))
 
     @property
     def spare(self) -> str:

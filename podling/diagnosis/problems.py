@@ -19,9 +19,10 @@ class Event(NamedTuple):
 
     time: float
     trouble: Trouble
+    detail: str = ""
 
 
-EVENT_CAUSES: Final = frozenset({"failover", "recovery"})
+EVENT_CAUSES: Final = frozenset({"failover", "recovery", "recovered-from-copy"})
 NO_QUORUM: Final = Trouble("no-quorum")
 NOT_CHECKED: Final = Trouble("not-checked")
 OTHER: Final = Trouble("cluster-problem")

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from podling.aiokit.timing import durations
-from podling.diagnosis import standbys, wording
+from podling.diagnosis import recoveries, standbys, wording
 from podling.diagnosis.local_volumes import Volume, machine_of
 from podling.diagnosis.problems import Problem, Trouble
 from podling.kube.objects import meta, volume_state
@@ -47,6 +47,8 @@ class Situation:
     """For each node, the directories of obsolete volume data that were kept for the user instead of
     being deleted.
     """
+    replicas: Set[str] = frozenset()
+    """The nodes' names of the machines with a replica, if they are known."""
 
     @property
     def answering(self) -> Set[str]:
@@ -70,6 +72,8 @@ class Concern(NamedTuple):
     """Whether losing the volume's machine would lose its data, because it has no recent copy."""
     time: float = 0.0
     """The Unix time of an event, such as a failover, which is alerted once. It is 0 for a state."""
+    detail: str = ""
+    """A sentence that the event's alert includes. It has no name that a user has chosen."""
 
     @property
     def trouble(self) -> Trouble:
@@ -92,7 +96,11 @@ def concerns(situation: Situation) -> list[Concern]:
         concern
         for volume in situation.volumes
         if volume.owner and volume.claim
-        for concern in (*_of_volume(situation, volume), *_of_database(situation, volume))
+        for concern in (
+            *_of_volume(situation, volume),
+            *_of_database(situation, volume),
+            *_of_order(situation, volume),
+        )
     ]
     for node, paths in sorted(situation.aside.items()):
         for path in paths:
@@ -183,6 +191,13 @@ def _of_database(situation: Situation, volume: Volume) -> Iterator[Concern]:
         yield Concern(each.cause, volume.claim, text, each.is_problem, is_exposed, each.time)
 
 
+def _of_order(situation: Situation, volume: Volume) -> Iterator[Concern]:
+    claim, others = situation.claims.get(volume.claim, {}), situation.volumes
+    for each in recoveries.remarks(volume, claim, others, situation.replicas, situation.now):
+        text = f"the volume {volume} {each.predicate}"
+        yield Concern(each.cause, volume.claim, text, False, False, each.time, each.detail)
+
+
 def _has_only_a_standby(volume: Volume) -> bool:
     return bool(volume.roles and (volume.roles.replaces_copies or volume.roles.current))
 
@@ -231,6 +246,7 @@ def _unusable(situation: Situation, volume: Volume) -> tuple[str, str] | None:
         return "owner-down", f"{why}, and its {volume.spare} has not taken over yet"
     if not volume.spare:
         return "owner-down", f"{why}, and it has no copy: run `podling up` there"
+    why += recoveries.prospect(volume)
     then = f"and then `podling volume recover {volume}`, which loses the latest writes"
     if is_complete:
         then = "which starts the volume from its complete copy"

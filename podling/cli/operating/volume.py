@@ -4,6 +4,7 @@ import dataclasses
 import json
 import sys
 from collections.abc import Iterable
+from functools import partial
 from pathlib import Path
 
 import click
@@ -20,12 +21,14 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import LOCK_SECONDS, locked
 from podling.cluster.state import cluster_file
+from podling.cluster.user_ids import user_namespace
 from podling.cluster.waiting import Deadline
 from podling.diagnosis.local_volumes import Volume
 from podling.diagnosis.volume_safety import seconds
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.volume_state import Request, State
 from podling.operate.backups import replacement
+from podling.operate.databases.alone import stop_waiting
 from podling.operate.leases import alone
 from podling.operate.volumes.commands import listing, moves, recoveries
 from podling.operate.volumes.commands.records import Records, VolumeError
@@ -191,7 +194,11 @@ def serve_alone(layout: Layout, yes: bool) -> None:
         if not sys.stdin.isatty():
             raise VolumeError(f"{question} There is no terminal, so confirm that with --yes")
         click.confirm(question, abort=True, err=True)
-    for folder in alone.serve(layout, folders, lambda folder: None):
+
+    def prepare(folder: str) -> None:
+        user_namespace.call(layout, partial(stop_waiting, layout, folder))
+
+    for folder in alone.serve(layout, folders, prepare):
         click.echo(f"the volume {folder.rpartition('/')[2]} is served by this machine alone")
 
 

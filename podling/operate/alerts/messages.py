@@ -27,6 +27,9 @@ def of(news: Notification, sender: str) -> dict[str, object]:
     lines += _lines("Wrong", news.firing - both)
     events = {each for each in both if each.cause in EVENT_CAUSES}
     lines += _lines("Has happened", events)
+    for event in sorted(news.events)[:LINES_MAX]:
+        place = meta.join_key(event.trouble.namespace, event.trouble.name)
+        lines.append(f"`{_plain(place)}`: {event.detail}")
     lines += _lines("Was wrong, and is right again", both - events)
     lines += _lines("Right again", news.resolved - both)
     if news.firing - both or events:

@@ -59,6 +59,8 @@ class Notification(NamedTuple):
     firing: frozenset[Trouble] = frozenset()
     resolved: frozenset[Trouble] = frozenset()
     is_restored: bool = False
+    events: frozenset[Event] = frozenset()
+    """Those of the events among them that have a detail."""
 
 
 class Notifier:
@@ -155,7 +157,10 @@ class Notifier:
     def _news(self, account: WebhookState) -> Notification:
         firing = self.ledger.firing
         resolved = (account.told - firing) | account.missed
-        return Notification((firing - account.told) | account.missed, resolved, account.is_restored)
+        latest = {each.trouble: each for each in sorted(self.ledger.announced) if each.detail}
+        events = frozenset(latest[each] for each in account.missed & latest.keys())
+        begun = (firing - account.told) | account.missed
+        return Notification(begun, resolved, account.is_restored, events)
 
     def _put(self, name: str, account: WebhookState) -> None:
         self.ledger = replace(self.ledger, accounts=self.ledger.accounts | {name: account})

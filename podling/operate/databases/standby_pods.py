@@ -11,7 +11,7 @@ from typing import Final
 
 import orjson
 
-from podling.kube.objects import meta, pod_state, service_annotations, volumes
+from podling.kube.objects import meta, pod_state, service_annotations
 from podling.kube.objects.database_roles import STANDBY_POD, Standby
 from podling.kube.objects.meta import Object
 from podling.operate.databases import queries
@@ -95,7 +95,7 @@ def template_of(pod: Object) -> str:
 
 
 def server_pod(primary: Object, claim: Object, standby: Standby) -> Object:
-    prefix = meta.metadata(primary).get("generateName", f"{meta.name(primary)}-")[:58]
+    prefix = f"{owner_of(primary).get('name', meta.name(claim))}-"[:58]
     suffix = hashlib.sha256(f"{meta.uid(claim)} {standby.number}".encode()).hexdigest()[:5]
     kept = {"labels": meta.labels(primary), "ownerReferences": meta.owner_references(primary)}
     notes = {**meta.annotations(primary), ORIGINAL: orjson.dumps(kept).decode()}
@@ -148,10 +148,6 @@ def network_policy(claim: Object) -> Object:
         "metadata": metadata | {"annotations": {service_annotations.FALLBACK: "true"}},
         "spec": {"podSelector": selector, "policyTypes": ["Ingress"]},
     }
-
-
-def uses(pod: Object, claim: str) -> bool:
-    return any(name == claim for _, name in volumes.claims_of(pod))
 
 
 def _owned(claim: Object, name: str) -> Object:

@@ -28,6 +28,7 @@ from podling.operate.leases.grants import Grantor
 from podling.operate.leases.held import Holder
 from podling.operate.leases.peers import Peers
 from podling.operate.machines import agent_client
+from podling.operate.standing_orders.keeper import OrderKeeper
 
 REQUEST_SECONDS = 10.0
 
@@ -74,10 +75,11 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
         )
         peers = Peers(layout, lease_session, lambda: monitor.roster.machines)
         leases, grants = Holder(layout, api_client, peers), Grantor(layout.volumes)
-        databases = None
+        databases, orders = None, []
         if cluster.replicas and cluster.nodes:
             node, known = cluster.nodes[0].name, lambda: monitor.roster.machines
             databases = Keepers(layout, node, api_client, known, (leases, grants))
+            orders = [OrderKeeper(layout, node, api_client, leases, grants, peers, clock)]
         watches = socket.create_server((cluster.api_address, addresses.GRPC_PORT))
         parts: list[Component] = [
             monitor,
@@ -87,6 +89,7 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
             AgentServer(layout, address, reporter, registrar, images, grants, databases),
             leases,
             *([] if databases is None else [databases]),
+            *orders,
             images,
             Lifecycle(layout, cluster, session, monitor, clock, stop.fail),
         ]

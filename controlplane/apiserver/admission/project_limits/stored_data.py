@@ -12,6 +12,7 @@ from podling.kube.objects.meta import Object
 from podling.kube.objects.own_volumes import MAX_PAUSE
 from podling.kube.objects.project_labels import DECLARED, FAILED_INIT, IMPLIED, SEED, VOLUME
 from podling.kube.objects.project_users import WRITTEN_BY
+from podling.kube.objects.standing_orders import WANTED as RECOVER_AFTER
 from podling.kube.objects.volume_state import INTERVAL, INTERVAL_MIN
 
 PAUSE_MAX = 10.0
@@ -19,7 +20,17 @@ PAUSE_MAX = 10.0
 delay the copies of other projects.
 """
 _CLAIM_FIELDS = frozenset({"accessModes", "resources", "storageClassName", "volumeMode"})
-_CLAIM_KEYS = DECLARED, FAILED_INIT, IMPLIED, INTERVAL, MAX_PAUSE, SEED, VOLUME, WANTED
+_CLAIM_KEYS = (
+    DECLARED,
+    FAILED_INIT,
+    IMPLIED,
+    INTERVAL,
+    MAX_PAUSE,
+    RECOVER_AFTER,
+    SEED,
+    VOLUME,
+    WANTED,
+)
 _SECRET_TYPES = ("Opaque", "kubernetes.io/dockerconfigjson", "kubernetes.io/tls")
 
 
