@@ -68,7 +68,7 @@ def changes(volume: Path, directory: DataDirectory, archive: IO[bytes]) -> Itera
     try:
         with (
             contextlib.closing(Tree(volume)) as tree,
-            tarfile.open(None, "r|", archive, bufsize=CHUNK, stream=True) as members,
+            tarfile.open(None, "r|", archive, bufsize=CHUNK, stream=True) as members,  # type: ignore[call-overload]
         ):
             for each in (*reversed(path.parents), path):
                 top = os.fstat(tree.folder(_encoded(each)))

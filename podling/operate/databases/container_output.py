@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import io
 from collections.abc import Buffer, Callable, Iterator, Sequence
-from typing import Final, override
+from typing import Any, Final, override
 
 import aiohttp
 import grpc
@@ -85,9 +85,10 @@ def started(layout: Layout, node: str, container: str, command: Sequence[str]) -
 
 
 @contextlib.contextmanager
-def _runtime(layout: Layout, node: str) -> Iterator[RuntimeServiceStub]:
+def _runtime(layout: Layout, node: str) -> Iterator[Any]:
+    """The stub's declared types are those of an asynchronous channel."""
     try:
         with layout.reach(f"{node}-cri") as path, grpc.insecure_channel(f"unix:{path}") as channel:
-            yield RuntimeServiceStub(channel)
+            yield RuntimeServiceStub(channel)  # type: ignore[arg-type]
     except grpc.RpcError:
         raise OSError("its node does not answer") from None
