@@ -38,11 +38,8 @@ def major_version(programs: Path) -> int:
 def install(machine: Machine, programs: Path) -> None:
     """Make these the machine's only PostgreSQL, until it is powered off."""
     if not programs.is_relative_to(INSTALLED):
-        place = INSTALLED / str(major_version(programs))
-        machine.root(
-            f"""mount -t tmpfs -o mode=755 none {INSTALLED}; mkdir {place}
-            mount --bind {shlex.quote(str(programs))} {place}"""
-        )
+        machine.root(f"mount -t tmpfs -o mode=755 none {INSTALLED}")
+        machine.profile = f"cd; PATH={shlex.quote(str(programs))}/bin:$PATH"
 
 
 class Project:
