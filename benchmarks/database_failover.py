@@ -183,7 +183,7 @@ def pgbench(bench: Bench) -> None:
         waiting = "alter system set synchronous_standby_names = '*'"
         servers["pair"](f'psql -U postgres -c "{waiting}" -c "select pg_reload_conf()"')
         for run in servers.values():
-            run(f"pgbench -U postgres -iq -s {SCALE}")
+            run(f"pgbench -U postgres -iq -s {SCALE} postgres")
         compare(bench, servers, 0)
         with contextlib.closing(SlowCable(bench.lan, standby)) as cable:
             cable.seconds = 0.005
@@ -196,7 +196,9 @@ def compare(bench: Bench, servers: dict[str, Callable[[str], str]], milliseconds
         for _ in range(bench.options.runs):
             for name, run in servers.items():
                 assert bench.project.wait_for_standby()
-                printed = run(f"pgbench -U postgres -n -c {clients} -T {bench.options.seconds}")
+                printed = run(
+                    f"pgbench -U postgres -n -c {clients} -T {bench.options.seconds} postgres"
+                )
                 rates[name] += map(float, re.findall(r"tps = ([\d.]+)", printed))
         ours, pair, lone = map(statistics.median, rates.values())
         print(

@@ -70,7 +70,7 @@ class Sweep:
         )
         self._project.deploy(f"--recover-after {options.recover_after}")
         scale = max(options.megabytes // MEGABYTES_PER_SCALE, 1)
-        self._project.inside(f"pgbench -U postgres -iq -I dtGp -s {scale}", 3600)
+        self._project.inside(f"pgbench -U postgres -iq -I dtGp -s {scale} postgres", 3600)
         self.clients, self.visitors = Clients(self._machines), Visitors(self._machines)
 
     def play(self, case: Case, rng: Random) -> str:
