@@ -2,11 +2,11 @@
 
 import contextlib
 import itertools
+import socket
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 from typing import Any, NamedTuple
 
 import pg8000.exceptions
@@ -33,12 +33,33 @@ class Commit(NamedTuple):
     """Each promotion begins a new timeline, so this tells the servers apart."""
 
 
-def connect(machine: Machine, port: int, seconds: float) -> Any:
+class _Socket(socket.socket):
+    """Closes the file that pg8000 leaves with unsent bytes, which would fail when collected."""
+
+    _file: Any = None
+
+    def makefile(self, *arguments: Any, **options: Any) -> Any:
+        self._file = super().makefile(*arguments, **options)
+        return self._file
+
+    def close(self) -> None:
+        file, self._file = self._file, None
+        with contextlib.suppress(OSError):
+            if file:
+                file.close()
+        super().close()
+
+
+@contextlib.contextmanager
+def connect(machine: Machine, port: int, seconds: float) -> Iterator[Any]:
     """Connect from a machine to its own port of the database's Service."""
-    login = {"password": PASSWORD, "timeout": seconds, "ssl_context": False}
-    return machine.call(
-        partial(pg8000.native.Connection, "postgres", machine.address, port=port, **login)
-    )
+    with machine.call(_Socket) as stream:
+        stream.settimeout(seconds)
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        stream.connect((machine.address, port))
+        login = {"password": PASSWORD, "ssl_context": False}
+        with pg8000.native.Connection("postgres", sock=stream, **login) as connection:
+            yield connection
 
 
 def superseded(commits: Sequence[Commit]) -> list[Commit]:
