@@ -26,7 +26,7 @@ async def lead_application(records: Records, roles: Roles) -> None:
     )
     pods = [each for each in listed.items if records.is_claimed_by(each)]
     here = (each for each in pods if pod_state.node_name(each) == roles.standby.node)
-    own = next((e for e in here if meta.labels(e).get(STANDBY_POD, number) == number), {})
+    own: Object = next((e for e in here if meta.labels(e).get(STANDBY_POD, number) == number), {})
     former = standby_pods.servers([e for e in pods if e is not own and not is_standby(e)])
     labels = standby_pods.original(own).get("labels") or {}
     selecting = [

@@ -8,7 +8,7 @@ from podling.controlplane.controllers.storage.copies.groups import Group, Host, 
 from podling.kube.objects import database_roles
 from podling.kube.objects.database_roles import Phase, Roles, Stage, Standby, StandbyMark
 from podling.kube.objects.volume_state import Directory, Mark, Request, Version
-from tests.controlplane.controllers.storage.copies.test_leftovers import fate
+from tests.controlplane.controllers.storage.copies.fates import fate
 from tests.kube.objects.placed import VERSION, placed, record
 
 CURRENT, BEHIND = Standby("node-c", 2, Stage.CURRENT), Standby("node-c", 2, Stage.FOLLOWING)

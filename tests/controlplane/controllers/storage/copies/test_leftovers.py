@@ -2,19 +2,12 @@
 
 import pytest
 
-from podling.controlplane.controllers.storage.copies import leftovers
 from podling.controlplane.controllers.storage.copies.disks import Disk, Owned, Replica
 from podling.kube.objects.volume_state import Directory, Mark, Version
+from tests.controlplane.controllers.storage.copies.fates import fate
 from tests.kube.objects.placed import VERSION, placed, record
 
 OLD, FORMER = Version(2, 4), Version(1, 5)
-
-
-def fate(disk, volume):
-    found = [
-        *leftovers.find("node-b", disk, {"v": volume} if volume else {}, 7, ["node-a", "node-b"])
-    ]
-    return "stays" if not found else "set aside" if found[0].sets_aside else "deleted"
 
 
 @pytest.mark.parametrize(
