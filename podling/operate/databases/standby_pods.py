@@ -96,7 +96,7 @@ def template_of(pod: Object) -> str:
 
 def server_pod(primary: Object, claim: Object, standby: Standby) -> Object:
     prefix = f"{owner_of(primary).get('name', meta.name(claim))}-"[:58]
-    suffix = hashlib.sha256(f"{meta.uid(claim)} {standby.number}".encode()).hexdigest()[:5]
+    suffix = hashlib.sha256(f"{meta.uid(primary)} {standby.number}".encode()).hexdigest()[:5]
     kept = {"labels": meta.labels(primary), "ownerReferences": meta.owner_references(primary)}
     notes = {**meta.annotations(primary), ORIGINAL: orjson.dumps(kept).decode()}
     # The primary's anti-affinity would keep its own replacement from being scheduled.
