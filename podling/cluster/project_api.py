@@ -57,7 +57,8 @@ class About:
     """Whether the cluster's only nodes are hollow."""
     has_acme: bool = False
     username: str = ""
-    replica_machines: int = 1
+    replica_machines: int = 0
+    """The machines with a replica. A cluster that does not know standbys leaves it out."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,6 +23,7 @@ from podling.deploy.target import Target
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import project_labels, project_users, timestamps
+from podling.kube.objects.database_roles import MACHINES_MIN
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
 
 
@@ -72,7 +73,7 @@ class Releaser:
             release = await self._rollout.run(drafts.history, live, draft)
         for note in await stand_ins.notes(self._client, self._name, self._target.is_stand_in):
             self._say(f"note: {note}")
-        if self._target.has_standbys():
+        if self._target.replica_machines() >= MACHINES_MIN:
             for note in draft.standby_notes:
                 self._say(f"note: {note}")
             for line in await standby_reports.lines(self._client, self._name, release):

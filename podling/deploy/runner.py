@@ -137,6 +137,7 @@ class Runner:
             is_modified=checkout.is_modified(),
         )
         images = self._pack(project, request, live)
+        knows_standbys = self._target.replica_machines() > 0
 
         def draft(drafts: Drafts) -> Draft:
             latest, current = project, drafts.history.current
@@ -144,7 +145,7 @@ class Runner:
                 if not request.replaces:
                     _check_origin(name, current, checkout, folder.kind)
                 latest = folder.project(name, self._past(drafts.live, current))
-            made = drafts.deploy(latest, images, source)
+            made = drafts.deploy(latest, images, source, knows_standbys=knows_standbys)
             return replace(made, accepts_new_answers=request.accepts_new_answers)
 
         async def roll_out(client: Client) -> tuple[Release, list[str]]:

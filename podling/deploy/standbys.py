@@ -6,7 +6,9 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from podling.deploy.model import Project, Service, is_within
+from podling.kube.objects import meta
 from podling.kube.objects.database_roles import WANTED
+from podling.kube.objects.meta import Object
 
 _IMAGE: Final = re.compile(r"postgres|postgis|pgvect|timescale|paradedb")
 _VARIABLES: Final = frozenset(
@@ -41,6 +43,13 @@ def annotations(project: Project) -> dict[str, dict[str, str]]:
         each.claim: {WANTED: "false" if each.is_declined or each.obstacle else "true"}
         for each in servers(project)
     }
+
+
+def without_wish(obj: Object) -> Object:
+    if WANTED not in meta.annotations(obj):
+        return obj
+    notes = {key: each for key, each in meta.annotations(obj).items() if key != WANTED}
+    return obj | {"metadata": obj["metadata"] | {"annotations": notes}}
 
 
 def obstacles(project: Project) -> list[str]:

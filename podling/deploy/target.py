@@ -52,8 +52,8 @@ class Target(Protocol):
     def has_acme(self) -> bool:
         """Return whether the cluster orders certificates."""
 
-    def has_standbys(self) -> bool:
-        """Return whether the cluster has enough machines to give databases a standby."""
+    def replica_machines(self) -> int:
+        """Return the number of machines with a replica, or 0 if their release has no standbys."""
 
     def trusts_proxies(self) -> bool:
         """Return whether the cluster's Ingress accepts `X-Forwarded-*` headers from a proxy in

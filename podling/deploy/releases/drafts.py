@@ -49,7 +49,14 @@ class Drafts:
         self._author = author
         self._time = time
 
-    def deploy(self, project: Project, images: Mapping[str, str], source: Summary) -> Draft:
+    def deploy(
+        self,
+        project: Project,
+        images: Mapping[str, str],
+        source: Summary,
+        *,
+        knows_standbys: bool = True,
+    ) -> Draft:
         """Prepare the release that deploys a folder. `source` says which folder and commit it is
         from.
         """
@@ -59,6 +66,8 @@ class Drafts:
                 "while this one was packing; deploy again"
             )
         objects = manifests.objects(project, images, self._secrets)
+        if not knows_standbys:  # Such a cluster refuses the annotation from a project's user.
+            objects = [*map(standbys.without_wish, objects)]
         given = [each.name for each in project.services if each.replicas is not None]
         summary = msgspec.structs.replace(source, needs=model.needs_of(project.services))
         draft = self._draft("deploy", summary, objects, project.settings, given)

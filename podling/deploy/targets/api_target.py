@@ -23,7 +23,6 @@ from podling.diagnosis.findings import Diagnosis
 from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
-from podling.kube.objects import database_roles
 from podling.kube.objects.errors import ApiError, NotFound
 from podling.launcher import image_volumes
 from podling.node import real_images, user_home
@@ -100,8 +99,8 @@ class ApiTarget:
     def has_acme(self) -> bool:
         return self._about.has_acme
 
-    def has_standbys(self) -> bool:
-        return self._about.replica_machines >= database_roles.MACHINES_MIN
+    def replica_machines(self) -> int:
+        return self._about.replica_machines
 
     def trusts_proxies(self) -> bool:
         return self._about.entrance.trusts_proxies

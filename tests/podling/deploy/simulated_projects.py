@@ -45,8 +45,8 @@ class Shop:
     def machines(self):
         return {}
 
-    def has_standbys(self):
-        return self.machine_count >= 3
+    def replica_machines(self):
+        return self.machine_count
 
     def aimed(self, diagnosis):
         return diagnosis

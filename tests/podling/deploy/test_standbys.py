@@ -3,7 +3,11 @@
 import pytest
 
 from podling.deploy import standbys
+from podling.deploy.live import Live
 from podling.deploy.model import ProjectError
+from podling.deploy.releases.drafts import Drafts
+from podling.deploy.releases.history import History
+from podling.deploy.releases.release import Summary
 from podling.kube.objects import meta
 from podling.kube.objects.database_roles import WANTED
 from tests.podling.deploy.reading.folders import Read
@@ -82,3 +86,11 @@ def test_declining_changes_the_claim_but_not_the_pod(tmp_path):
     assert declined.template("db") == read(tmp_path, USUAL).template("db")
     with pytest.raises(ProjectError, match="x-podling: expected true or false"):
         read(tmp_path, f"{USUAL}, x-podling: {{standby: maybe}}")
+
+
+@pytest.mark.parametrize("knows_standbys", [True, False])
+def test_a_cluster_of_an_earlier_release_is_asked_for_no_standby(tmp_path, knows_standbys):
+    live, project = Live("shop", {}), read(tmp_path, USUAL).project
+    drafts = Drafts(History(live), live, b"salt", "me", "")
+    objects = drafts.deploy(project, {}, Summary(""), knows_standbys=knows_standbys).release.objects
+    assert any(WANTED in meta.annotations(each) for each in objects) is knows_standbys
