@@ -35,9 +35,9 @@ async def lead_application(records: Records, roles: Roles) -> None:
         if (selector := each["spec"].get("selector")) and selector.items() <= labels.items()
     ]
     for lost in [*filter(None, map(standby_pods.address, former))][:1]:
-        patch = {"metadata": {"annotations": {FENCED: f"{lost} {roles.generation}"}}}
+        fence = {"metadata": {"annotations": {FENCED: f"{lost} {roles.generation}"}}}
         for name in selecting:
-            await client.patch(kinds.SERVICE, name, patch, namespace)
+            await client.patch(kinds.SERVICE, name, fence, namespace)
     # These go first, or the ReplicaSet could choose the new pod as the one too many.
     for pod in former:
         await records.delete_pod(pod, 0)
