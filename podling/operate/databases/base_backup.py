@@ -14,6 +14,7 @@ from typing import IO, Final
 
 from podling.kube.objects.database_roles import OWN_NAME
 from podling.operate.databases.data_directory import DataDirectory
+from podling.operate.databases.queries import LOGIN
 from podling.operate.volumes import unpacking
 from podling.operate.volumes.capture.blocks import CHUNK
 from podling.operate.volumes.changes import Data, Edit, Item, Put, Resize
@@ -21,14 +22,7 @@ from podling.operate.volumes.records import Entry
 from podling.operate.volumes.trees import Tree
 
 COMPLETE: Final = "podling-complete"
-SCRIPT: Final = f"""
-user=${{POSTGRES_USER:-postgres}}
-[ -z "$POSTGRES_USER_FILE" ] || read -r user <"$POSTGRES_USER_FILE" || :
-[ -z "$POSTGRES_PASSWORD_FILE" ] || read -r POSTGRES_PASSWORD <"$POSTGRES_PASSWORD_FILE" || :
-export PGPASSWORD="${{POSTGRES_PASSWORD:-$PGPASSWORD}}" PGUSER="$user" PGPORT="$1"
-export PGCONNECT_TIMEOUT=5
-unset PGHOSTADDR PGSERVICE PGAPPNAME PGOPTIONS
-[ -n "$PODLING_ROOT" ] || unset PGHOST
+SCRIPT: Final = f"""{LOGIN}
 exec psql -XwqAt -d postgres -o /dev/null -c "SELECT pg_catalog.pg_create_physical_replication_slot(
         'podling_backup_' || pg_catalog.pg_backend_pid(), true, true)" \\
     -c '\\! pg_basebackup -w -D - -F tar -X fetch -c fast --no-manifest && echo {COMPLETE} >&2'

@@ -5,21 +5,24 @@ from typing import Final
 from podling.kube.objects.database_roles import OWN_NAME
 from podling.operate.databases.configuration import PASSWORD
 
-PSQL: Final = """
-user=${POSTGRES_USER:-postgres}
-[ -z "$POSTGRES_USER_FILE" ] || read -r user <"$POSTGRES_USER_FILE" || :
+LOGIN: Final = """
+export PGUSER="${POSTGRES_USER:-postgres}" PGPORT="$1" PGCONNECT_TIMEOUT=5
+[ -z "$POSTGRES_USER_FILE" ] || read -r PGUSER <"$POSTGRES_USER_FILE" || :
 [ -z "$POSTGRES_PASSWORD_FILE" ] || read -r POSTGRES_PASSWORD <"$POSTGRES_PASSWORD_FILE" || :
-export PGPASSWORD="${POSTGRES_PASSWORD:-$PGPASSWORD}" PGAPPNAME=podling PGCONNECT_TIMEOUT=5
-export PGOPTIONS='-c search_path=pg_catalog -c statement_timeout=0 -c log_statement=none
-    -c log_min_duration_statement=-1 -c default_transaction_read_only=off -c jit=off'
-unset PGHOSTADDR PGSERVICE
+export PGPASSWORD="${POSTGRES_PASSWORD:-$PGPASSWORD}"
+unset PGHOSTADDR PGSERVICE PGAPPNAME PGOPTIONS
 [ -n "$PODLING_ROOT" ] || unset PGHOST
-exec psql -XwqAt -v ON_ERROR_STOP=1 -U "$user" -d postgres -p "$1" -c "$2"
 """
-"""It takes the port and the SQL. A PGHOST of the user's could lead to the other server.
+"""It takes the port. A PGHOST of the user's could lead to the other server.
 
 Only a stand-in without a mount namespace has PODLING_ROOT, and it has no socket.
 """
+PSQL: Final = f"""{LOGIN}
+export PGAPPNAME=podling PGOPTIONS='-c search_path=pg_catalog -c statement_timeout=0 -c jit=off
+    -c log_statement=none -c log_min_duration_statement=-1 -c default_transaction_read_only=off'
+exec psql -XwqAt -v ON_ERROR_STOP=1 -d postgres -c "$2"
+"""
+"""It takes the port and the SQL."""
 RELOAD: Final = 'read -r pid <"$PGDATA/postmaster.pid" && kill -HUP "$pid"'
 """Unlike `pg_reload_conf`, this works while waiting clients hold all of a server's connections."""
 BASE_BACKUP: Final = f"""

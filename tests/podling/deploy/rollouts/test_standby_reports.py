@@ -75,5 +75,5 @@ async def test_a_deploy_on_three_machines_ends_with_the_state_of_the_standby(use
         assert shop.said[-1].endswith(line)
     await shop.deploy(database(Claim("more", "/backups", is_written=True)))
     assert shop.said[-2].endswith("another volume at /backups, which a standby would lack")
-        assert "these volumes wait for you: data, more" in shop.said[-1]
+    assert "these volumes wait for you: data, more" in shop.said[-1]
     assert not await is_wanted(shop)
