@@ -70,6 +70,15 @@ class Story:
         until(self.vm1, f"podling kubectl get pods {STANDBY} -o json", "max_connections=150")
         assert (self.settle(), self.causes()) == (self.places, [])
 
+    def a_lost_standby_delays_commits_only_briefly(self):
+        lost = self.machines[self.places.standby]
+        others = [each for each in self.machines.values() if each is not lost]
+        lost.power_off()
+        self.clients.wait_for_commits(others, seconds=20)
+        lost.boot()
+        lost("podling up")
+        assert self.settle().primary == self.places.primary
+
     def a_drain_switches_over_with_all_settings(self):
         self.vm1(f"podling kubectl drain node-{self.places.primary} --timeout 120s")
         former = self.settle()
@@ -144,6 +153,7 @@ def test_a_database_keeps_every_commit_through_its_life(lan):
     with story.clients.committing():
         story.the_standby_follows_over_tls_as_its_own_role()
         story.a_crash_and_a_deploy_cause_no_failover()
+        story.a_lost_standby_delays_commits_only_briefly()
         story.a_drain_switches_over_with_all_settings()
         story.down_switches_over()
         story.a_restart_of_all_machines_causes_no_failover()

@@ -9,7 +9,14 @@ from collections.abc import Callable, Iterable, Mapping
 
 from podling.kube.control.informer import Informer
 from podling.kube.deployments import release_labels
-from podling.kube.objects import database_roles, meta, project_labels, volume_state, volumes
+from podling.kube.objects import (
+    database_roles,
+    meta,
+    project_labels,
+    volume_lease,
+    volume_state,
+    volumes,
+)
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import Request
 
@@ -34,7 +41,8 @@ def is_moving(volume: Object) -> bool:
         return False
     roles = database_roles.of(volume)
     is_taken_over = roles is not None and roles.phase is not database_roles.Phase.SERVING
-    return bool(record.target) or record.request in _MOVES or is_taken_over
+    is_revoked = volume_lease.of(volume).is_revoked
+    return bool(record.target) or record.request in _MOVES or is_taken_over or is_revoked
 
 
 class Replacements:

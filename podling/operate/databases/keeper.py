@@ -85,11 +85,7 @@ class Keeper:
     async def suspend(self) -> None:
         """Call this after `run` has been cancelled."""
         if isinstance(self._side, Primary):
-            try:
-                await self._side.suspend()
-            except Conflict:
-                await self.objects.refresh()
-                await self._side.suspend()
+            await self._side.suspend()
 
     @property
     def is_leaving(self) -> bool:

@@ -1,6 +1,7 @@
 """The driver on a primary's machine: it observes, lets `plan.primary` decide, and does that."""
 
 import asyncio
+import contextlib
 import hashlib
 import logging
 import math
@@ -13,6 +14,7 @@ from podling.kube import kinds
 from podling.kube.objects import database_roles, meta, own_volumes, pod_state, volume_lease
 from podling.kube.objects import volume_state as state
 from podling.kube.objects.database_roles import MACHINES_MIN, Phase, Roles, Standby
+from podling.kube.objects.errors import Conflict
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_lease import Lease
 from podling.operate.databases import records, standby_pods
@@ -33,6 +35,9 @@ SURVEY_SECONDS: Final = 5.0
 REJECTION_SECONDS: Final = (15.0, 3600.0)
 """The first and the longest time for which a node is avoided after a standby has failed there."""
 UNANSWERED_SECONDS: Final = 30.0
+REST_SECONDS: Final = 1.0
+"""For how long a silent standby is not asked again, so that the steps without it come quickly."""
+ATTEMPTS: Final = 5
 
 
 class Primary:
@@ -44,6 +49,7 @@ class Primary:
         self._time = asyncio.get_running_loop().time
         self._tasks = TaskSet("primary", contain)
         self._watches: dict[int, Watch] = {}
+        self._rests: dict[str, float] = {}
         self._digests: dict[int, str] = {}
         self._server: Server | None = None
         self._served = self._answered = self._time()
@@ -61,6 +67,7 @@ class Primary:
 
     async def suspend(self) -> None:
         """Rule out a failover, because this agent is about to stop and would renew no lease."""
+        await self._objects.refresh()
         roles = database_roles.of(self._objects.volume)
         if roles and roles.current and roles.phase is Phase.SERVING:
             dropped = primary.dropped(roles, self._around.clock())
@@ -173,7 +180,7 @@ class Primary:
         self, roles: Roles, standby: Standby, source: Source | None, pods: list[Object]
     ) -> Report | None:
         digest = hashlib.sha256(msgspec.msgpack.encode(source)).hexdigest() if source else ""
-        if roles.phase is Phase.PROMOTING:
+        if roles.phase is Phase.PROMOTING or self._time() < self._rests.get(standby.node, 0.0):
             return None
         server = self._server
         is_settled = source and server and not server.needs_restart and pod_state.is_ready(pods[0])
@@ -189,7 +196,10 @@ class Primary:
             asks_server=not (is_calm and source)
             or self._time() > self._progress + PROGRESS_SECONDS,
         )
+        asked = self._time()
         report = await self._around.peers.lead(standby.node, lead)
+        if report is None and self._time() > asked + REST_SECONDS:
+            self._rests[standby.node] = self._time() + REST_SECONDS
         self._digests[standby.number] = report.digest if report else ""
         return report
 
@@ -236,7 +246,16 @@ class Primary:
                 self._has_surrendered = True
         return 0.0
 
-    async def _record(self, volume: Object, step: Record) -> None:
+    async def _record(self, observed: Object, step: Record) -> None:
+        """A lost standby takes seconds to observe, in which the quorum renews the lease often."""
+        for _ in range(ATTEMPTS):
+            if not records.agree(observed, self._objects.volume):
+                return
+            with contextlib.suppress(Conflict):
+                return await self._write(self._objects.volume, step)
+            await self._objects.refresh()
+
+    async def _write(self, volume: Object, step: Record) -> None:
         changed, leases = records.changed_by(volume, step), self._around.leases
         if step.roles is None:
             await self._objects.tidy(None)

@@ -4,6 +4,8 @@ import asyncio
 import contextlib
 from typing import Final
 
+from msgspec.structs import replace
+
 from podling.aiokit.system.ids import system_rng
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -129,6 +131,16 @@ class Records:
         kind, patch = kinds.PERSISTENT_VOLUME_CLAIM, {"metadata": {"annotations": notes}}
         with contextlib.suppress(NotFound):
             await self.client.patch(kind, self._claim_name, patch, self.namespace)
+
+
+def agree(one: Object, other: Object) -> bool:
+    """Return whether the primary would decide the same on two versions of a PersistentVolume."""
+
+    def basis(volume: Object) -> object:
+        lease = replace(volume_lease.of(volume), renewals=0)
+        return volume_state.owner(volume), volume_state.of(volume), database_roles.of(volume), lease
+
+    return basis(one) == basis(other)
 
 
 def changed_by(volume: Object, step: Record) -> Object:
