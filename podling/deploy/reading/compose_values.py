@@ -85,6 +85,8 @@ def mapping(value: Any, keys: Collection[str] | None = None) -> dict[str, Any]:
     if keys is None:
         return value
     if others := [each for each in value if each not in keys and not each.startswith("x-")]:
+        if (meant := others[0].replace("-", "_")) in keys:
+            raise ValueError(f"`{others[0]}` is not supported; write `{meant}`")
         raise ValueError(f"`{'`, `'.join(others)}` is not supported; remove it")
     return {key: each for key, each in value.items() if key in keys and each is not None}
 

@@ -252,7 +252,8 @@ class Primary:
             if not records.agree(observed, self._objects.volume):
                 return
             with contextlib.suppress(Conflict):
-                return await self._write(self._objects.volume, step)
+                await self._write(self._objects.volume, step)
+                return
             await self._objects.refresh()
 
     async def _write(self, volume: Object, step: Record) -> None:

@@ -149,7 +149,7 @@ def test_the_settings_of_a_named_volume_become_annotations_of_its_claim(tmp_path
         ("{max_pause: off}", "`max_pause` must be 0, or a duration"),
         ("{max_pause: ''}", "`max_pause` must be"),
         ("{max_pause: 2h}", "of up to 1h"),
-        ("{max-pause: 1s}", "`max-pause` is not supported"),
+        ("{max-pause: 1s}", "`max-pause` is not supported; write `max_pause`"),
         ("often", "expected a mapping"),
     ],
 )
