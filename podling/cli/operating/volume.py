@@ -50,7 +50,7 @@ volume.add_command(deleted_volumes.discard)
 @output_format
 @click.pass_obj
 def list_volumes(layout: Layout, output: str) -> None:
-    """List the volumes, with their machines, copies and last backups.
+    """List the volumes, with their machines, copies and backups.
 
     Only the backups that this machine has made are known. Further tables show the standbys of
     databases, their failovers, and the deleted volumes of projects that are still set aside.
@@ -148,7 +148,7 @@ def move(layout: Layout, claim: str, node: str) -> None:
 @click.option("--yes", is_flag=True, help="Do not ask whether the volume's machine is off.")
 @click.pass_obj
 def recover(layout: Layout, claim: str | None, takes_all: bool, yes: bool) -> None:
-    """Start a volume from its copy or standby, which may lose writes.
+    """Start a volume from its copy or standby; it may lose writes.
 
     Its machine must have been removed, or have lost the volume's data. If that machine comes back,
     its files are set aside. Volumes that are used with this one are recovered too.
