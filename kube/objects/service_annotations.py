@@ -3,6 +3,8 @@
 from typing import Final
 
 ALL_PORTS: Final = "podling.io/all-ports"
+PLACEHOLDER_PORT: Final = {"name": "unused", "port": 9, "protocol": "TCP"}
+"""The port of a Service with ALL_PORTS that knows none, since a cluster IP needs one."""
 ALIASES: Final = "podling.io/aliases"
 HOST_PORTS: Final = "podling.io/host-ports"
 FALLBACK: Final = "podling.io/fallback"

@@ -11,8 +11,6 @@ from podling.kube.objects import service_annotations as notes
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_labels import ONE_OFF
 
-UNUSED_PORT = 9
-"""A placeholder for a Service without declared ports, which needs one to get a cluster IP."""
 DEBUGGERS = frozenset({2345, 5005, 5678, 9003, 9229, 35729})
 """The ports of debuggers and of live reloading, which are ranked last as a service's main port."""
 POSTGRES_PORT = 5432
@@ -106,7 +104,7 @@ def objects(project: Project, service: Service) -> Iterator[Object]:
     # A proxy such as nginx resolves a name only once, so it needs a cluster IP that outlasts the
     # pods. The clients of a database resolve it again, so a headless Service is enough for them.
     if not ports and service.aliases and not model.is_database(service, ""):
-        ports = [{"name": "unused", "port": UNUSED_PORT, "protocol": "TCP"}]
+        ports = [{**notes.PLACEHOLDER_PORT}]
     address: Object = {"ports": ports} if ports else {"clusterIP": "None"}
     made = own(kinds.SERVICE, project.name, service.name, spec={"selector": selector, **address})
     on_host = ["{}:{}:{}/{}".format(*each) for each in service.host_ports]

@@ -115,7 +115,7 @@ def test_a_compose_project_keeps_its_service_names_ports_and_data_as_with_docker
     answers("hello yes False 200 False seeded oldx")
     podling("kubectl", "-n", "shop", "rollout", "status", "deploy/my-db", "--timeout=90s")
     assert sql("TABLE kept").split() == ["7"]
-    assert "finding" not in podling("status")
+    assert "finding" not in (status := podling("status")), status
 
 
 @pytest.mark.parametrize(

@@ -22,6 +22,7 @@ from podling.diagnosis.wording import kubectl
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
 from podling.kube.objects.observations import Listener
+from podling.kube.objects.service_annotations import ALL_PORTS, PLACEHOLDER_PORT
 
 SLOW_START: Final = 60.0
 """Seconds for a server that shows no sign of having been given another port."""
@@ -81,6 +82,8 @@ def _ports(
 ) -> Iterator[Port]:
     templates = [each.template for each in scene.behind(service)]
     for position, spec in enumerate(service["spec"].get("ports") or ()):
+        if ALL_PORTS in meta.annotations(service) and PLACEHOLDER_PORT.items() <= spec.items():
+            continue
         target, kind = spec.get("targetPort") or spec["port"], protocol(spec)
         numbers = [target]
         if isinstance(target, str):

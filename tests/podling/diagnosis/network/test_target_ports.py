@@ -1,6 +1,7 @@
 import pytest
 
 from podling.kube.objects.observations import REFUSED, Listener
+from podling.kube.objects.service_annotations import ALL_PORTS, PLACEHOLDER_PORT
 from tests.podling.diagnosis.cluster_picture import made
 from tests.podling.diagnosis.network.shop import (
     app,
@@ -138,3 +139,11 @@ def test_a_port_on_localhost_is_not_offered_beside_another():
     listening = {"web-0": [8000, Listener("TCP", 19999, only_localhost=True)]}
     (finding,) = found(app("web"), service("web", 8080), listening=listening)
     assert finding.summary.endswith("but its pods listen on 8000.")
+
+
+@pytest.mark.parametrize(("notes", "causes"), [({ALL_PORTS: "true"}, []), ({}, ["target-port"])])
+def test_the_placeholder_port_of_a_service_that_passes_on_all_ports_is_no_finding(notes, causes):
+    front = service("front")
+    front["metadata"]["annotations"] = notes
+    front["spec"]["ports"] = [PLACEHOLDER_PORT]
+    assert [each.cause for each in found(app("front"), front, listening=ON_8000)] == causes
