@@ -6,7 +6,9 @@ from pathlib import Path
 
 from podling.deploy import model
 from podling.deploy.dependencies.cache import Cache
-from podling.deploy.dependencies.environments import Environments
+from podling.deploy.dependencies.directory import Directory
+from podling.deploy.dependencies.node.environment import NodeEnvironment
+from podling.deploy.dependencies.python.environment import PythonEnvironment
 from podling.deploy.live import CLAIM, Live, key
 from podling.deploy.model import Project, ProjectError
 from podling.deploy.packing import packing
@@ -70,9 +72,9 @@ class Code:
     def _directory(
         self, project: Project, directory: str, include: Sequence[Path], cache: Cache
     ) -> str:
-        environments = Environments(Path(directory), project, self._to, cache, self._say)
+        source = Directory(Path(directory), project, self._to, cache, self._say)
         try:
-            venv, modules = environments.venv(), environments.modules()
+            venv, modules = PythonEnvironment(source).to_pack(), NodeEnvironment(source).to_pack()
         except ValueError as error:
             raise ProjectError(f"{directory}: {error}") from None
         self._say(f"packing {directory}")

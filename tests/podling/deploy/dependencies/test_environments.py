@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from podling.cluster.platforms import Platform
-from podling.deploy.dependencies.python_project import PythonProject
+from podling.deploy.dependencies.python.project import PythonProject
 from podling.deploy.model import ProjectError
 from tests.podling.deploy.packing.made_projects import write
 from tests.podling.deploy.stagings import Staged

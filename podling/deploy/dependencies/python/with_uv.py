@@ -14,7 +14,7 @@ from typing import Final
 
 from podling.cluster.platforms import Platform
 from podling.deploy.dependencies import installers
-from podling.deploy.dependencies.python_project import LOCK, PYPROJECT, PythonProject
+from podling.deploy.dependencies.python.project import LOCK, PYPROJECT, PythonProject
 from podling.deploy.packing import foreign_environments
 from podling.node.runtime import interpreters
 

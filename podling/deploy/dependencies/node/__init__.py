@@ -1,0 +1,1 @@
+"""Provides the `node_modules` of packed Node.js code."""

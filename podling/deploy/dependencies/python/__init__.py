@@ -1,0 +1,1 @@
+"""Provides the virtual environment of packed Python code."""
