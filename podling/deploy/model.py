@@ -7,6 +7,7 @@ import graphlib
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from podling.aiokit.text.similar_names import nearest
@@ -113,6 +114,31 @@ class ImageBuild(NamedTuple):
         return f"build of {tuple(self)!a}"
 
 
+class Script(NamedTuple):
+    """A script of the `package.json` in `folder`, which is relative to a packed directory."""
+
+    folder: str
+    name: str
+    variables: Mapping[str, str]
+
+
+class BuildSteps(NamedTuple):
+    """What a service's Procfile, compose file and Dockerfile say about building `directory`."""
+
+    directory: str
+    command: Sequence[str] = ()
+    """The user's own step, which replaces all others."""
+    arguments: Mapping[str, str] = {}
+    """The compose file's build arguments."""
+    scripts: Sequence[Script] | None = None
+    """The scripts that the Dockerfile runs, or None if there is no Dockerfile."""
+    collects_static: bool = True
+    outputs: Sequence[str] = ()
+    """The paths in `directory` that the Dockerfile uses, and that the build must make."""
+    moves: Sequence[tuple[str, str]] = ()
+    """The outputs that the Dockerfile copies to another path in the code, each with that path."""
+
+
 class Tls(NamedTuple):
     secret: str
     is_acme: bool = False
@@ -143,6 +169,8 @@ class Service:
     """The image to build with Docker, Podman or buildah, which is used instead of `image` or
     `build`.
     """
+    steps: BuildSteps | None = None
+    """How its code is built before it is packed, or None for the usual steps."""
     base: str = ""
     """The base image in the `FROM` of the service's Dockerfile."""
     entrypoint: Sequence[str] = ()
@@ -234,6 +262,8 @@ class Project(NamedTuple):
     """Whether to install dependencies. If this is None, they are installed where they seem missing.
     """
     domains: Sequence[Domain] = ()
+    include: Sequence[Path] = ()
+    """The paths that are packed although an ignore file names them."""
 
 
 def is_name(text: str) -> bool:

@@ -1,22 +1,19 @@
 """Packs or builds a project's code into the blobs of images, ready for uploading."""
 
 import contextlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from podling.deploy import model
 from podling.deploy.dependencies.cache import Cache
-from podling.deploy.dependencies.directory import Directory
-from podling.deploy.dependencies.node.environment import NodeEnvironment
-from podling.deploy.dependencies.python.environment import PythonEnvironment
 from podling.deploy.live import CLAIM, Live, key
 from podling.deploy.model import Project, ProjectError
+from podling.deploy.packed_directory import PackedDirectory
 from podling.deploy.packing import packing
 from podling.deploy.releases.history import History
 from podling.kube.objects import meta
 from podling.kube.objects.project_labels import SEED
 from podling.node.images import packed_names
-from podling.node.images.mapped_images import MappedImage
 
 
 class Code:
@@ -29,7 +26,7 @@ class Code:
         self._to = to
         self._say = say
 
-    def stage(self, project: Project, include: Sequence[Path], live: Live) -> dict[str, str]:
+    def stage(self, project: Project, live: Live) -> dict[str, str]:
         """Pack or build all images that the project needs, and return their names: one for each
         packed directory, each build, and each volume's initial data.
 
@@ -50,57 +47,33 @@ class Code:
             elif claim.seed and model.seed_key(claim) not in seeds:
                 seeds[model.seed_key(claim)] = self._data(project.name, claim.seed)
         with contextlib.closing(Cache()) as cache:
-            images = {**self._directories(project, include, cache), **seeds}
+            images = {**self._directories(project, cache), **seeds}
         if any(each.built for each in project.services):
             from podling.deploy.building import built_images
 
             images |= built_images.stage(project, self._to, self._say)
         return {name: each for name, each in images.items() if each}
 
-    def _directories(
-        self, project: Project, include: Sequence[Path], cache: Cache
-    ) -> Mapping[str, str]:
+    def _directories(self, project: Project, cache: Cache) -> Mapping[str, str]:
         directories = model.directories(project.services)
-        for path in include:
+        for path in project.include:
             if not any(map(path.is_relative_to, directories)):
                 raise ProjectError(
                     f"--include {path} is in no directory that is packed; name a path inside a "
                     "service's code"
                 )
-        return {each: self._directory(project, each, include, cache) for each in directories}
+        return {each: self._directory(project, Path(each), cache) for each in directories}
 
-    def _directory(
-        self, project: Project, directory: str, include: Sequence[Path], cache: Cache
-    ) -> str:
-        source = Directory(Path(directory), project, self._to, cache, self._say)
+    def _directory(self, project: Project, path: Path, cache: Cache) -> str:
+        directory = PackedDirectory(path, project, self._to, cache, self._say)
         try:
-            venv, modules = PythonEnvironment(source).to_pack(), NodeEnvironment(source).to_pack()
+            directory.prepare()
         except ValueError as error:
-            raise ProjectError(f"{directory}: {error}") from None
-        self._say(f"packing {directory}")
-        secrets = [path for each in project.services for path in each.secret_files]
-        secrets += cache.used  # CI often keeps its caches in the checkout.
-        own = [each for each in include if each.is_relative_to(directory)]
-        ignored = (it.ignore_file for it in project.services if it.build == directory)
-        copied = (
-            service.ignore_file
-            for service in project.services
-            if any(it.directory == directory and it.part != "." for it in service.packed_mounts)
-        )
-        ignore_file = next(filter(None, (*ignored, *copied)), "")
-        # Otherwise `uv run` would install the development dependencies in each pod.
-        env = {"UV_NO_SYNC": "1"} if venv.startswith(tuple(cache.used)) else {}
-        image = MappedImage(project=directory, venv=venv, env=env)
+            raise ProjectError(f"{path}: {error}") from None
         try:
-            packed = packing.stage(
-                self._to, project.name, image, own, secrets, ignore_file, project.root, modules
-            )
+            return directory.pack()
         except ValueError as error:
             raise ProjectError(str(error)) from None
-        for note in packed.notes:
-            if not any(each in note for each in cache.used):
-                self._say(f"note: {note}")
-        return packed.name
 
     def _data(self, name: str, directory: str) -> str:
         self._say(f"packing the data of {directory}")

@@ -107,7 +107,7 @@ class Runner:
         current = History(live).current
         project = self._read(request, live, current)
         secrets = own_objects.Secrets(name, self._target.salt())
-        images = self._pack(project, request, live)
+        images = self._pack(project, live)
         objects = manifests.objects(project, images, secrets)
         if secrets.made:
             self._say("warning: the manifests have the values of Secrets; keep them out of git")
@@ -136,7 +136,7 @@ class Runner:
             commit=checkout.commit,
             is_modified=checkout.is_modified(),
         )
-        images = self._pack(project, request, live)
+        images = self._pack(project, live)
         knows_standbys = self._target.replica_machines() > 0
 
         def draft(drafts: Drafts) -> Draft:
@@ -221,9 +221,9 @@ class Runner:
             self._say(f"note: {note}")
         return project
 
-    def _pack(self, project: Project, request: Request, live: Live) -> dict[str, str]:
+    def _pack(self, project: Project, live: Live) -> dict[str, str]:
         with self._target.destination() as to:
-            images = Code(to, self._say).stage(project, request.folder.include, live)
+            images = Code(to, self._say).stage(project, live)
             self._target.upload(to, sorted({*images.values()}), self._timeout)
         return images
 

@@ -1,1 +1,3 @@
-"""Builds a service's image with the user's Docker, Podman or buildah, and stores its blobs."""
+"""Runs a project's own build: its build steps in a copy of the folder, or its Dockerfile with the
+user's Docker, Podman or buildah.
+"""

@@ -228,9 +228,7 @@ class PackedFiles:
         return False
 
     def _is_secret(self, found: os.DirEntry[str]) -> bool:
-        name = found.name
-        is_env = _ENV_FILE.fullmatch(name) and not name.endswith(_EXAMPLE)
-        if is_env or name == ".git" or found.path in self._secret:
+        if is_secret_name(found.name) or found.path in self._secret:
             self._leave_out("what may hold secrets", found.path)
             return True
         return False
@@ -289,6 +287,11 @@ class PackedFiles:
         paths, path = self._remarks[remark], path.removeprefix(f"{self._project}/")
         if len(paths) <= EXAMPLES and path not in paths:
             paths.append(path)
+
+
+def is_secret_name(name: str) -> bool:
+    """Return whether a file or directory of this name is never packed."""
+    return name == ".git" or bool(_ENV_FILE.fullmatch(name) and not name.endswith(_EXAMPLE))
 
 
 def _is_in(path: str, directory: str) -> bool:

@@ -19,6 +19,7 @@ from podling.cluster.platforms import Platform
 from podling.cluster.state import cluster_file
 from podling.cluster.user_ids import user_namespace
 from podling.deploy.packing import packed_layers, whole_folders
+from podling.deploy.packing.built_files import BuiltFiles
 from podling.deploy.packing.packed_files import Entry, PackedFiles
 from podling.deploy.packing.packed_venv import PackedVenv
 from podling.launcher import image_loading
@@ -52,14 +53,19 @@ def of_project(layout: Layout, name: str, image: MappedImage, files: PackedFiles
 
 
 def staged_project(
-    store: Path, platform: Platform, name: str, image: MappedImage, files: PackedFiles
+    store: Path,
+    platform: Platform,
+    name: str,
+    image: MappedImage,
+    files: PackedFiles,
+    built: BuiltFiles | None,
 ) -> Result:
     """Write the blobs of a project's image into `store`, but do not register the image's name
     there.
 
     Raises ValueError and OSError.
     """
-    return _store(name, image, files, platform.name, ImageStore(store))
+    return _store(name, image, files, platform.name, ImageStore(store), built)
 
 
 def staged_data(store: Path, platform: Platform, name: str, folder: str) -> Result:
@@ -107,14 +113,25 @@ def _add(
 
 
 def _store(
-    name: str, image: MappedImage, files: PackedFiles, platform: str, store: ImageStore
+    name: str,
+    image: MappedImage,
+    files: PackedFiles,
+    platform: str,
+    store: ImageStore,
+    built: BuiltFiles | None = None,
 ) -> Result:
     venv = PackedVenv(image.venv, files) if image.venv else None
     python = venv.python() if venv else None
 
-    def layer(entries: Callable[[], Iterator[Entry]], what: str) -> Layer:
+    def is_installed(path: str) -> bool:
+        return any(path.startswith(f"{each}/") for each in files.environments.values())
+
+    def layer(
+        entries: Callable[[], Iterator[Entry]], what: str, is_here: Callable[[str], bool]
+    ) -> Layer:
         key = f"{what}\0{name}\0{image.project}"
-        bundles = packed_layers.write(store, entries, what, key, _REMEDY)
+        final = (lambda: built.over(entries(), is_here)) if built else entries
+        bundles = packed_layers.write(store, final, what, key, _REMEDY)
         return Layer(bundles, python.name if python else packed_format.ANY_PYTHON)
 
     def environments() -> Iterator[Entry]:
@@ -125,9 +142,11 @@ def _store(
             else:
                 yield from files.of_environment(directory, _NODE_CACHES)
 
-    layers = [layer(partial(_with_programs, image, files), "the project")]
+    layers = [
+        layer(partial(_with_programs, image, files), "the project", lambda it: not is_installed(it))
+    ]
     if files.environments:
-        layers.insert(0, layer(environments, "the environment"))
+        layers.insert(0, layer(environments, "the environment", is_installed))
     label = Label(
         platform,
         sorted(place.removeprefix(f"{APP}/") for place in files.environments.values()),

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from podling.aiokit.system import os_errors
 from podling.aiokit.text.terminal_text import one_line
@@ -18,7 +18,8 @@ from podling.cluster import platforms
 from podling.cluster.layout import Layout
 from podling.cluster.platforms import Platform
 from podling.deploy.packing import foreign_environments
-from podling.deploy.packing.packed_files import PackedFiles
+from podling.deploy.packing.built_files import BuiltFiles
+from podling.deploy.packing.packed_files import Entry, PackedFiles
 from podling.launcher.mapping import project_venv
 from podling.node.images.mapped_images import MappedImage
 
@@ -46,6 +47,15 @@ class Destination:
     """The local cluster that owns the store, or None if the store is only a cache for uploads."""
 
 
+class Selection(NamedTuple):
+    """What decides which files of a directory are packed. The fields are arguments of `pack`."""
+
+    include: Sequence[Path] = ()
+    secrets: Sequence[str] = ()
+    ignore_file: str = ""
+    top: str = ""
+
+
 def pack(
     layout: Layout,
     name: str,
@@ -65,7 +75,8 @@ def pack(
     """
     from podling.deploy.packing import packed_images
 
-    files = _files(layout, name, image, include, secrets, ignore_file, top)
+    _check_name(name)
+    files = _files(layout, image, Selection(include, secrets, ignore_file, top))
     platform = platforms.own()
     foreign_environments.refuse(image.project, image.venv, platform)
     files.choose_modules({}, partial(foreign_environments.of_modules, platform=platform))
@@ -76,24 +87,33 @@ def stage(
     to: Destination,
     name: str,
     image: MappedImage,
-    include: Sequence[Path] = (),
-    secrets: Sequence[str] = (),
-    ignore_file: str = "",
-    top: str = "",
+    selection: Selection | None = None,
     modules: Mapping[str, str] | None = None,
+    built: BuiltFiles | None = None,
 ) -> Packed:
     """Pack a project like `pack`, but only write the image's blobs, without registering its name or
     unpacking it.
 
     The caller must keep the store from being garbage-collected meanwhile. `modules` maps each
-    `node_modules` that was installed outside the project to its path in the project.
+    `node_modules` that was installed outside the project to its path in the project, and `built`
+    has what a build has changed.
     """
     from podling.deploy.packing import packed_images
 
-    files = _files(to.layout, name, image, include, secrets, ignore_file, top)
+    _check_name(name)
+    files = _files(to.layout, image, selection or Selection())
     why_incompatible = partial(foreign_environments.of_modules, platform=to.platform)
     files.choose_modules(modules or {}, why_incompatible)
-    return Packed(*packed_images.staged_project(to.store, to.platform, name, image, files))
+    return Packed(*packed_images.staged_project(to.store, to.platform, name, image, files, built))
+
+
+def listed(to: Destination, directory: str, selection: Selection) -> list[Entry]:
+    """Return the files and links of a directory that `stage` would pack, without its environments.
+
+    Raises ValueError and OSError.
+    """
+    files = _files(to.layout, MappedImage(project=directory), selection)
+    return [each for each in files.of_project() if each.status or each.link]
 
 
 def stage_whole(to: Destination, name: str, directory: str) -> Packed:
@@ -115,18 +135,10 @@ def stage_whole(to: Destination, name: str, directory: str) -> Packed:
     return Packed(*packed_images.staged_data(to.store, to.platform, name, str(folder)))
 
 
-def _files(
-    layout: Layout | None,
-    name: str,
-    image: MappedImage,
-    include: Sequence[Path],
-    secrets: Sequence[str],
-    ignore_file: str,
-    top: str,
-) -> PackedFiles:
+def _files(layout: Layout | None, image: MappedImage, selection: Selection) -> PackedFiles:
     from podling.launcher.mapping import mapping_checks
 
-    _check_name(name)
+    include, secrets, ignore_file, top = selection
     if not image.project:
         raise ValueError("only a project can be packed; name it with --project")
     if image.venv and Path(image.project).is_relative_to(image.venv):

@@ -1,21 +1,21 @@
 """Reads a service's `build`, either as a directory to pack or as an image to build.
 
 Packed code gets the command, variables and paths that its Dockerfile describes, but no `RUN` is
-executed.
+executed. Only the project's own build scripts that a `RUN` names become build steps.
 """
 
 import contextlib
 import os
 import re
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from podling.deploy.model import APP, ImageBuild, PackedMount, Service, is_within
+from podling.deploy.model import APP, BuildSteps, ImageBuild, PackedMount, Service, is_within
 from podling.deploy.packing import packing
 from podling.deploy.reading import compose_values as values
-from podling.deploy.reading import dockerfile
+from podling.deploy.reading import dockerfile, dockerfile_steps
 from podling.deploy.reading.compose_files import ComposeFiles
 from podling.deploy.reading.copy_targets import OF_THE_SYSTEM, CopyTargets, joined
 
@@ -48,8 +48,8 @@ _INSTALLED: Final = re.compile(r"/(.*(env|/\.local)/bin|usr/local/s?bin|(usr/)?s
 _INITS: Final = frozenset({"tini", "tini-static", "dumb-init"})
 _PROGRAM_FILE: Final = re.compile(r"[-\w./]+\.(py|[cm]?js|ts|rb|php|sh|jar|dll)")
 _NOTHING_IS_BUILT: Final = (
-    "Packing does not execute a Dockerfile's `RUN`, so build that file in the folder first, or "
-    "use an `image`"
+    "Packing does not execute a Dockerfile's `RUN`, so name the step that makes it, with "
+    "`x-podling: {build: COMMAND}`, or use an `image`"
 )
 _FOR_THE_BUILDER: Final = "context", "dockerfile", "dockerfile_inline", "args", "target", "network"
 _SWITCHES: Final = "no_cache", "pull"
@@ -63,8 +63,15 @@ class Build:
     """
 
     def __init__(
-        self, file: ComposeFiles, service: Service, value: Any, *, with_builder: bool
+        self,
+        file: ComposeFiles,
+        service: Service,
+        value: Any,
+        step: Sequence[str],
+        *,
+        with_builder: bool,
     ) -> None:
+        """`step` is the command of the service's own build step, if it has one."""
         given = {"context": value} if isinstance(value, str) else values.mapping(value)
         self._files = file.files
         self._service = service
@@ -79,6 +86,8 @@ class Build:
         service.recipe.is_own_code = True
         is_named = bool(given.keys() & {"dockerfile", "dockerfile_inline"})
         self.stage, self._is_buildable = dockerfile.Stage(), False
+        self._steps = BuildSteps(str(self.context), step, _arguments(file, given))
+        self._outputs: list[dockerfile_steps.Output] = []
         if is_named or os.path.lexists(path):
             self._read(file, given, path, with_builder=with_builder)
         service.base = self.stage.base
@@ -88,6 +97,31 @@ class Build:
             self._copy_targets = CopyTargets(self.context, self.stage)
         ignored = (f"{path}.dockerignore", f"{self.context}/.dockerignore")
         service.ignore_file = next(filter(os.path.lexists, ignored), "")
+        if self._is_buildable:
+            self._find_steps()
+
+    def _find_steps(self) -> None:
+        stage, targets = self.stage, self._copy_targets
+        scripts = [
+            each._replace(variables=_for_packed_code(each.variables))
+            for each in dockerfile_steps.scripts(stage, targets)
+        ]
+        self._steps = self._steps._replace(
+            scripts=scripts, collects_static=dockerfile_steps.collects_static(stage)
+        )
+        self._outputs += dockerfile_steps.outputs(
+            stage,
+            targets,
+            lambda source: bool(self._packed([source])),
+            of_any_stage=bool(self._steps.command),
+        )
+
+    @property
+    def _has_steps(self) -> bool:
+        return bool(self._steps.command or self._steps.scripts)
+
+    def _expect(self, output: str) -> None:
+        self._steps = self._steps._replace(outputs=[*self._steps.outputs, output])
 
     @contextlib.contextmanager
     def naming_the_builder(self) -> Iterator[None]:
@@ -104,11 +138,7 @@ class Build:
     def _read(
         self, file: ComposeFiles, given: dict[str, Any], path: Path, *, with_builder: bool
     ) -> None:
-        arguments = {
-            name: file.known[name] if each is None else values.text(each)
-            for name, each in values.assignments(given.get("args")).items()
-            if each is not None or name in file.known
-        }
+        arguments = self._steps.arguments
         text = given.get("dockerfile_inline") or self._files.text(str(path))
         text, target = values.text(text), values.text(given.get("target", ""))
         self._is_buildable = True
@@ -161,10 +191,13 @@ class Build:
             )
         service.image, service.build = "", str(self.context)
         service.code_at = self._copy_targets.code_at(stage.workdir)
-        service.recipe.defaults = {
-            it: each for it, each in stage.env.items() if it not in _OF_THE_ENVIRONMENT
-        }
-        if stage.builds:
+        service.recipe.defaults = _for_packed_code(stage.env)
+        if self._has_steps or (stage.builds and self._steps.collects_static):
+            self._notes.append(
+                f"no `RUN` is run without --build: {self._name} gets only its dependencies and "
+                "its build steps"
+            )
+        elif stage.builds:
             self._notes.append(f"no `RUN` is run without --build: {self._name} is packed as it is")
 
     def _require_server(self) -> None:
@@ -174,6 +207,8 @@ class Build:
                 "use an `image`, and mount your files into it"
             )
         for path, source in self._copy_targets.made(self.stage).items():
+            if any(each.pattern == path for each in self._outputs):
+                continue
             if source is None:
                 raise ValueError(
                     f"it copies {path}, which is not in {self._name}. {_NOTHING_IS_BUILT}"
@@ -199,15 +234,20 @@ class Build:
         This must be called after the service's volumes have been read.
         """
         service = self._service
-        mounts = {each.target: each for each in self._mounts()}
+        mounts = {each.target: each for each in (*self._mounts(), *self._place_outputs())}
         if len(mounts) > MOUNTS_MAX:
             raise ValueError(
                 f"its Dockerfile copies more than {MOUNTS_MAX} files to other paths than they "
                 "have in the folder, which is too many to mount; use an `image`"
             )
         service.packed_mounts += mounts.values()
-        if not service.build:
-            return
+        if service.build:
+            self._adapt_to_packed_code()
+        if service.build or self._outputs:
+            service.steps = self._steps
+
+    def _adapt_to_packed_code(self) -> None:
+        service = self._service
         copied = [each.target for each in self._copy_targets.all if each.source == "."]
         if service.working_dir in ("/", service.code_at, *OF_THE_SYSTEM.intersection(copied)):
             service.working_dir = ""
@@ -227,6 +267,19 @@ class Build:
             (),
             self._runnable([*service.entrypoint, *service.command]),
         )
+
+    def _place_outputs(self) -> Iterator[PackedMount]:
+        """Put the build's outputs where the Dockerfile copies them: those within the code by moves,
+        and the others by the mounts that are yielded.
+        """
+        service, moves = self._service, []
+        for _, source, target in self._outputs:
+            if service.build and is_within(target, service.code_at):
+                moves.append((source, os.path.relpath(target, service.code_at)))
+            elif target not in OF_THE_SYSTEM and target not in service.targets:
+                self._expect(source)
+                yield PackedMount(target, str(self.context), source)
+        self._steps = self._steps._replace(moves=[it for it in moves if it[0] != it[1]])
 
     def _mounts(self) -> Iterator[PackedMount]:
         """Yield a mount for each file or folder that the Dockerfile's `COPY` puts at another path
@@ -289,7 +342,12 @@ class Build:
         is_mounted = any(is_within(path, each) for each in service.targets)
         if is_installed or is_mounted or not self.stage.base:
             return
-        if (file := self._file_at(word)) is None:
+        file = self._file_at(word)
+        if self._has_steps and is_within(path, service.code_at):
+            if not (file and self._packed([os.path.relpath(file, self.context)])):
+                self._expect(os.path.relpath(path, service.code_at))
+            return
+        if file is None:
             raise ValueError(f"it runs {word}, which is not in {self._name}. {_NOTHING_IS_BUILT}")
         self._require_packed(os.path.relpath(file, self.context))
 
@@ -316,7 +374,19 @@ class Build:
         return shlex.split(first[2:]) if first.startswith("#!") else ["sh"]
 
 
-def _options(given: dict[str, Any], arguments: dict[str, str]) -> tuple[str, ...]:
+def _arguments(file: ComposeFiles, given: dict[str, Any]) -> dict[str, str]:
+    return {
+        name: file.known[name] if each is None else values.text(each)
+        for name, each in values.assignments(given.get("args")).items()
+        if each is not None or name in file.known
+    }
+
+
+def _for_packed_code(variables: Mapping[str, str]) -> dict[str, str]:
+    return {name: each for name, each in variables.items() if name not in _OF_THE_ENVIRONMENT}
+
+
+def _options(given: dict[str, Any], arguments: Mapping[str, str]) -> tuple[str, ...]:
     values.mapping(given, (*_FOR_THE_BUILDER, *_SWITCHES, *_WITHOUT_EFFECT))
     return (
         *(f"--build-arg={name}={value}" for name, value in sorted(arguments.items())),

@@ -10,7 +10,7 @@ from typing import Any, Final
 from podling.aiokit.text.similar_names import nearest
 from podling.deploy import model, variables
 from podling.deploy.model import File, Mount, Service
-from podling.deploy.reading import compose_runtime, volume_settings
+from podling.deploy.reading import compose_runtime, procfile, volume_settings
 from podling.deploy.reading import compose_values as values
 from podling.deploy.reading.builds import Build
 from podling.deploy.reading.compose_files import SECTIONS, ComposeFiles
@@ -238,7 +238,10 @@ class _ServiceReader:
             self.service.image = values.text(value)
 
     def _read_build(self, value: Any) -> None:
-        build = Build(self._file, self.service, value, with_builder=self._project.builds)
+        own = self._given.get("x-podling")
+        line = own.get("build") if isinstance(own, dict) else None
+        step = () if line is None else procfile.in_a_shell(values.text(line))
+        build = Build(self._file, self.service, value, step, with_builder=self._project.builds)
         if not self.service.built:
             entrypoint = self._words("entrypoint")
             with build.naming_the_builder():

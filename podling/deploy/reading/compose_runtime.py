@@ -156,7 +156,9 @@ def _hostname(service: Service, value: Any) -> None:
 
 
 def _extension(service: Service, value: Any) -> None:
-    given = values.mapping(value, ("schedule", "domains", "standby"))
+    given = values.mapping(value, ("schedule", "domains", "standby", "build"))
+    if "build" in given and not service.recipe.is_own_code:
+        raise ValueError("a build step needs code; add `build: .` to the service")
     service.declines_standby = not values.flag(given.get("standby", "true"))
     service.schedule = values.text(given.get("schedule", ""))
     service.domains = [*map(values.text, values.items(given.get("domains", [])))]

@@ -70,6 +70,19 @@ class CopyTargets:
             if each.origin is not None
         }
 
+    def source_in(self, stage: Stage, path: str) -> str | None:
+        """Return the file of the build context that is at this path in a stage, or None."""
+        return self._found(path, self._of(stage))
+
+    def place_in(self, stage: Stage, path: str) -> str | None:
+        """Return the path in the build context that corresponds to a path in a stage, even if no
+        such file exists. It is None outside the folders that the stage copies.
+        """
+        targets = self._of(stage)
+        manifests = (it for it in targets if posixpath.basename(it.source) == "package.json")
+        folders = [CopyTarget(*(joined(each, "..") for each in it)) for it in manifests]
+        return next(_sources(path, [*folders, *targets]), None)
+
     def source_of(self, path: str) -> str | None:
         """Return the file of the build context that is copied to this path of the
         image, or None.

@@ -24,6 +24,13 @@ class Copy(NamedTuple):
     """The stage that `COPY --from` names, or None if the files come from the build context."""
 
 
+class Run(NamedTuple):
+    text: str
+    workdir: str
+    variables: Mapping[str, str]
+    """The values that `ARG` and `ENV` have given so far."""
+
+
 @dataclass(slots=True)
 class Stage:
     base: str = ""
@@ -37,13 +44,12 @@ class Stage:
     exposed: list[int] = field(default_factory=list)
     volumes: list[str] = field(default_factory=list)
     copies: list[Copy] = field(default_factory=list)
-    runs: bool = False
-    """Whether the stage has a `RUN` instruction."""
+    runs: list[Run] = field(default_factory=list)
     shell: list[str] = field(default_factory=lambda: ["sh", "-c"])
 
     @property
     def builds(self) -> bool:
-        return self.runs or any(each.origin is not None for each in self.copies)
+        return bool(self.runs) or any(each.origin is not None for each in self.copies)
 
 
 def read(text: str, arguments: Mapping[str, str], target: str = "") -> Stage:
@@ -74,6 +80,7 @@ def _child(parent: Stage) -> Stage:
     stage = copy.copy(parent)
     stage.env, stage.copies = dict(parent.env), [*parent.copies]
     stage.exposed, stage.volumes = [*parent.exposed], [*parent.volumes]
+    stage.runs = [*parent.runs]
     return stage
 
 
@@ -140,7 +147,8 @@ class _StageReader:
             case "COPY" | "ADD":
                 self._copy(rest)
             case "RUN":
-                stage.runs = True
+                text = " ".join(_listed(rest) or [rest])
+                stage.runs.append(Run(text, stage.workdir or "/", self.known))
             case _:
                 self._read_command(instruction, rest)
 

@@ -145,7 +145,8 @@ class Folder:
         recovery_orders.give(services, now.recover_after or self._top_order)
         public = self._domains(name, services, now, past)
         notes = list(dict.fromkeys([*self._notes, *_outages(services)]))
-        return Project(name, services, now, notes, str(self.root), self._choices.install, public)
+        install = self._choices.install
+        return Project(name, services, now, notes, str(self.root), install, public, self.include)
 
     def _domains(
         self, name: str, services: Sequence[Service], now: Settings, past: Past

@@ -3,10 +3,12 @@
 import re
 from collections.abc import Mapping, Sequence
 
-from podling.deploy.model import Port, ProjectError, Service
+from podling.deploy.model import BuildSteps, Port, ProjectError, Service
 from podling.deploy.settings import Recipe
 
 WEB = "web"
+BUILD = "build"
+"""The line of a Procfile that is no process, but builds the code before it is packed."""
 JOBS = "release", "migrate"
 """The process types of a Procfile that run as Jobs, in this order, before the other processes
 start.
@@ -15,6 +17,10 @@ PORT = 8000
 GRACE_SECONDS = 30
 _OF_BASH = re.compile(r"(^|[;&|]) *(source |\[\[ )")
 _LINE = re.compile(r"([-\w]+)\s*:\s*(\S.*)")
+
+
+def in_a_shell(line: str) -> Sequence[str]:
+    return "bash" if _OF_BASH.search(line) else "sh", "-c", line
 
 
 def commands(text: str) -> dict[str, Sequence[str]]:
@@ -29,7 +35,7 @@ def commands(text: str) -> dict[str, Sequence[str]]:
         elif parts[1] in found:
             problems.append(f"Procfile: line {number} names {parts[1]} a second time")
         else:
-            found[parts[1]] = ("bash" if _OF_BASH.search(parts[2]) else "sh", "-c", parts[2])
+            found[parts[1]] = in_a_shell(parts[2])
     if problems:
         raise ProjectError(*problems)
     return found
@@ -47,6 +53,7 @@ def services(
         Service(
             name,
             build=directory,
+            steps=BuildSteps(directory, processes.get(BUILD, ())),
             command=command,
             recipe=Recipe({"PORT": port} if name == WEB else {}, [None], is_own_code=True),
             ports=[Port(int(port), is_published=True)] if name == WEB else [],
@@ -55,4 +62,5 @@ def services(
             is_job=name in jobs,
         )
         for name, command in processes.items()
+        if name != BUILD
     ]

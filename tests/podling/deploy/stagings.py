@@ -22,7 +22,7 @@ class Staged:
         self.project = Folder(root, {}, Choices(**choices)).project()
         with self.store.fetching():
             code = Code(packing.Destination(self.store.folder, platform), self.said.append)
-            self.images = code.stage(self.project, [], Live(self.project.name, {}))
+            self.images = code.stage(self.project, Live(self.project.name, {}))
         self.name = next(iter(self.images.values()))
 
     @property

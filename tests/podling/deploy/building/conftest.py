@@ -1,0 +1,3 @@
+from tests.podling.deploy.dependencies.conftest import cache
+
+__all__ = ["cache"]
