@@ -63,10 +63,10 @@ class PackedDirectory:
         made = [copies.relative(each) for each in self._built.entries] if self._built else []
         for path in planner.outputs:
             if not any(is_within(each, path) for each in made):
-                raise ValueError(
-                    f"its Dockerfile needs {path}, which no build step has made. Name a step with "
-                    "`x-podling: {build: COMMAND}`, or build the Dockerfile with --build"
-                )
+                remedy = "Name a step with `x-podling: {build: COMMAND}`, or use --build"
+                if (self._path / path).exists():
+                    remedy = f"To pack the one in the folder, add --include {path}"
+                raise ValueError(f"it needs {path}, which no build step has made. {remedy}")
 
     def pack(self) -> str:
         """Write the image's blobs, and return its name."""

@@ -122,9 +122,9 @@ if TYPE_CHECKING:
 def deploy(context: click.Context, /, **options: Any) -> None:
     """Run a folder's compose file, Procfile or COMMAND on the cluster.
 
-    This packs the code as it is, applies ordinary manifests, waits, and prints a URL. If the new
-    version fails, it says why, goes back to the previous one, and exits with 1. COMMAND must listen
-    on the port in the variable PORT.
+    This installs dependencies, builds and packs the code, applies ordinary manifests, waits, and
+    prints a URL. If the new version fails, it says why, goes back to the previous one, and exits
+    with 1. COMMAND must listen on the port in the variable PORT.
 
     \b
     podling deploy shop --scale web=3

@@ -69,7 +69,7 @@ def refuse(
 
 
 def _missing(service: Service, files: Set[str]) -> str:
-    """Return the program or archive that a service runs if it is neither packed nor on this machine."""
+    """Return the program or archive that a service runs, if it is missing."""
     try:
         words = shlex.split(" ".join([*service.entrypoint, *service.command]))
     except ValueError:
