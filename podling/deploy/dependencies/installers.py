@@ -18,9 +18,9 @@ class InstallerFailed(ValueError):
         self.lines = lines
 
 
-def run(command: Sequence[str | Path], folder: Path, variables: Mapping[str, str]) -> None:
-    """Run an installer in `folder`. If it fails, raise InstallerFailed with its last lines of
-    output.
+def run(command: Sequence[str | Path], folder: Path, variables: Mapping[str, str]) -> str:
+    """Run an installer in `folder`, and return its output. If it fails, raise InstallerFailed with
+    the last lines.
     """
     done = subprocess.run(
         command,
@@ -34,3 +34,4 @@ def run(command: Sequence[str | Path], folder: Path, variables: Mapping[str, str
     if done.returncode:
         lines = done.stdout.decode(errors="replace").strip().splitlines()[-SHOWN_LINES:]
         raise InstallerFailed(Path(command[0]).name, lines)
+    return done.stdout.decode(errors="replace")
