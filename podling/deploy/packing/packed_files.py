@@ -29,7 +29,10 @@ such as `.npmrc`.
 
 Such a file is packed only if git tracks it and it contains no password or token.
 """
-_LOGIN: Final = re.compile(rb'(?m)^[^#;\n]*(_auth\w*|_password) *= *(?!"?\$)\S|"auths"')
+_LOGIN: Final = re.compile(
+    rb"""(?m)^[^#;\n]*((_auth\w*|_password|npmAuth(Token|Ident))["']?[ =:]+(?![ =:]|["']?\$)\S"""
+    rb"""|://[^/\s:]*:(?!\$)[^/\s]+@)|"auths\""""
+)
 _LFS_POINTER: Final = b"version https://git-lfs.github.com/spec/"
 _LFS_SIZES: Final = range(120, 150)
 
@@ -240,6 +243,8 @@ class PackedFiles:
 
         `--include` overrides this only if it names the credential itself, not a directory above it.
         """
+        if found.name in (".yarnrc", ".yarnrc.yml") and Path(found) not in self._include:
+            return found.is_file() and _LOGIN.search(Path(found).read_bytes()) is not None
         if not (match := _CREDENTIAL.search(found.path, len(self._project))):
             return False
         path, credential = Path(found), Path(found.path[: match.end()])
