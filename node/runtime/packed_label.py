@@ -17,6 +17,10 @@ VERSION: Final = 1
 APP: Final = "/app"
 OF_MACHINE: Final = ".machine"
 """The directory in a virtual environment into which the node puts `bin/python` and `pyvenv.cfg`."""
+PACKAGE_MANAGER: Final = ".package-manager"
+"""The environment with the Yarn, pnpm or npm that a project's commands need."""
+PROGRAMS: Final = {PACKAGE_MANAGER: f"{PACKAGE_MANAGER}/bin", "node_modules": "node_modules/.bin"}
+"""The directories that go first on a container's PATH, each if the image has that environment."""
 PYTHON_NAME: Final = re.compile(r"(python|pypy)\d\.\d+t?")
 
 

@@ -33,7 +33,7 @@ from podling.node.runtime.cri.images import ImageTable, NoCommand
 from podling.node.runtime.cri.packed_images import PackedImage
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
 from podling.node.runtime.official_images.relocation import Relocation
-from podling.node.runtime.packed_label import APP, OF_MACHINE
+from podling.node.runtime.packed_label import APP, OF_MACHINE, PROGRAMS
 
 
 class PackedContainer:
@@ -65,9 +65,10 @@ class PackedContainer:
         self._record.venv = f"{code}/{python.venv}" if python else ""
         config.working_dir = config.working_dir or code
         mapped_containers.set_variables(self._image.settings, config)
-        if "node_modules" in self._image.environments:
+        folders = (it for at, it in PROGRAMS.items() if at in self._image.environments)
+        if first := ":".join(f"{code}/{each}" for each in folders):
             own = container_process.variables(config).get("PATH", self._image.search_path)
-            config.envs.add(key="PATH", value=os.fsencode(f"{code}/node_modules/.bin:{own}"))
+            config.envs.add(key="PATH", value=os.fsencode(f"{first}:{own}"))
         folder.mkdir(parents=True)
         folder.chmod(0o755)
         if kept and not self._is_read_only:
