@@ -5,13 +5,14 @@ to download anything.
 """
 
 import contextlib
-import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Set
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
+from podling.deploy.dependencies.node.workspace import Workspace
 from podling.deploy.model import Service
+from podling.deploy.settings import Settings
 
 PYTHON, NODE, OTHER = "Python", "Node.js", "other"
 SCRIPT_MAX: Final = 1 << 16
@@ -26,15 +27,37 @@ _SIGNS: Final = {
     OTHER: re.compile(rf"{_COMPILED}|go|golang|java|ruby|bundle|php|perl|dotnet|busybox|nginx"),
 }
 _WORD: Final = re.compile(r"[-\w./:]+")
+_PRELOADED: Final = re.compile(
+    r"(?<![-\w])(?:-r|--require|--import|--(?:experimental-)?loader)[= ]+['\"]?"
+    r"(?:(?:\./)?node_modules/)?((?:@[-\w.]+/)?\w[-\w.]*)"
+)
+_RUNNERS: Final = {"npm", "yarn", "pnpm"}
+_IN_ALL_MEMBERS: Final = {
+    "workspaces",
+    "--workspaces",
+    "-ws",
+    "--recursive",
+    "turbo",
+    "lerna",
+    "nx",
+}
 
 
 class Usage:
-    def __init__(self, directory: Path, services: Iterable[Service]) -> None:
+    def __init__(
+        self, directory: Path, services: Iterable[Service], settings: Settings | None = None
+    ) -> None:
         self._directory = directory
-        self._scripts: dict[str, str] = {}
-        with contextlib.suppress(OSError, ValueError, LookupError, TypeError):
-            self._scripts = dict(json.loads((directory / "package.json").read_bytes())["scripts"])
-        self._services = [self._words_of(it) for it in services if it.build == str(directory)]
+        self._manifests: dict[Path, dict[str, Any]] = {}
+        with contextlib.suppress(OSError, ValueError, AttributeError, TypeError):
+            self._manifests = Workspace(directory).manifests
+        own = [each for each in services if each.build == str(directory)]
+        variables = [settings.values(each.name) for each in own] if settings else []
+        self.is_development = any(each.get("NODE_ENV") == "development" for each in variables)
+        options = " ".join(each.get("NODE_OPTIONS", "") for each in variables)
+        self.preloaded: set[str] = {*_PRELOADED.findall(options)}
+        """The packages that the commands have Node.js load first, as with `--import tsx`."""
+        self._services = [self._words_of(each) for each in own]
         self.words = set[str]().union(*self._services)
         """The base names of all words in the services' commands, and in the scripts that those run.
         """
@@ -54,19 +77,33 @@ class Usage:
     def _words_of(self, service: Service) -> set[str]:
         check = service.healthcheck.command if service.healthcheck else ()
         base = re.sub(".*/|[:@].*", "", service.base)
-        new = {*_WORD.findall(" ".join([*service.entrypoint, *service.command, *check, base]))}
+        new = {*self._read(" ".join([*service.entrypoint, *service.command, *check, base]))}
         seen = set[str]()
         while new:
             seen |= new
             paths = (each.removeprefix(f"{service.code_at}/") for each in new)
             new = {word for each in paths for word in self._within(each)}
-            if seen & {"npm", "yarn", "pnpm"}:
-                named = (
-                    it for at, it in self._scripts.items() if {at, at.removeprefix("pre")} & seen
-                )
-                new.update(_WORD.findall(" ".join(map(str, named))))
+            if seen & _RUNNERS:
+                new.update(self._read(" ".join(self._scripts(seen))))
             new -= seen
         return {each.rpartition("/")[2] for each in seen}
+
+    def _read(self, commands: str) -> list[str]:
+        """Return the words of some commands, and note the packages that they preload."""
+        self.preloaded.update(_PRELOADED.findall(commands))
+        return _WORD.findall(commands)
+
+    def _scripts(self, words: Set[str]) -> Iterator[str]:
+        """Yield the scripts that `words` name, also those of the workspace members they name."""
+        names = {each.rstrip("./").rpartition("/")[2] for each in words}
+        is_for_all = words & _IN_ALL_MEMBERS or {"pnpm", "-r"} <= words
+        for path, manifest in self._manifests.items():
+            is_named = is_for_all or {path.name, str(manifest.get("name")).split("/")[-1]} & names
+            is_run = path == self._directory or (is_named and self._directory in path.parents)
+            if is_run and isinstance(scripts := manifest.get("scripts"), dict):
+                yield from (
+                    str(it) for at, it in scripts.items() if {at, at.removeprefix("pre")} & words
+                )
 
     def _within(self, word: str) -> Iterator[str]:
         """If `word` names a shell script of the project, yield the script's words. If it names
@@ -82,6 +119,6 @@ class Usage:
             if text.startswith("\x7fELF"):
                 yield _COMPILED
             elif word.endswith(".sh") or re.match(r"#!.*\b(ba|da|a|z)?sh\b", first):
-                yield from _WORD.findall(re.sub(r"(?m)^\s*#.*", "", text))
+                yield from self._read(re.sub(r"(?m)^\s*#.*", "", text))
             elif first.startswith("#!"):
-                yield from _WORD.findall(first)
+                yield from self._read(first)

@@ -82,6 +82,11 @@ def of_modules(modules: Path, platform: Platform) -> str:
     return ""
 
 
+def manifests(modules: Path) -> dict[Path, dict[str, Any]]:
+    """Return the package.json of each package in a `node_modules`, by the package's directory."""
+    return {Path(each): _manifest(each) for each in _packages(str(modules))}
+
+
 def npm_names(platform: Platform) -> dict[str, str]:
     """Return the platform's `os`, `cpu` and `libc`, spelled as in a `package.json`."""
     different = {"amd64": "x64", "386": "ia32", "ppc64le": "ppc64"}
