@@ -8,7 +8,7 @@ from pathlib import Path
 
 from podling.deploy.dependencies.cache import Cache
 from podling.deploy.dependencies.installers import InstallerFailed
-from podling.deploy.dependencies.node.with_npm import NodeProject
+from podling.deploy.dependencies.node.project import NodeProject
 from podling.deploy.dependencies.python.project import PythonProject
 from podling.deploy.dependencies.usage import NODE, PYTHON, Usage
 from podling.deploy.model import Project
@@ -33,7 +33,7 @@ class Directory:
         self.services = project.services
         self.own = [each for each in project.services if each.build == str(directory)]
         self.install = project.install if self.own else False
-        self.usage = Usage(directory, project.services)
+        self.usage = Usage(directory, project.services, project.settings)
         self.platform = to.platform
         self.is_here = to.layout is not None or to.platform.host == socket.gethostname()
         self._cache = cache
@@ -51,10 +51,10 @@ class Directory:
     @cached_property
     def node(self) -> NodeProject:
         try:
-            return NodeProject(self.path, self.usage.words)
+            return NodeProject(self.path, self.usage)
         except AttributeError, TypeError:
             raise ValueError(
-                "its package-lock.json is malformed; write it again with: npm install"
+                "its package.json or its lock file is malformed; correct the file"
             ) from None
 
     def may_run(self, language: str) -> bool:
