@@ -89,6 +89,8 @@ nav:
       - docs/reference/pods.md
       - docs/reference/images.md
       - docs/reference/deploy.md
+      - docs/reference/python-dependencies.md
+      - docs/reference/node-dependencies.md
       - docs/reference/releases.md
       - docs/reference/mapping.md
       - docs/reference/storage.md
