@@ -2,11 +2,12 @@
 
 import contextlib
 import sys
-from functools import partial
+from functools import cached_property
 from pathlib import Path
 
 from podling.deploy.dependencies.directory import Directory, misfit
 from podling.deploy.dependencies.python import use, with_uv
+from podling.deploy.dependencies.python.build_environment import BuildEnvironment
 from podling.deploy.dependencies.usage import PYTHON
 from podling.deploy.packing import foreign_environments
 from podling.launcher.mapping import mapping_checks
@@ -23,6 +24,19 @@ class PythonEnvironment:
 
     def to_pack(self) -> str:
         """Return the virtual environment to pack, or ""."""
+        return self._venv
+
+    def prepare_build(self, copy: Path) -> list[Path]:
+        """Return the directories to put first on the PATH of a build on this machine.
+
+        Their programs have the project's dependencies, and import its own packages from `copy`.
+        """
+        if not self._venv:
+            return []
+        return [BuildEnvironment(self._directory, Path(self._venv)).beside(copy)]
+
+    @cached_property
+    def _venv(self) -> str:
         found = mapping_checks.default_venv(self._directory.path)
         venv = found.resolve() if found else None
         if venv and not use.needs(str(self._directory.path), self._directory.services, str(venv)):
@@ -41,7 +55,7 @@ class PythonEnvironment:
             return self._installed_venv()
         # Podling's own environment is often active by chance, so it is no reason to fail.
         if venv and why and not self._is_podlings(venv) and self._directory.may_run(PYTHON):
-            raise ValueError(misfit(venv, why, "a uv.lock or a requirements.txt"))
+            raise ValueError(misfit(venv, why, "a lock file or a requirements.txt"))
         self._directory.leave_out(venv, why)
         return str(venv) if venv and not why else ""
 
@@ -79,9 +93,17 @@ class PythonEnvironment:
         return f"it needs {names[0]}, and the cluster has {offered}"
 
     def _installed_venv(self) -> str:
-        project, platform = self._directory.python, self._directory.platform
-        python = project.python(platform, self._directory.own[0].base)
-        key = project.inputs.key(project.file, python, platform.name, platform.libc)
-        install = partial(with_uv.install, project, python, platform)
-        what = f"{project.file} with uv, for {python}"
-        return str(self._directory.entry(key, what, install) / with_uv.VENV)
+        directory, project = self._directory, self._directory.python
+        pythons = project.pythons(directory.platform, directory.own[0].base)
+        for each in project.unused_locks:
+            directory.say(f"note: {each} is not used, because {project.file} comes first")
+        installation = with_uv.Installation(
+            project, directory.platform, pythons, directory.usage.words, directory.say
+        )
+        what = f"{project.file} with {project.source.tool or 'uv'}, for {pythons[0]}"
+        venv = directory.entry(installation.key, what, installation.make) / with_uv.VENV
+        if (used := next(venv.glob("lib/*")).name) != pythons[0]:
+            directory.say(
+                f"note: using {used}, as {project.file} does not install for {pythons[0]}"
+            )
+        return str(venv)

@@ -7,14 +7,19 @@ afterwards and refused.
 
 import os
 import re
-import shutil
 import sys
+import tempfile
+from collections.abc import Callable, Sequence, Set
 from pathlib import Path
 from typing import Final
 
 from podling.cluster.platforms import Platform
-from podling.deploy.dependencies import installers
-from podling.deploy.dependencies.python.project import LOCK, PYPROJECT, PythonProject
+from podling.deploy.dependencies.installers import InstallerFailed, without_credentials
+from podling.deploy.dependencies.python import install_failures, launchers
+from podling.deploy.dependencies.python.pip_settings import PipSettings
+from podling.deploy.dependencies.python.project import PythonProject, installed_versions
+from podling.deploy.dependencies.python.sources.source import Batch
+from podling.deploy.dependencies.python.uv_program import Uv
 from podling.deploy.packing import foreign_environments
 from podling.node.runtime import interpreters
 
@@ -23,6 +28,7 @@ _MACHINES: Final = {"amd64": "x86_64", "arm64": "aarch64"}
 _MANYLINUX: Final = 17, 28, *range(31, 41)
 """The minor versions of glibc that uv can install for."""
 _WITH_PATHS: Final = "*.pth", "_*editable*.py", "*.dist-info/direct_url.json"
+_UV_INDEXES: Final = re.compile(r"UV_(\w*INDEX(_URL|_STRATEGY)?|FIND_LINKS|CONSTRAINT|OVERRIDE)")
 
 
 def target(platform: Platform) -> str:
@@ -35,53 +41,117 @@ def target(platform: Platform) -> str:
     return f"{machine}-manylinux_2_{minor}"
 
 
-def install(
-    project: PythonProject, python: str, platform: Platform, entry: Path, scratch: Path
-) -> None:
-    """Install the project's requirements into a new `.venv` in the cache directory `entry`. Raises
-    ValueError and OSError.
-
-    Raises ValueError and OSError.
-    """
-    venv, copy = entry / VENV, project.inputs.copy(scratch)
-    own = interpreters.installed(os.environ.get("PATH", "")).get(python, sys.executable)
-    program = _program()
-
-    def uv(*arguments: str | Path) -> None:
-        installers.run([program, *arguments], copy, {"UV_PYTHON_DOWNLOADS": "never"})
-
-    uv("venv", "--quiet", "--no-project", "--python", own, venv)
-    wanted = ["--requirements", project.file]
-    linking = [] if project.is_editable else ["--no-editable"]
-    if project.file == LOCK:
-        project.check_lock()
-        wanted[1] = "pylock.podling.toml"
-        uv("export", "--quiet", "--frozen", "--no-dev", *linking, "--output-file", wanted[1])
-    elif project.file == PYPROJECT and project.is_package:
-        wanted = ["--editable", "."]
-    # With hard links, editing a file in another environment would change this one too.
-    options = ["--python", str(venv), "--link-mode", "copy", *linking]
-    options += ["--python-version", platform.version_of(python)]
-    uv("pip", "install", *options, "--python-platform", target(platform), *wanted)
-    if project.inputs.linked:
-        _check_nothing_is_left_behind(copy, project.inputs.project)
-    _detach(venv, python, scratch)
-    if why := foreign_environments.of_venv(venv, platform):
-        raise ValueError(
-            f"a dependency has no wheel for the cluster, and what was compiled here does not fit: "
-            f"{why}. Deploy from a machine like the cluster's, or build an image with --build"
-        )
+class Misfit(ValueError):
+    """What was compiled on this machine cannot run on the cluster."""
 
 
-def _program() -> str:
-    import uv
+class Installation:
+    """Installs one project for the cluster. Methods raise ValueError and OSError."""
 
-    try:
-        return uv.find_uv_bin()
-    except FileNotFoundError:
-        if found := shutil.which("uv"):
-            return found
-        raise ValueError("uv is missing; install Podling again") from None
+    def __init__(
+        self,
+        project: PythonProject,
+        platform: Platform,
+        pythons: Sequence[str],
+        words: Set[str],
+        say: Callable[[str], None],
+    ) -> None:
+        """`pythons` are tried in turn. `words` are the words of the services' commands."""
+        self._project = project
+        self._source = project.source
+        self._platform = platform
+        self._pythons = pythons
+        self._say = say
+        self._pip = PipSettings()
+        self._tools = project.development_tools(words)
+        self._launchers = launchers.TOOLS & {*words, project.source.tool}
+        self._is_package_run = bool(project.package.scripts & words)
+
+    @property
+    def key(self) -> str:
+        """The key of the result in the cache. A new password does not change it."""
+        own = sorted(each for each in os.environ.items() if _UV_INDEXES.fullmatch(each[0]))
+        indexes = without_credentials(ascii([own, self._pip.state, self._source.variables]))
+        commands = sorted(self._tools), sorted(self._launchers), self._is_package_run
+        cluster = self._pythons, self._platform.name, self._platform.libc
+        return self._project.inputs.key(self._project.file, cluster, indexes, commands)
+
+    def make(self, entry: Path, scratch: Path) -> None:
+        """Install into a new `.venv` in the cache directory `entry`."""
+        uv = Uv(self._project.inputs.copy(scratch), entry / VENV, self._pip)
+        uv.make_venv(_interpreter(self._pythons[0]))
+        self._source.check(uv)
+        python = self._install_for_any(uv, self._source.export(uv, ()))
+        if missing := self._tools - installed_versions(uv.venv).keys():
+            groups = sorted(name for name, it in self._source.groups.items() if it & missing)
+            self._say(
+                f"note: also installing {', '.join(groups)}, as a command runs {min(missing)}"
+            )
+            self._install(uv, self._source.export(uv, groups), python)
+        if self._project.inputs.linked:
+            _check_nothing_is_left_behind(uv.copy, self._project.inputs.project)
+        if self._project.adds_package:
+            self._add_package(uv, python)
+        launchers.write(uv.venv, self._launchers, self._source.tool, self._source.tasks)
+        detach(uv.venv, python, scratch)
+
+    def _install_for_any(self, uv: Uv, batches: Sequence[Batch]) -> str:
+        """Return the first Python for which the installation works."""
+        failures: list[ValueError] = []
+        for python in self._pythons:
+            if failures:
+                self._say(f"that failed; trying {python}, which the project allows too")
+                uv.make_venv(_interpreter(python))
+            try:
+                self._install(uv, batches, python)
+            except (InstallerFailed, Misfit) as failure:
+                failures.append(failure)
+                if isinstance(failure, InstallerFailed) and not install_failures.is_of_python(
+                    failure.lines
+                ):
+                    break
+            else:
+                return python
+        raise failures[0]
+
+    def _install(self, uv: Uv, batches: Sequence[Batch], python: str) -> None:
+        options = ["--python-version", self._platform.version_of(python)]
+        options += ["--python-platform", target(self._platform)]
+        for batch in batches:
+            is_linking = self._project.local.are_editable or batch.is_linked_as_it_says
+            linking = [] if is_linking else ["--no-editable"]
+            uv.install([*options, *linking, *batch.places, *batch.arguments], batch.indexes)
+        if why := _why_foreign(uv.venv, python, self._platform):
+            raise Misfit(
+                "a dependency has no wheel for the cluster, and what was compiled here does not "
+                f"fit: {why}. Deploy from a machine like the cluster's, or build an image with "
+                "--build"
+            )
+
+    def _add_package(self, uv: Uv, python: str) -> None:
+        self._project.package.make_buildable(uv.copy)
+        arguments = [*self._pip.places, "--no-deps", "--no-sources", "--editable", "."]
+        try:
+            batch = Batch(arguments, self._pip.indexes, is_linked_as_it_says=True)
+            self._install(uv, [batch], python)
+            _check_nothing_is_left_behind(uv.copy, self._project.inputs.project)
+        except ValueError:
+            # Many applications describe a package that nobody has ever built.
+            if self._is_package_run:
+                raise
+            self._say("note: the project cannot be installed as a package; it runs from its folder")
+
+
+def _why_foreign(venv: Path, python: str, platform: Platform) -> str:
+    """Judge the packages as they will be packed: for `python`, without this machine's Python."""
+    with tempfile.TemporaryDirectory() as name:
+        Path(name, "lib").mkdir()
+        Path(name, "lib", python).symlink_to(next(venv.glob("lib/*")))
+        return foreign_environments.of_venv(Path(name), platform)
+
+
+def _interpreter(python: str) -> str:
+    return interpreters.installed(os.environ.get("PATH", "")).get(python, sys.executable)
 
 
 def _check_nothing_is_left_behind(copy: Path, project: Path) -> None:
@@ -94,9 +164,9 @@ def _check_nothing_is_left_behind(copy: Path, project: Path) -> None:
             )
 
 
-def _detach(venv: Path, python: str, scratch: Path) -> None:
-    """Remove the paths of this machine and of the temporary copy from a virtual environment, so
-    that the same inputs always give the same image.
+def detach(venv: Path, python: str, scratch: Path) -> None:
+    """Remove credentials, and the paths of this machine and of the temporary copy, from a virtual
+    environment, so that the same inputs always give the same image.
     """
     (library,) = (venv / "lib").iterdir()
     packages = library.rename(library.with_name(python)) / "site-packages"
@@ -106,6 +176,8 @@ def _detach(venv: Path, python: str, scratch: Path) -> None:
     (venv / "pyvenv.cfg").write_text("home = /usr/bin\n")
     for each in (path for pattern in _WITH_PATHS for path in packages.glob(pattern)):
         each.write_bytes(each.read_bytes().replace(os.fsencode(scratch), b""))
+    for origin in packages.glob("*.dist-info/direct_url.json"):
+        origin.write_text(re.sub(r'\?[^"#]*', "", without_credentials(origin.read_text())))
     for record in packages.glob("*.dist-info/RECORD"):
         record.with_name("uv_cache.json").unlink(missing_ok=True)
         record.write_bytes(re.sub(rb",sha256=[-\w]+,\d+", b",,", record.read_bytes()))

@@ -140,10 +140,10 @@ def test_the_python_version_is_the_one_on_the_cluster_that_the_project_s_files_a
         write(tmp_path, {".python-version": pinned, "pyproject.toml": settings})
     )
     if chosen:
-        assert project.python(CLUSTER, base) == chosen
+        assert project.pythons(CLUSTER, base)[0] == chosen
     else:
         with pytest.raises(ValueError, match=r"but the cluster has 3\.14, 3\.11\.2; install"):
-            project.python(CLUSTER, base)
+            project.pythons(CLUSTER, base)
 
 
 @pytest.mark.parametrize(
