@@ -1,4 +1,4 @@
-"""Caches the environments that deploys have installed, each under a digest of its input files.
+"""Caches what deploys have installed and built, each under a digest of its input files.
 
 An entry is built under a temporary name and then renamed, so it is either complete or absent. If
 two deploys build the same one, the first wins. Entries are removed only while no deploy uses the
@@ -13,10 +13,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import IO, Final
 
-from podling.aiokit.files.file_trees import remove_tree
+from podling.aiokit.files.file_trees import remove_tree, walk
 from podling.node import user_home
 
-KEPT: Final = 10
+MAX_BYTES: Final = 5 << 30
+_SIZES: Final = ".sizes"
 _UNFINISHED: Final = "unfinished-"
 
 
@@ -26,8 +27,10 @@ class Cache:
     No process removes an entry while this object is open. Methods raise OSError.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, max_bytes: int = MAX_BYTES) -> None:
+        self._max_bytes = max_bytes
         self._lock: IO[str] | None = None
+        self._in_use: set[Path] = set()
 
     @property
     def folder(self) -> Path:
@@ -59,20 +62,51 @@ class Cache:
                     (work / "entry").rename(path)
             finally:
                 remove_tree(work)
+            self._measure(path)
         os.utime(path)
+        self._in_use.add(path)
         return path
 
     def close(self) -> None:
-        """Release the cache's lock. If no other deploy is using the cache, delete all but its KEPT
-        newest environments.
+        """Release the cache's lock. If no other deploy is using the cache, delete the least
+        recently used entries until the rest fit, except those that this deploy has used.
         """
         if self._lock is None:
             return
         with self._lock, contextlib.suppress(OSError):  # Then a later deploy will tidy up.
             fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            entries = sorted(self.folder.glob("[0-9a-f]*"), key=lambda it: -it.stat().st_mtime_ns)
-            for old in entries[KEPT:]:
-                old.rename(old.with_name(_UNFINISHED + old.name))
+            self._evict()
             for each in self.folder.glob(f"{_UNFINISHED}*"):
                 remove_tree(each)
         self._lock = None
+        self._in_use.clear()
+
+    def _evict(self) -> None:
+        entries = (it for it in self.folder.glob("[!.]*") if not it.name.startswith(_UNFINISHED))
+        sizes = {each: self._size(each) for each in entries}
+        total = sum(sizes.values())
+        for old in sorted(sizes.keys() - self._in_use, key=lambda it: it.stat().st_mtime_ns):
+            if total <= self._max_bytes:
+                break
+            self._record(old).unlink(missing_ok=True)
+            old.rename(old.with_name(_UNFINISHED + old.name))
+            total -= sizes[old]
+
+    def _size(self, entry: Path) -> int:
+        try:
+            return int(self._record(entry).read_bytes())
+        except FileNotFoundError, ValueError:
+            return self._measure(entry)
+
+    def _measure(self, entry: Path) -> int:
+        """Return an entry's bytes on disk, and record them, so that no later deploy walks it."""
+        found = (os.lstat(it.name, dir_fd=it.parent) for it in walk(entry))
+        # Hard links share their blocks.
+        size = 512 * sum({it.st_ino: it.st_blocks for it in found}.values())
+        with contextlib.suppress(OSError):  # On a full disk, eviction must still go on.
+            self._record(entry).parent.mkdir(exist_ok=True)
+            self._record(entry).write_text(str(size))
+        return size
+
+    def _record(self, entry: Path) -> Path:
+        return self.folder / _SIZES / entry.name

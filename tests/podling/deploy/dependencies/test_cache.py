@@ -5,7 +5,10 @@ from contextlib import closing
 
 import pytest
 
-from podling.deploy.dependencies.cache import KEPT, Cache
+from podling.deploy.dependencies.cache import Cache
+
+SIZE = 100_000
+FOR_TWO = int(2.5 * SIZE)
 
 
 def writing(text):
@@ -37,14 +40,42 @@ def test_two_concurrent_installs_of_one_environment_both_use_the_one_that_finish
     assert names(cache) == {"a"}
 
 
-def test_the_least_recently_used_environment_is_evicted_once_no_deploy_uses_the_cache(cache):
-    keys = [f"a{number}" for number in range(KEPT + 1)]
-    with closing(Cache()) as packing:
-        packing.entry(keys[0], writing(""))
+def filling(entry, _):
+    (entry / "file").write_bytes(os.urandom(SIZE))
+
+
+def test_the_least_recently_used_entry_is_evicted_once_no_deploy_uses_the_cache(cache):
+    with closing(Cache(FOR_TWO)) as packing:
+        packing.entry("a", filling)
         (cache / "unfinished-killed").mkdir()
-        with closing(Cache()) as other:
-            for time, key in enumerate(keys):
-                os.utime(other.entry(key, writing("")), (time, time))
-        assert len(names(cache)) == KEPT + 2
-        packing.entry(keys[0], writing(""))
-    assert names(cache) == {*keys} - {keys[1]}
+        with closing(Cache(FOR_TWO)) as other:
+            for time, key in enumerate("acb"):
+                os.utime(other.entry(key, filling), (time, time))
+        assert len(names(cache)) == 4
+    assert names(cache) == names(cache / ".sizes") == {"a", "b"}
+
+
+def test_many_small_entries_stay_and_so_does_all_that_the_deploy_has_used(cache):
+    for number in range(12):
+        with closing(Cache(FOR_TWO)) as one:
+            one.entry(f"a{number}", writing("small"))
+    assert len(names(cache)) == 12
+    with closing(Cache(FOR_TWO)) as one:
+        for key in "bcd":
+            one.entry(key, filling)
+    assert names(cache) == {*"bcd"}
+
+
+def test_an_entry_is_measured_only_once_even_if_it_came_without_a_size(cache):
+    (cache / "a").mkdir(parents=True)
+    filling(cache / "a", None)
+    with closing(Cache(FOR_TWO)) as one:
+        made = one.entry("b", filling)
+    for entry in (made, cache / "a"):
+        (entry / "unseen").write_bytes(os.urandom(FOR_TWO))
+    with closing(Cache(FOR_TWO)) as one:
+        one.entry("b", filling)
+    assert names(cache) == {"a", "b"}
+    with closing(Cache(FOR_TWO)) as one:
+        one.entry("c", filling)
+    assert names(cache) == {"b", "c"}
