@@ -14,11 +14,28 @@ from podling.deploy.live import Live
 from podling.diagnosis.findings import Finding
 from podling.kube import kinds
 from podling.kube.objects import meta
+from podling.node.images import packed_names
 
 _ABOUT_OBJECTS: Final = re.compile(
     r"kubectl -n \S+ (logs|(rollout )?\w+ (deployment|job|service|ingress|pod)\b)|\bmanifest\b"
 )
 _FAILED_PULL: Final = re.compile(r'Image "\S+" cannot be pulled')
+_MISSING: Final = re.compile(
+    r"No module named|Cannot find (module|package)|MODULE_NOT_FOUND|exited with code 127"
+    r"|\b(ba)?sh: .*: (command )?not found|executable file not found"
+)
+_DEPENDENCIES: Final = (
+    "A module or command is missing. If its name is right, add its package to the project's "
+    "dependencies, not those for development, and update the lock. If a build makes it, "
+)
+_NOT_PACKED: Final = (
+    f"{_DEPENDENCIES}name that step in a Procfile's line `build: COMMAND`",
+    f"{_DEPENDENCIES}give the service `x-podling: {{build: COMMAND}}`, or use --build",
+)
+_NOT_IN_THE_IMAGE: Final = (
+    "A module or command is missing. If its name is right, have the image install it, with the "
+    "other dependencies",
+) * 2
 _PORT: Final = (
     "Have the program listen on 0.0.0.0 and the port in $PORT",
     "Have the program listen on 0.0.0.0 and the port that `ports` or `expose` gives it",
@@ -65,15 +82,24 @@ def relevant(
     ]
 
 
-def for_folder(finding: Finding, live: Live, *, is_compose: bool) -> Finding:
+def for_folder(
+    finding: Finding, live: Live, log: Sequence[str] = (), *, is_compose: bool
+) -> Finding:
     """Reword a diagnosed problem for the user of `podling deploy`: its remedy says what to change
     in the project's files, and it names services instead of pods.
+
+    `log` has further lines from the log of that service.
     """
-    if finding.subject.name not in live.own(kinds.DEPLOYMENT) | live.own(kinds.JOB):
+    workloads = live.own(kinds.DEPLOYMENT) | live.own(kinds.JOB)
+    if finding.subject.name not in workloads:
         return finding
-    remedy = finding.remedy
-    if finding.cause in _BY_CAUSE or _ABOUT_OBJECTS.search(remedy):
-        for_procfile, for_compose = _BY_CAUSE.get(finding.cause, ("Correct that", "Correct that"))
+    remedy, advice = finding.remedy, _BY_CAUSE.get(finding.cause)
+    said = finding.summary, *finding.evidence, *log
+    if finding.cause in ("command", "crash") and any(map(_MISSING.search, said)):
+        image = own_objects.container(workloads[finding.subject.name])["image"]
+        advice = _NOT_PACKED if packed_names.is_packed(image) else _NOT_IN_THE_IMAGE
+    if advice or _ABOUT_OBJECTS.search(remedy):
+        for_procfile, for_compose = advice or ("Correct that", "Correct that")
         what = for_compose if is_compose else for_procfile
         is_long = ", " in what or ". " in what
         remedy = f"{what}. Then deploy again." if is_long else f"{what}, and deploy again."

@@ -200,7 +200,12 @@ class Rollout:
         found = advice.relevant(found, live.project, unstarted)
         failure.notes = advice.failed_pulls(found, logged)
         failure.findings = [
-            advice.for_folder(advice.without_log(each, logged), live, is_compose=is_compose)
+            advice.for_folder(
+                advice.without_log(each, logged),
+                live,
+                failure.log if each.subject.name == logged else (),
+                is_compose=is_compose,
+            )
             for each in found
             if each.subject.kind != "Job" or each.subject.name in failure.services
         ]

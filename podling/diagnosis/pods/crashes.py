@@ -84,7 +84,9 @@ def explain(container: Container, trouble: str = "keeps crashing") -> Finding:
         cause, _, remedy = closed.get("message", "").rpartition(". ")
         return case.finding("path-not-given", f"{trouble}: {how}", remedy, [f"{cause}.", *lines])
     if cannot_run:
-        remedy = case.edit(f"Correct the command of the {container}")
+        is_missing = ended.get("exitCode") == 127
+        mend = "Install what is missing in the image, or correct" if is_missing else "Correct"
+        remedy = case.edit(f"{mend} the command of the {container}")
         return case.finding("command", f"cannot run: {how}", remedy, lines)
     if refused := refused_writes.find(container, of_last_end=True):
         return refused
