@@ -16,6 +16,7 @@ start.
 PORT = 8000
 GRACE_SECONDS = 30
 _OF_BASH = re.compile(r"(^|[;&|]) *(source |\[\[ )")
+_QUOTED_OR_COMMENT = re.compile(r"""'[^']*'|"[^"]*"|\\.| #.*""")
 _LINE = re.compile(r"([-\w]+)\s*:\s*(\S.*)")
 
 
@@ -32,6 +33,8 @@ def commands(text: str) -> dict[str, Sequence[str]]:
             continue
         if not (parts := _LINE.fullmatch(line)):
             problems.append(f"Procfile: line {number} is not NAME: COMMAND")
+        elif "\N{NO-BREAK SPACE}" in _QUOTED_OR_COMMENT.sub("", parts[2]):
+            problems.append(f"Procfile: line {number} has a no-break space; type a plain one")
         elif parts[1] in found:
             problems.append(f"Procfile: line {number} names {parts[1]} a second time")
         else:
@@ -41,13 +44,19 @@ def commands(text: str) -> dict[str, Sequence[str]]:
     return found
 
 
+def web_port(variables: Mapping[str, str]) -> int:
+    """Return the port on which `web` must listen. Raises ProjectError."""
+    given = variables.get("PORT", str(PORT))
+    if not (re.fullmatch("[0-9]{1,5}", given) and 0 < int(given) < 1 << 16):
+        raise ProjectError("the variable PORT must be a number from 1 to 65535")
+    return int(given)
+
+
 def services(
     processes: Mapping[str, Sequence[str]], directory: str, variables: Mapping[str, str]
 ) -> list[Service]:
     """Return a service for each process type. Raises ProjectError."""
-    port = variables.get("PORT", str(PORT))
-    if not (re.fullmatch("[0-9]{1,5}", port) and 0 < int(port) < 1 << 16):
-        raise ProjectError("the variable PORT must be a number from 1 to 65535")
+    port = str(web_port(variables))
     jobs = [each for each in JOBS if each in processes]
     return [
         Service(
