@@ -207,6 +207,8 @@ class Service:
     user: str = ""
     """The user to run as, in the form `USER[:GROUP]`. Each is an ID, or a name in the image."""
     ulimits: dict[str, str] = field(default_factory=dict)
+    limits_pids: bool = False
+    """Whether the file asks for a limit on processes, which a pod cannot set for itself."""
     security: dict[str, Any] = field(default_factory=dict)
     """Fields of the container's securityContext."""
     pod: dict[str, Any] = field(default_factory=dict)
@@ -348,11 +350,8 @@ def problems(services: Sequence[Service], settings: Settings) -> Iterator[str]:
     """Yield an error message for each mistake in the services, whichever kind of file they are
     from.
     """
-    if not 0 < len(services) <= SERVICES_MAX:
-        if services:
-            yield f"there are {len(services)} services, but there may be at most {SERVICES_MAX}"
-        else:
-            yield "the file names no service"
+    if len(services) > SERVICES_MAX:
+        yield f"there are {len(services)} services, but there may be at most {SERVICES_MAX}"
         return
     for service in services:
         values, words = settings.values(service.name), [*service.entrypoint, *service.command]

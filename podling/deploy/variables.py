@@ -95,6 +95,8 @@ def read_env(
     while (blank := _BLANK.match(text, at)) and (at := blank.end()) < len(text):
         if not (found := _ASSIGNMENT.match(text, at)):
             line = text.count("\n", 0, at) + 1
+            if "\N{NO-BREAK SPACE}" in text[at:].partition("\n")[0]:
+                raise ValueError(f"line {line} is not NAME=VALUE, and has a no-break space")
             raise ValueError(f"line {line} is not NAME=VALUE, or its quotes do not match")
         name, at = found["name"], found.end()
         if found["single"] is not None:

@@ -189,6 +189,11 @@ class _ServiceReader:
                 self._file.problems.append(f"{self._place}.{key}: it is not supported; {remedy}")
         if not self._given.get("image") and "build" not in self._given:
             self._file.problems.append(f"{self._place}: a service needs `image` or `build`")
+        if self.service.limits_pids:
+            self._file.notes.append(
+                f"the limit on the processes of {self.service.name} is not enforced, because "
+                "Kubernetes has only the node's podPidsLimit, which is the same for every pod"
+            )
         if "networks" not in self._given:
             self._read("networks", partial(self._networks, ["default"]))
         if self._build and self.service.ports:  # The Dockerfile says which port it is mainly for.
@@ -276,7 +281,7 @@ class _ServiceReader:
                     lines = [it for it in text.splitlines() if it.strip()[:1] not in "#"]
                     read = {k: v for k, v in values.assignments(lines).items() if v is not None}
                 else:
-                    read = variables.read_env(text, known, self._file.notes.append, earlier)
+                    read = self._file.variables_of(name, known, earlier)
                     self._file.fixed |= variables.names_in(text)
                 files.append(read)
                 earlier |= read

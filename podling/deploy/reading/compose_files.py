@@ -20,6 +20,7 @@ containers.
 
 An `x-` extension matches too, because its content is checked again wherever it is merged in.
 """
+_NO_BREAK_SPACE: Final = re.compile("(?m)^[^#\n]*\N{NO-BREAK SPACE}".encode())
 Document = dict[str, Any]
 
 
@@ -39,6 +40,10 @@ class ComposeFiles:
         """The variables that the files use outside `environment`, for example in a port or an
         image.
         """
+        self.no_break_spaces: list[str] = []
+        """Where the files have such spaces. YAML takes them for letters, so they often explain
+        `problems`.
+        """
         self._size = self._loaded = 0
         self.top = self._merged(names, ".", known)
 
@@ -52,6 +57,16 @@ class ComposeFiles:
     def section(self, key: str) -> dict[str, Any]:
         section = self.top.get(key)
         return section if isinstance(section, dict) else {}
+
+    def variables_of(
+        self, name: str, known: Mapping[str, str], earlier: Mapping[str, str]
+    ) -> dict[str, str]:
+        """Read a file of variables that a compose file names. Raises ValueError."""
+        text = self.files.text(name)
+        try:
+            return variables.read_env(text, known, self.notes.append, earlier)
+        except ValueError as error:
+            raise ValueError(f"{name}: {error}") from None
 
     def _merged(self, names: Sequence[str], folder: str, known: Mapping[str, str]) -> Document:
         """Load and merge these files, whose relative paths start at `folder`."""
@@ -84,9 +99,7 @@ class ComposeFiles:
             own = [f"{home}/.env"]
         defaults: dict[str, str] = {}
         for name in own:
-            defaults |= variables.read_env(
-                self.files.text(name), known, self.notes.append, defaults
-            )
+            defaults |= self.variables_of(name, known, defaults)
         return {
             key: each
             for key, each in self._merged(names, home, {**defaults, **known}).items()
@@ -125,15 +138,19 @@ class ComposeFiles:
     def _document(self, name: str, folder: str, known: Mapping[str, str]) -> Document:
         self._count()
         tags = merging.RESET, merging.OVERRIDE
+        written = self.files.content(name)
         try:
-            content, twice = strict_yaml.loads_tagged(self.files.content(name), _scalar, tags)
+            content, twice = strict_yaml.loads_tagged(written, _scalar, tags)
             self.problems += twice
             document = values.mapping(self._interpolated(content, "", known))
         except strict_yaml.YamlError as error:
-            cause = config_files.invisible_cause(self.files.content(name))
+            cause = config_files.invisible_cause(written)
             raise ValueError(f"{name}: {error.brief}{cause}") from None
         except ValueError as error:
             raise ValueError(str(error) if name in str(error) else f"{name}: {error}") from None
+        if found := _NO_BREAK_SPACE.search(written):
+            line = written.count(b"\n", 0, found.start()) + 1
+            self.no_break_spaces.append(f"{name}: line {line} has a no-break space")
         if os.path.normpath(folder) == ".":
             return document
         services = {it: merging.moved(each, folder) for it, each in _services(document).items()}

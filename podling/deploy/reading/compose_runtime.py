@@ -70,7 +70,10 @@ def _deploy(service: Service, value: Any) -> None:
     if service.order not in ("", model.START_FIRST, model.STOP_FIRST):
         raise ValueError("`order` must be start-first or stop-first")
     resources = values.mapping(given.get("resources"), ("limits", "reservations"))
-    _resources(service, "limits", resources.get("limits"))
+    limits = values.mapping(resources.get("limits"), ("cpus", "memory", "pids"))
+    if "pids" in limits:
+        _pids_limit(service, limits["pids"])
+    _resources(service, "limits", {key: it for key, it in limits.items() if key != "pids"})
     _resources(service, "requests", resources.get("reservations"))
 
 
@@ -84,6 +87,10 @@ def _resources(service: Service, kind: str, value: Any) -> None:
             service.resources.setdefault(kind, {})[name] = amount
             # Without a request, Kubernetes would reserve as much as the limit.
             service.resources.setdefault("requests", {}).setdefault(name, "0")
+
+
+def _pids_limit(service: Service, value: Any) -> None:
+    service.limits_pids = value != "-1" and values.number(value) > 0
 
 
 def _tmpfs(service: Service, value: Any) -> None:
@@ -176,6 +183,7 @@ READERS: Final[Mapping[str, Reader]] = {
     "cpus": lambda service, value: _resources(service, "limits", {"cpus": value}),
     "mem_limit": lambda service, value: _resources(service, "limits", {"memory": value}),
     "mem_reservation": lambda service, value: _resources(service, "requests", {"memory": value}),
+    "pids_limit": _pids_limit,
     "deploy": _deploy,
     "read_only": _switch(lambda service: service.security, "readOnlyRootFilesystem"),
     "tty": _switch(lambda service: service.container, "tty"),

@@ -10,7 +10,8 @@ from typing import NamedTuple
 from podling.deploy import addresses, domains, model, recovery_orders, settings, variables
 from podling.deploy.model import Domain, Project, ProjectError, Service
 from podling.deploy.reading import compose_values as values
-from podling.deploy.reading import procfile, volume_settings
+from podling.deploy.reading import lone_dockerfile, procfile, volume_settings
+from podling.deploy.reading.builds import Build
 from podling.deploy.reading.compose import ComposeProject, ImageVolumes
 from podling.deploy.reading.compose_files import ComposeFiles
 from podling.deploy.reading.compose_volumes import Claims
@@ -90,6 +91,7 @@ class Folder:
         if not choices.command:
             self._names = [*choices.files] or self._default_files()
         self._is_compose = any(each.endswith((".yaml", ".yml")) for each in self._names[:1])
+        self._has_dockerfile = bool(self._first(lone_dockerfile.NAME))
 
     @property
     def root(self) -> Path:
@@ -103,6 +105,8 @@ class Folder:
     def kind(self) -> str:
         if self._choices.command:
             return "command"
+        if self._has_dockerfile and not self._names:
+            return lone_dockerfile.NAME
         return "compose file" if self._is_compose else PROCFILE
 
     def name(self, given: str = "") -> str:
@@ -125,10 +129,12 @@ class Folder:
         if past.settings and past.other_writer and not self._env_file:
             _check_file_is_the_usual(past.settings, past.other_writer)
         now = self._variables(past.settings)
-        was_built = self._is_compose and bool(past.settings and past.settings.builds)
+        can_build = self._is_compose or self._has_dockerfile
+        was_built = can_build and bool(past.settings and past.settings.builds)
         now.builds = was_built if self._choices.build is None else self._choices.build
+        has_services = self._is_compose or self.kind == lone_dockerfile.NAME
         services, problems = (
-            self._services(name, now, past) if self._is_compose else self._processes(now)
+            self._services(name, now, past) if has_services else self._processes(now)
         )
         for each in services:
             each.secret_files.append(str(self._files.path(now.file_name)))
@@ -136,8 +142,9 @@ class Folder:
         shell = {"COMPOSE_PROJECT_NAME": name, **self._shell}
         used = {one for each in services for one in each.recipe.used}
         now.shell = {each: shell[each] for each in sorted(used & shell.keys())}
-        if services or not problems:  # Otherwise `problems` explains why there is no service.
-            problems += model.problems(services, now)
+        if not (services or problems):
+            problems.append(f"{self._names[0]}: the file names no service")
+        problems += model.problems(services, now)
         if problems:
             raise ProjectError(*problems)
         self._check_nothing_is_lost(past.settings, now)
@@ -259,6 +266,9 @@ class Folder:
 
     def _services(self, name: str, now: Settings, past: Past) -> tuple[list[Service], list[str]]:
         file = self._compose(now, name)
+        if not self._is_compose:
+            file.top = lone_dockerfile.document(self._files, now)
+            file.fixed.add("PORT")
         if file.known.get("COMPOSE_ENV_FILES") and not self._env_file:
             raise ProjectError("COMPOSE_ENV_FILES is not supported; use --env-file")
         has_variables = past.settings is not None or self._has(now.file_name)
@@ -272,7 +282,7 @@ class Folder:
             own = values.mapping(file.top.get("x-podling"), ("domains", "recover_after"))
             self._top_order = volume_settings.order(own)
             self._top_domains = [*map(values.text, values.items(own.get("domains", [])))]
-        problems = [f"{self._names[0]}: {each}" for each in file.problems]
+        problems = self._named_problems(file)
         problems += self._scale(services)
         if not problems:
             project.keep_image_volumes(past.volumes_of)
@@ -280,20 +290,23 @@ class Folder:
         self._notes += file.notes
         return services, problems
 
+    def _named_problems(self, file: ComposeFiles) -> list[str]:
+        if not self._is_compose:
+            found = (each.removeprefix(lone_dockerfile.PLACE) for each in file.problems)
+            prefix = f"{lone_dockerfile.NAME}: "
+            return [prefix + each.removeprefix(prefix) for each in found]
+        named = [f"{self._names[0]}: {each}" for each in file.problems]
+        return [*dict.fromkeys(file.no_break_spaces), *named] if named else []
+
     def _processes(self, now: Settings) -> tuple[list[Service], list[str]]:
         command = self._choices.command
-        if not (command or self._names) and self._first("Dockerfile"):
-            raise ProjectError(
-                f"{self.root} has a Dockerfile, but no compose file; add a compose.yaml with its "
-                "port, such as: services: {web: {build: ., ports: ['8080']}}"
-            )
         if not (command or self._names):
             raise ProjectError(
                 f"{self.root} has no compose file and no Procfile; add one, or give a "
                 "command that listens on $PORT: podling deploy -- python app.py"
             )
-        if now.builds:
-            raise ProjectError("--build needs a compose file, with `build: .` in a service")
+        if now.builds and not self._has_dockerfile:
+            raise ProjectError(f"--build needs a Dockerfile, and {self.root} has none")
         if len(self._names) > 1:
             raise ProjectError("only compose files can be merged; give one Procfile")
         try:
@@ -303,7 +316,20 @@ class Folder:
         processes = {procfile.WEB: command} if command else procfile.commands(text)
         now.fixed = ["PORT"]
         services = procfile.services(processes, str(self.root), now.known)
+        if now.builds:
+            self._build_image_for(services, now)
         return services, list(self._scale(services))
+
+    def _build_image_for(self, processes: Sequence[Service], now: Settings) -> None:
+        """Make the processes run in the image of the folder's Dockerfile, not in packed code."""
+        file = ComposeFiles(self._files, (), now.known)
+        for each in processes:
+            # The command is complete, so the image's entrypoint must not precede it.
+            each.build, each.entrypoint, each.command = "", each.command, ()
+            try:
+                Build(file, each, ".", with_builder=True)
+            except ValueError as error:
+                raise ProjectError(str(error)) from None
 
 
 def _outages(services: Sequence[Service]) -> Iterator[str]:

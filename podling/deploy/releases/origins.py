@@ -7,7 +7,7 @@ import msgspec
 
 class Origin(msgspec.Struct, frozen=True, omit_defaults=True):
     kind: str
-    """What described the project: `compose file`, `Procfile` or `command`."""
+    """What described the project: `compose file`, `Procfile`, `Dockerfile` or `command`."""
     path: str
     subfolder: str = ""
     roots: tuple[str, ...] = ()

@@ -112,7 +112,7 @@ def test_a_deployed_service_with_ports_stays_when_the_next_deploy_names_no_profi
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        ("", "the file names no service"),
+        ("", "compose.yaml: the file names no service"),
         ("services: {a: {image: a, profiles: [web, db]}}", "with --profile .* among: db, web"),
         ("services:\n\tweb: {image: a}", "line 2 is indented with a tab"),
         ("services:\n  web:\n    image:\N{NO-BREAK SPACE}a\n    init: true", "no-break space"),
@@ -122,3 +122,30 @@ def test_an_unusable_compose_file_gets_one_error_that_names_the_cause(tmp_path, 
     with pytest.raises(ProjectError, match=cause) as refusal:
         Read(tmp_path, {"compose.yaml": text})
     assert len(refusal.value.args) == 1
+
+
+@pytest.mark.parametrize(
+    ("files", "cause"),
+    [
+        ({"compose.yaml": "services:\n~~web: {image: a}"}, "compose.yaml: line 2 has a no-break"),
+        ({"Procfile": "a: echo '~' # ~\nweb: python~a.py"}, "^Procfile: line 2 has a no-break"),
+        ({"Procfile": "# Nothing."}, "Procfile: the file names no service"),
+        ({"Procfile": "web: a", ".env": "A=~\nB~=c"}, ".env: line 2 .* has a no-break"),
+        (
+            {"compose.yaml": "services: {web: {image: a, env_file: b.env}}", "b.env": "export~B=c"},
+            "b.env: line 1 .* has a no-break",
+        ),
+    ],
+)
+def test_a_refusal_names_the_file_and_a_cause_that_cannot_be_seen(tmp_path, files, cause):
+    with pytest.raises(ProjectError, match=cause):
+        Read(tmp_path, {name: it.replace("~", "\N{NO-BREAK SPACE}") for name, it in files.items()})
+
+
+@pytest.mark.parametrize(
+    ("keys", "notes"),
+    [("pids_limit: 50", 1), ("deploy: {resources: {limits: {pids: 5}}}", 1), ("pids_limit: -1", 0)],
+)
+def test_a_limit_on_processes_is_accepted_with_a_note(tmp_path, keys, notes):
+    found = Read(tmp_path, {"compose.yaml": f"services: {{web: {{image: a, {keys}}}}}"})
+    assert sum("processes of web is not enforced" in each for each in found.project.notes) == notes

@@ -64,8 +64,18 @@ def test_a_bind_mount_of_the_sources_is_dropped_if_the_built_image_has_them_at_t
     assert read(tmp_path, "build: ., volumes: ['.:/other']", build=True).web.packed_mounts
 
 
-def test_the_option_build_is_refused_for_a_procfile_or_with_unsupported_build_keys(tmp_path):
+def test_the_option_build_is_refused_without_a_dockerfile_or_with_unsupported_build_keys(tmp_path):
     with pytest.raises(ProjectError, match="ssh"):
         read(tmp_path, "build: {ssh: [default]}", build=True)
-    with pytest.raises(ProjectError, match="--build needs a compose file"):
+    with pytest.raises(ProjectError, match="--build needs a Dockerfile"):
         Read(tmp_path / "other", {"Procfile": "web: a"}, build=True)
+
+
+def test_the_processes_of_a_procfile_run_in_the_built_image_also_in_later_deploys(tmp_path):
+    files = {"Procfile": "web: serve\nrelease: migrate", "Dockerfile": GO}
+    assert Read(tmp_path, files).web.build
+    past = Past(Read(tmp_path, files, build=True).project.settings)
+    found = Read(tmp_path, files, past)
+    assert all(each.built and not each.build for each in found.services.values())
+    assert found.container()["command"] == ["sh", "-c", "serve"]
+    assert found.values() == {"PORT": "8000"}
