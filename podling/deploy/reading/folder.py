@@ -325,9 +325,10 @@ class Folder:
         file = ComposeFiles(self._files, (), now.known)
         for each in processes:
             # The command is complete, so the image's entrypoint must not precede it.
-            each.build, each.entrypoint, each.command = "", each.command, ()
+            each.entrypoint, each.command = each.command, ()
+            each.build, each.steps = "", None
             try:
-                Build(file, each, ".", with_builder=True)
+                Build(file, each, ".", (), with_builder=True)
             except ValueError as error:
                 raise ProjectError(str(error)) from None
 
