@@ -23,6 +23,7 @@ _OF_THE_MACHINE: Final = re.compile(
     r"|(JAVA|MAVEN|GRADLE_USER|CARGO|RUSTUP|VOLTA)_HOME|GO(ROOT|PATH|PROXY|PRIVATE|(MOD)?CACHE)"
 )
 """Matches the variables that say where this machine's tools are, and how they reach a registry."""
+_NO_UPDATE_CHECK: Final = {"npm_config_update_notifier": "false"}
 _LIBRARIES: Final = ".so", ".node"
 
 
@@ -89,7 +90,7 @@ class FolderBuild:
         with subprocess.Popen(
             step.command,
             cwd=copy / step.folder,
-            env={**step.variables, **kept, "PATH": path},
+            env={**_NO_UPDATE_CHECK, **step.variables, **kept, "PATH": path},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
