@@ -16,7 +16,8 @@ from podling.deploy.dependencies.usage import Usage
 from podling.deploy.model import BuildSteps, Project, Script, Service
 
 POSTINSTALL: Final = "postinstall"
-_FOR_DEPENDENCIES: Final = re.compile(r"(\s*(npx )?(patch-package|prisma generate|husky)[^&]*&*)+")
+"""It is a build step, since it may write outside `node_modules` or use development dependencies."""
+_FOR_DEPENDENCIES: Final = re.compile(r"(\s*(npx )?(patch-package|husky)[^&]*&*)+")
 """Matches a `postinstall` that writes only to `node_modules`, so an edit need not repeat it."""
 
 
@@ -77,8 +78,10 @@ class Planner:
             if service.is_code_read_only and not steps.outputs:
                 continue  # Compose would hide the build's output behind the mounted folder.
             if steps.scripts is None:
-                for each in self._usual(service, installs=installs):
+                for each in self._usual(service):
                     found.setdefault((each.folder, each.name), each)
+            if first := next((it for it in steps.scripts or () if it.folder == "."), None):
+                found.setdefault((".", POSTINSTALL), first._replace(name=POSTINSTALL))
             for each in steps.scripts or ():
                 if found.setdefault((each.folder, each.name), each) != each:
                     raise ValueError(
@@ -86,6 +89,10 @@ class Planner:
                         "but share one copy of the code; use --build"
                     )
         wanted = [it for it in found.values() if it.name in self._scripts(it.folder)]
+        is_alone = [it.name for it in wanted] == [POSTINSTALL]
+        text = self._scripts(".").get(POSTINSTALL, "")
+        if not installs or (is_alone and _FOR_DEPENDENCIES.fullmatch(text)):
+            wanted = [it for it in wanted if it.name != POSTINSTALL]
         if wanted and not self.outputs and (output := self._prebuilt()):
             self._say(
                 f"note: the script {wanted[-1].name} is not run, because {output} is packed as it "
@@ -110,14 +117,12 @@ class Planner:
                 return [Step(f"python {manage} collectstatic", command, variables)]
         return []
 
-    def _usual(self, service: Service, *, installs: bool) -> Iterator[Script]:
+    def _usual(self, service: Service) -> Iterator[Script]:
         if not (scripts := self._scripts(".")):
             return
         main = "heroku-postbuild" if "heroku-postbuild" in scripts else "build"
-        names = [] if self._builds_at_start(main) else ["heroku-prebuild", main]
-        if installs and not _FOR_DEPENDENCIES.fullmatch(scripts.get(POSTINSTALL, "")):
-            names.insert(1, POSTINSTALL)
-        for name in names:
+        names = "heroku-prebuild", POSTINSTALL, main
+        for name in [POSTINSTALL] if self._builds_at_start(main) else names:
             yield Script(".", name, self._project.settings.values(service.name))
 
     def _builds_at_start(self, name: str) -> bool:
