@@ -186,7 +186,10 @@ class NodeEnvironment:
 
     def _modules_to_build_with(self) -> dict[Path, str]:
         directory, project = self._directory, self._directory.node
-        if directory.install is False or (self.is_own and self._own_can_build()):
+        # A folder that no service runs, such as a client's, is installed only for building.
+        if (directory.own and directory.install is False) or (
+            self.is_own and self._own_can_build()
+        ):
             if project.workspace.is_member:
                 return {self._own: MODULES} if self._own.is_dir() else {}
             return self._modules_in(directory.path)
@@ -200,9 +203,15 @@ class NodeEnvironment:
                 (package / MODULES / it).exists() or (self._own / it).exists() for it in names
             )
 
-        manifests = self._directory.node.workspace.manifests.items()
-        return is_like_this_machine(self._directory.platform) and all(
-            are_there(at, declared(it, PRODUCTION[0], DEVELOPMENT)) for at, it in manifests
+        workspace = self._directory.node.workspace
+        manifests, is_alike = (
+            workspace.manifests.items(),
+            is_like_this_machine(self._directory.platform),
+        )
+        return (
+            is_alike
+            and not workspace.is_member
+            and all(are_there(at, declared(it, PRODUCTION[0], DEVELOPMENT)) for at, it in manifests)
         )
 
     def _tool_to_pack(self) -> dict[Path, str]:

@@ -41,7 +41,9 @@ def install_modern(job: Job) -> set[str]:
         settings["supportedArchitectures"] = {at: [it] for at, it in job.other_platform.items()}
         (job.root / YARN_SETTINGS).write_text(json.dumps(settings))
     unbuilt = ["--mode=skip-build" if job.tool.major > 2 else "--skip-builds"]
-    variables = {"YARN_ENABLE_IMMUTABLE_INSTALLS": "0", "YARN_NM_MODE": "classic"}
+    variables = {"YARN_ENABLE_IMMUTABLE_INSTALLS": "0"}
+    if job.tool.major > 2:
+        variables["YARN_NM_MODE"] = "classic"  # The others share files with Yarn's cache.
     if job.lock:
         # Only the lock must stay: a project with Plug'n'Play may list files that now go away.
         arguments = ["install", "--immutable", *unbuilt]

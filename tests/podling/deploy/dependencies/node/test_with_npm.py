@@ -67,3 +67,30 @@ def test_a_native_npm_addon_that_cannot_be_compiled_for_the_cluster_is_refused(t
     with pytest.raises(ProjectError, match=r"addon is for another Node\.js than 8\.0.*--build"):
         Staged(root, {"node": "8.0.0", "node_abi": "57"})
     assert not [*cache.glob("[!.]*")]
+
+
+@pytest.mark.parametrize(
+    ("files", "is_installed"),
+    [
+        ({"Procfile": "web: node app.js"}, False),
+        ({"Procfile": "web: lint app.js"}, True),
+        ({"Procfile": "web: node -r linter/register app.js"}, True),
+        ({"Procfile": "web: node app.js", ".env": "NODE_ENV=development"}, True),
+    ],
+)
+def test_without_a_lock_the_commands_decide_on_development_packages(tmp_path, files, is_installed):
+    root = tmp_path / "shop"
+    tarball(root / "linter.tgz", {"run": ""}, name="linter", bin={"lint": "run"})
+    manifest = json.dumps({"devDependencies": {"linter": "file:linter.tgz"}})
+    staged = Staged(write(root, files | {"package.json": manifest}))
+    assert bool(staged.files("node_modules/linter")) == is_installed
+    assert any("nothing is locked" in each for each in staged.said) == is_installed
+
+
+def test_another_node_js_than_the_project_allows_is_refused(tmp_path):
+    root = tmp_path / "shop"
+    tarball(root / "made.tgz", name="made")
+    locked(root, dependencies={"made": "file:made.tgz"}, engines={"node": "20.x || 22.x"})
+    assert Staged(root, {"node": "22.1.0"}).files("node_modules/made")
+    with pytest.raises(ProjectError, match=r"20\.x \|\| 22\.x.*the cluster has 24\.1\.0.*--build"):
+        Staged(root, {"node": "24.1.0"})
