@@ -76,11 +76,12 @@ def remedy(tool: Tool, names: Set[str]) -> str:
     """Return how to let a tool run the scripts of these packages."""
     if tool.is_modern_yarn:
         return 'set "enableScripts: true" in .yarnrc.yml, and no "built: false" in package.json'
+    if tool.name == "yarn":
+        return 'set "ignore-scripts false" in the project\'s .yarnrc'
     listed = " ".join(sorted(names))
     ways = {
         "npm": f"with npm 12, run: npm install; npm install-scripts approve {listed}",
         "pnpm": "with pnpm 10 or later, run: pnpm install; pnpm approve-builds",
-        "yarn": "also in .yarnrc",
     }
     return f"turn off ignore-scripts if your .npmrc sets it; {ways[tool.name]}"
 

@@ -51,7 +51,8 @@ def install_modern(job: Job) -> set[str]:
     if not job.with_dev:
         # `workspaces focus` does the same, but is a plugin before version 4.
         job.edit_manifests(lambda _, manifest: manifest.pop(DEVELOPMENT, None))
-    output = job.run(["install", *(unbuilt if job.other_platform else ())], _STALE, **variables)
+    options = unbuilt if job.other_platform else ["--inline-builds"]
+    output = job.run(["install", *options], _STALE, **variables)
     return {*_BUILT.findall(output)}
 
 

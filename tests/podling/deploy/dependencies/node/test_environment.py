@@ -70,6 +70,7 @@ def shop(request, tmp_path, registry):
         "package.json": json.dumps(manifest),
         "pnpm-workspace.yaml": "packages: [parts/*]",
         ".npmrc": f"registry={registry.url}\n{login}",
+        ".yarnrc": "ignore-scripts true",
         ".yarnrc.yml": json.dumps(of_yarn),
         "parts/api/package.json": json.dumps(api | {"dependencies": {"made": "1.0.0"}}),
         "parts/api/index.js": "require('made'); console.log('serving')",
@@ -109,12 +110,8 @@ def test_a_workspace_is_installed_built_and_started_with_its_own_tool(tmp_path, 
     assert not registry.requests
     assert any("the install scripts of made were not run" in each for each in again.said)
 
-    write(
-        root,
-        {
-            "parts/api/package.json": '{"name": "api", "version": "1.0.0", "dependencies": {"made": "^1"}}'
-        },
-    )
+    manifest = root / "parts/api/package.json"
+    manifest.write_text(manifest.read_text().replace('"made": "1.0.0"', '"made": "^1"'))
     with pytest.raises(ProjectError, match=f"does not match.*update it with: {name} install"):
         Staged(root)
 
