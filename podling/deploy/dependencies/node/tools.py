@@ -109,7 +109,9 @@ class Tools:
         names = foreign_environments.npm_names(platform) if platform else {}
         options = [f"--{at}={it}" for at, it in names.items() if choice.name == "pnpm"]
         inputs = Inputs(self._root, {choice.program} if choice.program else set())
-        wanted = choice.name, choice.named, choice.suitable
+        # The user's own npm serves as long as it fits.
+        own = Path(versions.npm()).stat().st_ctime_ns if choice.name == "npm" else 0
+        wanted = choice.name, choice.named, choice.suitable, own
         key = inputs.key("tool", wanted, options, self._run_settings(), self._unset_variables())
         what = f"{choice.name} {choice.named or choice.suitable}"
         if choice.program:
