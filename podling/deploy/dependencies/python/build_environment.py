@@ -41,7 +41,7 @@ class BuildEnvironment:
     def beside(self, copy: Path) -> Path:
         """Make the environment beside the project's copy, and return its `bin`."""
         venv = copy.with_name(f"{copy.name}-python")
-        Uv(copy.parent, venv, PipSettings()).make_venv(self._interpreter or sys.executable)
+        Uv(copy.parent, venv, PipSettings({})).make_venv(self._interpreter or sys.executable)
         packages = _packages(venv)
         sources = [self._packed]
         here = platforms.own()
@@ -75,7 +75,7 @@ class BuildEnvironment:
 
     def _install(self, pins: list[str], entry: Path, scratch: Path) -> None:
         project = self._directory.python
-        uv = Uv(project.inputs.copy(scratch), entry / with_uv.VENV, PipSettings())
+        uv = Uv(project.inputs.copy(scratch), entry / with_uv.VENV, project.pip_settings())
         uv.make_venv(self._interpreter or sys.executable)
         project.source.check(uv)
         batches = project.source.export(uv, ())

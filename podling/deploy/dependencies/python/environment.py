@@ -1,12 +1,13 @@
 """Chooses the `.venv` to pack with a directory, and installs a missing one."""
 
 import contextlib
+import shutil
 import sys
 from functools import cached_property
 from pathlib import Path
 
 from podling.deploy.dependencies.directory import Directory, misfit
-from podling.deploy.dependencies.python import use, with_uv
+from podling.deploy.dependencies.python import launchers, use, with_uv
 from podling.deploy.dependencies.python.build_environment import BuildEnvironment
 from podling.deploy.dependencies.usage import PYTHON
 from podling.deploy.packing import foreign_environments
@@ -48,7 +49,7 @@ class PythonEnvironment:
         if venv and self._is_podlings(venv) and self._has_enough_without(venv):
             venv = None
         why = self._why_incompatible(venv) if venv else ""
-        if venv and not (why or self._directory.install or self._is_incidental(venv)):
+        if venv and not (why or self._directory.install or self._is_second_best(venv)):
             return str(venv)
         if self._directory.is_wanted(PYTHON, lambda: self._directory.python.file):
             self._directory.leave_out(venv, why)
@@ -68,6 +69,18 @@ class PythonEnvironment:
                 self._directory.path, self._directory.usage.words, venv
             )
         return False
+
+    def _is_second_best(self, venv: Path) -> bool:
+        """Return whether an installed environment would serve better, for instance because only
+        that has a launcher for `poetry run`.
+        """
+        # `uv run` is common in projects that work, on nodes that have uv.
+        named = (launchers.TOOLS - {"uv"}) & self._directory.usage.words
+        lacking = (each for each in named if not (venv / "bin" / each).exists())
+        is_here = self._directory.is_here
+        return any(not (is_here and shutil.which(it)) for it in lacking) or self._is_incidental(
+            venv
+        )
 
     def _is_incidental(self, venv: Path) -> bool:
         """Return whether an active environment is probably not meant for the project.

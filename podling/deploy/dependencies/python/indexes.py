@@ -13,8 +13,9 @@ class Indexes:
 
     @property
     def in_order(self) -> list[str]:
-        """The indexes with PyPI last, since uv takes a package from the first that has its name."""
-        return sorted(dict.fromkeys(filter(None, (*self.extra, self.main))), key=is_pypi)
+        """The indexes, with private ones first: uv takes a package from the first that has it."""
+        urls = dict.fromkeys(filter(None, (*self.extra, self.main)))
+        return sorted(urls, key=lambda each: (is_pypi(each), "@" not in each))
 
     @property
     def variables(self) -> dict[str, str]:

@@ -1,7 +1,7 @@
 """Gives an environment stand-ins for `poetry run` and the like, since nodes lack those tools."""
 
 import json
-from collections.abc import Mapping, Set
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
@@ -87,9 +87,9 @@ except OSError as error:
 """It is text, because it must run on older Pythons than Podling does."""
 
 
-def write(venv: Path, tools: Set[str], own: str, tasks: Mapping[str, object]) -> None:
-    """Write a program for each of the tools that `venv` lacks. The tool `own` knows the tasks."""
-    for tool in tools:
+def write(venv: Path, tools: Mapping[str, Mapping[str, object]]) -> None:
+    """Write a program for each of the tools that `venv` lacks, which knows that tool's tasks."""
+    for tool, tasks in tools.items():
         if not (path := venv / "bin" / tool).exists():
-            path.write_text(_SCRIPT % json.dumps(tasks if tool == own else {}, default=str))
+            path.write_text(_SCRIPT % json.dumps(tasks, default=str))
             path.chmod(0o755)

@@ -3,9 +3,9 @@
 import configparser
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Final
+from typing import Final, Self
 
 from podling.deploy.dependencies.python import project_files
 from podling.deploy.dependencies.python.indexes import Indexes, is_pypi
@@ -21,9 +21,14 @@ _TRUE: Final = "1", "true", "yes", "on", "y", "t"
 
 
 class PipSettings:
-    """The settings of `pip install`. The constructor raises ValueError and OSError."""
+    """The settings of `pip install`."""
 
-    def __init__(self) -> None:
+    def __init__(self, values: Mapping[str, str]) -> None:
+        self._values = values
+
+    @classmethod
+    def read(cls) -> Self:
+        """Return the user's settings. Raises ValueError and OSError."""
         parser = configparser.RawConfigParser(strict=False)
         for path in _files():
             try:
@@ -33,7 +38,7 @@ class PipSettings:
         pairs = [it for at in ("global", "install") if at in parser for it in parser.items(at)]
         pairs += [(at[4:], it) for at, it in os.environ.items() if at.startswith("PIP_")]
         named = ((at.lower().replace("_", "-").removeprefix("--"), it) for at, it in pairs if it)
-        self._values = {_ALIASES.get(name, name): value for name, value in named}
+        return cls({_ALIASES.get(name, name): value for name, value in named})
 
     @property
     def indexes(self) -> Indexes:

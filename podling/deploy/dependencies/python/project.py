@@ -13,6 +13,7 @@ from podling.deploy.dependencies.inputs import Inputs
 from podling.deploy.dependencies.python import project_files
 from podling.deploy.dependencies.python.local_packages import LocalPackages
 from podling.deploy.dependencies.python.own_package import OwnPackage
+from podling.deploy.dependencies.python.pip_settings import PipSettings
 from podling.deploy.dependencies.python.project_files import PYPROJECT
 from podling.deploy.dependencies.python.sources import pdm, pipenv, poetry, uv_lock
 from podling.deploy.dependencies.python.sources.pylock import Pylock
@@ -94,6 +95,17 @@ class PythonProject:
         first = of_base if of_base in allowed else allowed[0]
         return sorted(allowed, key=lambda it: (it != first, -int(it.partition(".")[2])))
 
+    def tasks(self, tool: str) -> dict[str, Any]:
+        """Return the commands that a tool's `run` knows by name."""
+        if tool == "pipenv":
+            return dict(project_files.toml(self._directory / pipenv.PIPFILE).get("scripts", {}))
+        tools = self._settings.get("tool", {})
+        return dict(tools.get("pdm", {}).get("scripts", {})) if tool == "pdm" else {}
+
+    def pip_settings(self) -> PipSettings:
+        """Return the settings of pip that apply. A uv.lock is installed with uv's alone."""
+        return PipSettings({}) if self.source.tool == "uv" else PipSettings.read()
+
     def development_tools(self, words: Set[str]) -> set[str]:
         """Return the packages that commands with these words run, and only a group requires."""
         named = {canonicalize_name(_PACKAGES.get(each, each)) for each in words}
@@ -121,7 +133,7 @@ class PythonProject:
         tools: dict[str, Any] = self._settings.get("tool", {})
         if {"dependencies", "source"} & {*tools.get("poetry", ())}:
             yield PYPROJECT, poetry.Poetry
-        if project and {"source", "scripts"} & {*tools.get("pdm", ())}:
+        if project and "source" in tools.get("pdm", ()):
             yield PYPROJECT, pdm.Pdm
         if not project.get("dependencies") and (directory / pipenv.PIPFILE).is_file():
             yield pipenv.PIPFILE, pipenv.Pipenv

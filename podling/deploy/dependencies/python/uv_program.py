@@ -54,8 +54,10 @@ class Uv:
         options = ["--quiet", "--python", sys.executable, *self.pip.places, "--from", packages[0]]
         options += [f"--with={each}" for each in packages[1:]]
         ask = "python", "-I", "-c", "import sys; print(sys.prefix)"
+        # pip's index may be a mirror, or have only the user's own packages.
+        variables = Indexes(extra=tuple(self.pip.indexes.in_order)).variables
         try:
-            answer = self.run("tool", "run", *options, *ask, variables=self.pip.indexes.variables)
+            answer = self.run("tool", "run", *options, *ask, variables=variables)
         except InstallerFailed as failure:
             remedy = (
                 f"The project needs {name}, which could not be fetched. Make the package index "

@@ -9,14 +9,13 @@ import os
 import re
 import sys
 import tempfile
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 from pathlib import Path
 from typing import Final
 
 from podling.cluster.platforms import Platform
 from podling.deploy.dependencies.installers import InstallerFailed, without_credentials
 from podling.deploy.dependencies.python import install_failures, launchers
-from podling.deploy.dependencies.python.pip_settings import PipSettings
 from podling.deploy.dependencies.python.project import PythonProject, installed_versions
 from podling.deploy.dependencies.python.sources.source import Batch
 from podling.deploy.dependencies.python.uv_program import Uv
@@ -62,9 +61,11 @@ class Installation:
         self._platform = platform
         self._pythons = pythons
         self._say = say
-        self._pip = PipSettings()
+        self._pip = project.pip_settings()
+        tools = launchers.TOOLS & {*words, project.source.tool}
+        self._launchers = {each: project.tasks(each) for each in sorted(tools)}
+        words = {*words, *re.findall(r"[-\w]+", ascii(_named(self._launchers, words)))}
         self._tools = project.development_tools(words)
-        self._launchers = launchers.TOOLS & {*words, project.source.tool}
         self._is_package_run = bool(project.package.scripts & words)
 
     @property
@@ -72,7 +73,7 @@ class Installation:
         """The key of the result in the cache. A new password does not change it."""
         own = sorted(each for each in os.environ.items() if _UV_INDEXES.fullmatch(each[0]))
         indexes = without_credentials(ascii([own, self._pip.state, self._source.variables]))
-        commands = sorted(self._tools), sorted(self._launchers), self._is_package_run
+        commands = sorted(self._tools), self._launchers, self._is_package_run
         cluster = self._pythons, self._platform.name, self._platform.libc
         return self._project.inputs.key(self._project.file, cluster, indexes, commands)
 
@@ -88,11 +89,15 @@ class Installation:
                 f"note: also installing {', '.join(groups)}, as a command runs {min(missing)}"
             )
             self._install(uv, self._source.export(uv, groups), python)
+        if _lacks_setuptools(uv.venv):
+            # Packages of that age import `pkg_resources`, which later versions lack.
+            batch = Batch(["setuptools<81"], self._pip.indexes, places=self._pip.places)
+            self._install(uv, [batch], python)
         if self._project.inputs.linked:
             _check_nothing_is_left_behind(uv.copy, self._project.inputs.project)
         if self._project.adds_package:
             self._add_package(uv, python)
-        launchers.write(uv.venv, self._launchers, self._source.tool, self._source.tasks)
+        launchers.write(uv.venv, self._launchers)
         detach(uv.venv, python, scratch)
 
     def _install_for_any(self, uv: Uv, batches: Sequence[Batch]) -> str:
@@ -140,6 +145,19 @@ class Installation:
             if self._is_package_run:
                 raise
             self._say("note: the project cannot be installed as a package; it runs from its folder")
+
+
+def _named(tasks: Mapping[str, Mapping[str, object]], words: Set[str]) -> list[object]:
+    return [task for own in tasks.values() for name, task in own.items() if name in words]
+
+
+def _lacks_setuptools(venv: Path) -> bool:
+    """Return whether a package needs setuptools. Old tools have left it out of their locks."""
+    about = (each.read_bytes() for each in venv.glob("lib/*/site-packages/*.dist-info/METADATA"))
+    is_needed = any(
+        re.search(rb"(?m)^Requires-Dist: setuptools(?![-\w])[^;\n]*$", it) for it in about
+    )
+    return is_needed and "setuptools" not in installed_versions(venv)
 
 
 def _why_foreign(venv: Path, python: str, platform: Platform) -> str:

@@ -26,7 +26,6 @@ class Pdm(Source):
         self.has_more = "dependencies" in self._project.get("dynamic", ())
         self._add_groups(own.get("dev-dependencies", {}))
         self._add_groups(self._settings.get("dependency-groups", {}))
-        self.tasks = dict(own.get("scripts", {}))
         self.variables = [os.path.expandvars(it.get("url", "")) for it in own.get("source", ())]
         for each in project_files.toml(self._directory / LOCK).get("package", ()):
             if "path" in each:
@@ -49,5 +48,5 @@ class Pdm(Source):
         urls = requirement_lines.index_urls(text)
         own = [each for each in urls if not is_pypi(each)]
         # PDM's lock does not say which index has a package, but its hashes keep a namesake out.
-        main = own.pop() if own and own == urls else uv.pip.indexes.main
+        main = own.pop() if own and own == urls else ""
         return requirement_lines.pinned(text, uv.copy, {}, Indexes(main, tuple(own)))

@@ -8,6 +8,7 @@ from urllib.parse import quote, unquote
 
 from packaging.utils import canonicalize_name
 
+from podling.deploy.dependencies.installers import InstallerFailed
 from podling.deploy.dependencies.python import project_files
 from podling.deploy.dependencies.python.indexes import Indexes
 from podling.deploy.dependencies.python.sources import requirement_lines
@@ -30,7 +31,6 @@ class Pipenv(Source):
         self.requirements = project_files.requirements(pipfile.get("packages", ()))
         self.has_more = bool(lock.get("default"))
         self._add_groups({"dev": pipfile.get("dev-packages", ())})
-        self.tasks = dict(pipfile.get("scripts", {}))
         self.variables = [os.path.expandvars(it.get("url", "")) for it in pipfile.get("source", ())]
         requires = pipfile.get("requires") or lock.get("_meta", {}).get("requires", {})
         version = str(requires.get("python_version") or requires.get("python_full_version", ""))
@@ -48,7 +48,12 @@ class Pipenv(Source):
             uv.fetch("pipenv", "pipenv").run("lock", remedy=f"Correct {PIPFILE}")
         elif (uv.copy / PIPFILE).exists():
             remedy = f"If {LOCK} is out of date, run: pipenv lock"
-            uv.fetch("pipenv", "pipenv").run("verify", remedy=remedy)
+            pipenv = uv.fetch("pipenv", "pipenv")
+            try:
+                pipenv.run("verify", remedy=remedy)
+            except InstallerFailed:
+                # Later versions hash names such as `Django` differently, and so refuse good locks.
+                uv.fetch("pipenv", "pipenv<2026").run("verify", remedy=remedy)
 
     @override
     def export(self, uv: Uv, groups: Sequence[str]) -> list[Batch]:
@@ -64,8 +69,7 @@ class Pipenv(Source):
             canonicalize_name(name): _expanded(urls.get(each.get("index"), first))
             for name, each in packages.items()
         }
-        mirror = os.environ.get("PIPENV_PYPI_MIRROR")
-        default = Indexes(mirror) if mirror else uv.pip.indexes
+        default = Indexes(os.environ.get("PIPENV_PYPI_MIRROR", ""))
         return requirement_lines.pinned(text, uv.copy, homes, default)
 
 

@@ -8,6 +8,7 @@ from packaging.utils import canonicalize_name
 
 from podling.deploy.dependencies.installers import without_credentials
 from podling.deploy.dependencies.python import project_files
+from podling.deploy.dependencies.python.indexes import Indexes
 from podling.deploy.dependencies.python.project_files import PYPROJECT
 from podling.deploy.dependencies.python.sources import requirement_lines
 from podling.deploy.dependencies.python.sources.source import Batch, Source
@@ -67,7 +68,7 @@ class Poetry(Source):
             for each in project_files.toml(uv.copy / LOCK).get("package", ())
             if (source := each.get("source", {})).get("type") == "legacy"
         }
-        return requirement_lines.pinned(text, uv.copy, homes, uv.pip.indexes)
+        return requirement_lines.pinned(text, uv.copy, homes, Indexes())
 
     def _poetry(self, uv: Uv) -> Tool:
         own = self._tool_settings("poetry")

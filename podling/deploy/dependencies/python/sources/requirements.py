@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import override
 
 from podling.deploy.dependencies.python import project_files
-from podling.deploy.dependencies.python.indexes import Indexes
+from podling.deploy.dependencies.python.indexes import Indexes, is_pypi
 from podling.deploy.dependencies.python.sources import requirement_lines
 from podling.deploy.dependencies.python.sources.source import Batch, Source
 from podling.deploy.dependencies.python.uv_program import Uv
@@ -31,7 +31,7 @@ class Requirements(Source):
             if option == "--extra-index-url":
                 indexes = Indexes(indexes.main, (*indexes.extra, value))
             elif option in requirement_lines.INDEX_OPTIONS:
-                indexes = Indexes(value, indexes.extra)
+                indexes = Indexes("" if is_pypi(value) else value, indexes.extra)
             elif option == "--trusted-host":
                 hosts.append(value)
             elif option in ("-f", "--find-links"):

@@ -61,8 +61,6 @@ class Source(ABC):
         """The names of the direct requirements in each development group."""
         self.variables: list[str] = []
         """What the file's lines with environment variables expand to."""
-        self.tasks: dict[str, Any] = {}
-        """The commands that the tool's `run` knows by name."""
 
     @abstractmethod
     def read(self) -> None:

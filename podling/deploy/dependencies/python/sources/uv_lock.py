@@ -129,16 +129,23 @@ class UvLock(Source):
         """
         path = uv.copy / self.file
         original = path.read_bytes()
-        urls = {str(each.get("source", {}).get("registry", "")) for each in self._packages}
+        urls = _registries(self._lock)
         indexes = Indexes(extra=tuple(sorted(it for it in urls if "://" in it)))
         variables = {"UV_INDEX": " ".join(indexes.in_order), "UV_FROZEN": "0", "UV_LOCKED": "0"}
         # Without the project's Python or its index, uv cannot tell.
         with contextlib.suppress(InstallerFailed):
             uv.run("lock", "--quiet", "--python", uv.venv, variables=variables)
-        changed = _pins(self._lock) ^ _pins(project_files.toml(path))
+        new = project_files.toml(path)
         if path.read_bytes() != original:
             path.write_bytes(original)
+        if new.get("options") != self._lock.get("options") or not urls <= _registries(new):
+            return ""  # The lock was made with other settings than this user's.
+        changed = _pins(self._lock) ^ _pins(new)
         return f"is out of date for {min(changed)[0]}" if changed else ""
+
+
+def _registries(lock: dict[str, Any]) -> set[str]:
+    return {each.get("source", {}).get("registry", "") for each in lock.get("package", ())} - {""}
 
 
 def _pins(lock: dict[str, Any]) -> set[tuple[str, str]]:
