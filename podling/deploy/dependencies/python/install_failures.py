@@ -4,6 +4,8 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from podling.deploy.dependencies.installers import SHOWN_LINES
+
 _REFUSED: Final = (
     r"\b40[13] (Unauthorized|Forbidden)|[Mm]issing credentials|[Aa]uthentication failed"
 )
@@ -12,6 +14,7 @@ _UNREACHABLE: Final = (
     r"|Git operation failed"
 )
 _NO_WHEEL: Final = (
+    r"[Bb]uild failure|build environment|This error likely indicates|Failed to build|"
     r"build backend returned an error|[Tt]he built wheel|no (usable )?wheels"
     r"|(source distribution|wheel) for the current platform|(in|not )compatible with the"
 )
@@ -33,19 +36,22 @@ _REMEDIES: Final = {
 
 def remedy(lines: Sequence[str]) -> str:
     fitting = (advice for sign, advice in _REMEDIES.items() if _has(lines, sign))
-    return next(fitting, "Correct the requirements")
+    return next(fitting, _REMEDIES[_NO_WHEEL] if _is_cut(lines) else "Correct the requirements")
 
 
 def is_of_python(lines: Sequence[str]) -> bool:
     """Return whether the installation may work for another version of Python."""
-    # A compiler's output can be so long that it hides uv's own words.
-    is_cut = not _has(lines, r"(^| )(error:|×) ")
-    return is_cut or _has(lines, f"{_NO_WHEEL}|{_OTHER_PYTHON}|Failed to build|build failure")
+    return _is_cut(lines) or _has(lines, f"{_NO_WHEEL}|{_OTHER_PYTHON}")
 
 
 def is_on_another_index(lines: Sequence[str]) -> bool:
     """Return whether uv has missed a version because it stops at the first index with the name."""
     return _has(lines, "--index-strategy") and not _has(lines, _REFUSED)
+
+
+def _is_cut(lines: Sequence[str]) -> bool:
+    """Return whether the output is so long, as a compiler's is, that uv's own words are lost."""
+    return len(lines) >= SHOWN_LINES
 
 
 def _has(lines: Sequence[str], sign: str) -> bool:

@@ -8,6 +8,7 @@ from urllib.parse import quote, unquote
 
 from packaging.utils import canonicalize_name
 
+from podling.deploy import variables
 from podling.deploy.dependencies.installers import InstallerFailed
 from podling.deploy.dependencies.python import project_files
 from podling.deploy.dependencies.python.indexes import Indexes
@@ -66,18 +67,20 @@ class Pipenv(Source):
         packages = lock.get("default", {}) | (lock.get("develop", {}) if groups else {})
         first = next(iter(urls.values()), "")
         homes: dict[str, str] = {
-            canonicalize_name(name): _expanded(urls.get(each.get("index"), first))
+            canonicalize_name(name): self._expanded(urls.get(each.get("index"), first))
             for name, each in packages.items()
         }
         default = Indexes(os.environ.get("PIPENV_PYPI_MIRROR", ""))
         return requirement_lines.pinned(text, uv.copy, homes, default)
 
+    def _expanded(self, url: str) -> str:
+        """Replace the variables in a source's URL. Pipenv takes them from `.env` too."""
 
-def _expanded(url: str) -> str:
-    def value(found: re.Match[str]) -> str:
-        if (name := found[1] or found[2]) not in os.environ:
-            raise ValueError(f"a source in {PIPFILE} needs the variable {name}; set it")
-        is_credential = "://" in url[: found.start()] and "@" in url[found.end() :]
-        return quote(unquote(os.environ[name]), safe=":") if is_credential else os.environ[name]
+        def value(found: re.Match[str]) -> str:
+            known = os.environ | variables.read_env(project_files.text(self._directory / ".env"))
+            if (name := found[1] or found[2]) not in known:
+                raise ValueError(f"a source in {PIPFILE} needs the variable {name}; set it")
+            is_credential = "://" in url[: found.start()] and "@" in url[found.end() :]
+            return quote(unquote(known[name]), safe=":") if is_credential else known[name]
 
-    return _VARIABLE.sub(value, url)
+        return _VARIABLE.sub(value, url)

@@ -90,6 +90,14 @@ def test_another_allowed_python_is_used_if_the_first_has_no_wheel(shop, index):
     assert any(each.startswith("note: using python3.9") for each in staged.said)
 
 
+def test_a_failed_build_with_long_output_is_tried_for_the_next_python(shop):
+    write(shop / "old", package("old") | {"backend.py": "raise SystemExit('error: no\\n' * 50)"})
+    said, cluster = [], {"pythons": ("python3.14", "python3.9")}
+    with pytest.raises(ProjectError, match="Choose a version that has a wheel"):
+        Staged(write(shop, {"requirements.txt": "./old"}), cluster, said)
+    assert any("trying python3.9" in each for each in said)
+
+
 def test_a_note_names_a_lock_that_is_not_used(shop):
     said = Staged(write(shop, {"poetry.lock": ""})).said
     assert "note: poetry.lock is not used, because requirements.txt comes first" in said

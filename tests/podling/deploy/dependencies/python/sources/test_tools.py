@@ -13,7 +13,7 @@ from tests.podling.deploy.dependencies.python.made_indexes import PASSWORD, inst
 from tests.podling.deploy.packing.made_projects import write
 from tests.podling.deploy.stagings import Staged
 
-pytestmark = pytest.mark.ci
+pytestmark = pytest.mark.release
 
 WHEELS = Path("/opt/podling-test-python-tools")
 PROJECT = "[project]\nname='a'\nversion='1'\nrequires-python='>=3.9'\ndependencies=['inner>=1']\n"
@@ -31,7 +31,7 @@ FILES = {
     "pdm": (
         "pyproject.toml",
         PROJECT + "[dependency-groups]\ndev=['linter']\n"
-        "[[tool.pdm.source]]\nname='pypi'\nurl='{plain}'\nverify_ssl=false",
+        "[[tool.pdm.source]]\nname='own'\nurl='{plain}'\ninclude_packages=['*']",
     ),
 }
 
@@ -49,7 +49,8 @@ def test_what_a_tool_has_locked_is_installed_from_its_private_index(
     }
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
-    write(tmp_path, {"config/pdm/config.toml": f"[pypi]\nusername='me'\npassword='{PASSWORD}'"})
+    own = f"[pypi.own]\nurl='{index.url('private')}'\nusername='me'\npassword='{PASSWORD}'"
+    write(tmp_path, {"config/pdm/config.toml": f"[pypi]\nurl='{index.url('public')}'\n{own}"})
     for name in ("inner", "linter"):
         index.add("private", name)
         index.add("public", name)
