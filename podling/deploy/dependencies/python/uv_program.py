@@ -92,6 +92,11 @@ class Tool:
         except InstallerFailed as failure:
             raise InstallerFailed(self._program.name, failure.lines, remedy) from None
 
+    def ask(self, code: str) -> str:
+        """Run code with the tool's own Python, and return the last line that it prints."""
+        command = [str(self._program.with_name("python")), "-I", "-c", code]
+        return installers.run(command, self._copy, self._variables).splitlines()[-1]
+
 
 def _program() -> str:
     import uv
