@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import importlib
 import os
 import re
 from collections.abc import Iterable
@@ -15,6 +16,7 @@ from podling.cli.shared import releases
 from podling.cli.shared.value_types import UserPath
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.launcher.forking.preloading import fast_imports, without_system_authorities
 
 if TYPE_CHECKING:
     from podling.deploy.runner import Request, Runner
@@ -153,9 +155,13 @@ def deploy(context: click.Context, /, **options: Any) -> None:
 
 
 def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
-    from podling.deploy.reading.folder import Choices, Folder
-    from podling.deploy.runner import Request
+    # Imports are half of the work of a deploy that changes nothing.
+    with without_system_authorities(), fast_imports("deploy"):
+        from podling.deploy.reading.folder import Choices, Folder
+        from podling.deploy.runner import Request
 
+        for module in ("api_target", "local_connection", "remote_connection"):
+            importlib.import_module(f"podling.deploy.targets.{module}")
     root = options["path"].resolve()
     files, env_file = [*map(os.path.abspath, options["file"])], _within(root, options["env_file"])
     include = [Path(os.path.normpath(root / each)) for each in options["include"]]
