@@ -35,9 +35,13 @@ ANSWER_SECONDS: Final = 2.0
 
 
 async def look(client: Client, project: str, wanted: Sequence[Kind] = EVERYTHING) -> Live:
+    # Each further request at once would need a connection, whose handshake costs more than a list.
+    slots = asyncio.Semaphore(len(WATCHED))
+
     async def listed(kind: Kind) -> list[Object]:
         fields = "type=Warning" if kind == kinds.EVENT else ""
-        items = (await client.list(kind, project, field_selector=fields)).items
+        async with slots:
+            items = (await client.list(kind, project, field_selector=fields)).items
         return [each | {"apiVersion": kind.api_version, "kind": kind.kind} for each in items]
 
     return Live(project, dict(zip(wanted, await _together(map(listed, wanted)), strict=True)))
