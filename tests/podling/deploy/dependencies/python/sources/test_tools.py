@@ -16,6 +16,7 @@ from tests.podling.deploy.stagings import Staged
 pytestmark = pytest.mark.release
 
 WHEELS = Path("/opt/podling-test-python-tools")
+"""Filled by `pip download` with poetry, poetry-plugin-export, pipenv, pdm and `pipenv<2026`."""
 PROJECT = "[project]\nname='a'\nversion='1'\nrequires-python='>=3.9'\ndependencies=['inner>=1']\n"
 FILES = {
     "poetry": (
@@ -36,7 +37,7 @@ FILES = {
 }
 
 
-@pytest.mark.skipif(not WHEELS.is_dir(), reason="needs the wheels that .ci/install downloads")
+@pytest.mark.skipif(not WHEELS.is_dir(), reason=f"needs the tools in {WHEELS}")
 @pytest.mark.parametrize("tool", FILES)
 def test_what_a_tool_has_locked_is_installed_from_its_private_index(
     tmp_path, index, monkeypatch, tool
