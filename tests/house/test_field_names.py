@@ -28,7 +28,7 @@ OTHER_NAMES = {
     "parentRefs", "passed", "patch", "persistentvolumeclaim", "persistentvolumeclaims", "read",
     "replica", "result", "scheduler", "schemas", "score", "serviceaccount", "serviceaccounts",
     "services", "shared", "stage", "subject", "targetRefs", "terms", "usage", "validation",
-    "warnings",
+    "warnings", "extras", "requires",
 }  # fmt: skip
 """Keys of other formats that resemble a field."""
 OTHER_PAIRS = {
@@ -36,7 +36,7 @@ OTHER_PAIRS = {
     "spec.allowedListeners", "spec.controllerName", "spec.gatewayClassName", "spec.hostnames",
     "spec.infrastructure", "spec.listeners", "spec.options", "spec.parametersRef",
     "spec.parentRefs", "spec.targetRefs", "spec.unknown", "spec.validation", "state.busy",
-    "status.ancestors", "status.parents",
+    "status.ancestors", "status.parents", "source.editable", "source.registry",
 }  # fmt: skip
 """Keys of other formats whose parent has the name of a field."""
 ZERO_IS_NO_VALUE = {
