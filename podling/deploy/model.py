@@ -7,7 +7,6 @@ import graphlib
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from podling.aiokit.text.similar_names import nearest
@@ -264,7 +263,7 @@ class Project(NamedTuple):
     """Whether to install dependencies. If this is None, they are installed where they seem missing.
     """
     domains: Sequence[Domain] = ()
-    include: Sequence[Path] = ()
+    include: Sequence[str] = ()
     """The paths that are packed although an ignore file names them."""
 
 

@@ -8,9 +8,9 @@ from podling.deploy.building import copies, unhandled
 from podling.deploy.building.folder_builds import FolderBuild, Tools
 from podling.deploy.building.steps import POSTINSTALL, Planner, Step
 from podling.deploy.dependencies.cache import Cache
-from podling.deploy.dependencies.directory import Directory
-from podling.deploy.dependencies.node.environment import NodeEnvironment
-from podling.deploy.dependencies.python.environment import PythonEnvironment
+from podling.deploy.dependencies.environments.directory import Directory
+from podling.deploy.dependencies.environments.node import NodeEnvironment
+from podling.deploy.dependencies.environments.python import PythonEnvironment
 from podling.deploy.model import Project, is_within
 from podling.deploy.packing import packing
 from podling.deploy.packing.built_files import BuiltFiles
@@ -94,7 +94,7 @@ class PackedDirectory:
             if any(it.directory == directory and it.part != "." for it in service.packed_mounts)
         )
         return packing.Selection(
-            [each for each in self._project.include if each.is_relative_to(directory)],
+            [Path(each) for each in self._project.include if is_within(each, directory)],
             secrets,
             next(filter(None, (*ignored, *copied)), ""),
             self._project.root,

@@ -56,7 +56,7 @@ class Code:
 
     def _directories(self, project: Project, cache: Cache) -> Mapping[str, str]:
         directories = model.directories(project.services)
-        for path in project.include:
+        for path in map(Path, project.include):
             if not any(map(path.is_relative_to, directories)):
                 raise ProjectError(
                     f"--include {path} is in no directory that is packed; name a path inside a "

@@ -138,7 +138,9 @@ class Planner:
         return name in seen
 
     def _prebuilt(self) -> str:
-        included = [it for it in self._project.include if it.is_relative_to(self._directory)]
+        included = [
+            it for it in map(Path, self._project.include) if it.is_relative_to(self._directory)
+        ]
         return prebuilt.output(
             self._files(), [str(each.relative_to(self._directory)) for each in included]
         )

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Set
 from pathlib import Path
 from typing import Any, Final
 
-from podling.deploy.dependencies.node.workspace import Workspace
+from podling.deploy.dependencies.node_workspace import Workspace
 from podling.deploy.model import Service
 from podling.deploy.settings import Settings
 

@@ -29,8 +29,11 @@ such as `.npmrc`.
 
 Such a file is packed only if git tracks it and it contains no password or token.
 """
+_OF_INSTALLERS: Final = {".yarnrc", ".yarnrc.yml", "pip.conf", "pip.ini", "uv.toml", "pdm.toml"}
+"""The names of files with an installer's settings. One that has a login is not packed."""
 _LOGIN: Final = re.compile(
-    rb"""(?m)^[^#;\n]*((_auth\w*|_password|npmAuth(Token|Ident))["']?[ =:]+(?![ =:]|["']?\$)\S"""
+    rb"""(?m)^[^#;\n]*((_auth\w*|_password|\bpassword|npmAuth(Token|Ident))"""
+    rb"""["']?[ =:]+(?![ =:]|["']?\$)\S"""
     rb"""|://[^/\s:]*:(?!\$)[^/\s]+@)|"auths\""""
 )
 _LFS_POINTER: Final = b"version https://git-lfs.github.com/spec/"
@@ -241,7 +244,7 @@ class PackedFiles:
 
         `--include` overrides this only if it names the credential itself, not a directory above it.
         """
-        if found.name in (".yarnrc", ".yarnrc.yml") and Path(found) not in self._include:
+        if found.name in _OF_INSTALLERS and Path(found) not in self._include:
             return found.is_file() and _LOGIN.search(Path(found).read_bytes()) is not None
         if not (match := _CREDENTIAL.search(found.path, len(self._project))):
             return False

@@ -152,8 +152,8 @@ class Folder:
         recovery_orders.give(services, now.recover_after or self._top_order)
         public = self._domains(name, services, now, past)
         notes = list(dict.fromkeys([*self._notes, *_outages(services)]))
-        install = self._choices.install
-        return Project(name, services, now, notes, str(self.root), install, public, self.include)
+        install, include = self._choices.install, [*map(str, self.include)]
+        return Project(name, services, now, notes, str(self.root), install, public, include)
 
     def _domains(
         self, name: str, services: Sequence[Service], now: Settings, past: Past

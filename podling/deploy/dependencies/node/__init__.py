@@ -1,1 +1,1 @@
-"""Provides the `node_modules` of packed Node.js code."""
+"""Reads a Node.js project, and installs its packages with npm, Yarn or pnpm."""

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from podling.deploy.dependencies.node.workspace import (
+from podling.deploy.dependencies.node_workspace import (
     LOCKS,
     PNPM_SETTINGS,
     Workspace,

@@ -14,7 +14,7 @@ from typing import Any, Final
 from podling.cluster.platforms import Platform
 from podling.deploy.dependencies.node.project import SETTINGS
 from podling.deploy.dependencies.node.tools import Tool
-from podling.deploy.dependencies.node.workspace import declared, read_text
+from podling.deploy.dependencies.node_workspace import declared, read_text
 from podling.deploy.packing import foreign_environments
 
 _EVENTS: Final = {"preinstall", "install", "postinstall"}

@@ -26,7 +26,7 @@ from podling.deploy.dependencies.node import (
 from podling.deploy.dependencies.node.job import Job
 from podling.deploy.dependencies.node.project import NodeProject
 from podling.deploy.dependencies.node.tools import Tool
-from podling.deploy.dependencies.node.workspace import MANIFEST, MODULES, read_json
+from podling.deploy.dependencies.node_workspace import MANIFEST, MODULES, read_json
 from podling.deploy.packing import foreign_environments
 
 TREE: Final = "tree"

@@ -10,7 +10,7 @@ from typing import Any
 
 from podling.deploy.dependencies import installers
 from podling.deploy.dependencies.node.tools import Tool
-from podling.deploy.dependencies.node.workspace import MANIFEST, read_json
+from podling.deploy.dependencies.node_workspace import MANIFEST, read_json
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,7 @@ from typing import Final
 from podling.deploy.dependencies.inputs import Inputs
 from podling.deploy.dependencies.node import relocation
 from podling.deploy.dependencies.node.project import SETTINGS
-from podling.deploy.dependencies.node.workspace import MODULES, Workspace
+from podling.deploy.dependencies.node_workspace import MODULES, Workspace
 
 AROUND: Final = ".workspace"
 

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from podling.deploy.dependencies.inputs import Inputs
 from podling.deploy.dependencies.node import choice
-from podling.deploy.dependencies.node.workspace import (
+from podling.deploy.dependencies.node_workspace import (
     DEVELOPMENT,
     MANIFEST,
     PNPM_SETTINGS,

@@ -4,7 +4,7 @@ import json
 import re
 import shlex
 import shutil
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -12,11 +12,10 @@ from typing import Final
 
 from podling.cluster.platforms import Platform
 from podling.deploy.dependencies import installers
-from podling.deploy.dependencies.directory import Directory
 from podling.deploy.dependencies.inputs import Inputs
 from podling.deploy.dependencies.node import versions
 from podling.deploy.dependencies.node.choice import YARN_SETTINGS, Choice
-from podling.deploy.dependencies.node.workspace import (
+from podling.deploy.dependencies.node_workspace import (
     MANIFEST,
     MODULES,
     read_json,
@@ -44,6 +43,10 @@ _PNPM: Final = {
     "update_notifier": "false",
     "verify_deps_before_run": "false",
 }
+
+
+type Cached = Callable[[str, str, Callable[[Path, Path], None]], Path]
+"""Returns the cache's entry for a key. The other arguments describe and make a missing one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,9 +99,9 @@ class Tool:
 class Tools:
     """Provides package managers for one project. Methods raise ValueError and OSError."""
 
-    def __init__(self, directory: Directory, root: Path) -> None:
+    def __init__(self, cached: Cached, root: Path) -> None:
         """`root` is the directory with the project's settings."""
-        self._directory = directory
+        self._cached = cached
         self._root = root
 
     def get(self, choice: Choice, platform: Platform | None = None) -> Tool:
@@ -116,7 +119,7 @@ class Tools:
         what = f"{choice.name} {choice.named or choice.suitable}"
         if choice.program:
             what = f"yarn from {choice.program.name}"
-        entry = self._directory.entry(key, what, partial(self._fetch, choice, options))
+        entry = self._cached(key, what, partial(self._fetch, choice, options))
         if not (about := read_json(entry / _ABOUT)):
             return Tool("npm")
         return Tool(choice.name, about["version"], entry, about["script"])

@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from podling.deploy.dependencies.node.job import Job
-from podling.deploy.dependencies.node.workspace import PNPM_SETTINGS
+from podling.deploy.dependencies.node_workspace import PNPM_SETTINGS
 
 _STALE: Final = r"ERR_PNPM_\w*(OUTDATED|LOCKFILE_(CONFIG|MISSING|BREAKING))"
 _SETTINGS: Final = {

@@ -6,7 +6,7 @@ from typing import Final
 
 from podling.deploy.dependencies.node.choice import YARN_SETTINGS
 from podling.deploy.dependencies.node.job import Job
-from podling.deploy.dependencies.node.workspace import (
+from podling.deploy.dependencies.node_workspace import (
     DEVELOPMENT,
     MANIFEST,
     PRODUCTION,
@@ -15,6 +15,7 @@ from podling.deploy.dependencies.node.workspace import (
     read_text,
     read_yaml,
 )
+from podling.node import user_home
 
 _STALE: Final = r"lockfile needs to be updated|YN0028"
 _BUILT: Final = re.compile(r"YN000[78]: \W*?(@?\w[^@\s]*)@")
@@ -25,6 +26,8 @@ def install_classic(job: Job) -> bool:
     # Yarn would compare `engines` with this machine's Node.js, not with the cluster's.
     options = ["--non-interactive", "--ignore-engines"]
     options.append(f"--production={json.dumps(not job.with_dev)}")
+    # Two installations at once would corrupt Yarn's cache.
+    options += ["--mutex", f"file:{user_home.cache() / 'yarn-mutex'}"]
     if job.lock:
         _check_members(job)
         options.append("--frozen-lockfile")

@@ -1,1 +1,1 @@
-"""Provides the virtual environment of packed Python code."""
+"""Reads a Python project, and installs its packages with its own tool and uv."""

@@ -10,7 +10,7 @@ from packaging.utils import canonicalize_name
 
 from podling.cluster.platforms import Platform
 from podling.deploy.dependencies.inputs import Inputs
-from podling.deploy.dependencies.python import project_files
+from podling.deploy.dependencies.python import locked_wheels, project_files
 from podling.deploy.dependencies.python.local_packages import LocalPackages
 from podling.deploy.dependencies.python.own_package import OwnPackage
 from podling.deploy.dependencies.python.pip_settings import PipSettings
@@ -72,7 +72,8 @@ class PythonProject:
     def pythons(self, platform: Platform, base: str = "") -> list[str]:
         """Return the cluster's Pythons that the project allows, such as `python3.14`, best first.
 
-        If the Dockerfile's base image `base` names one of them, that one is preferred.
+        If the Dockerfile's base image `base` names one of them, that one is preferred. Next come
+        those for which a lock lists the most wheels, since compiling is slow and often fails.
         """
         pinned = self._pinned()
         limits = {file: each for file, each in self.source.pythons.items() if all(each)}
@@ -93,7 +94,20 @@ class PythonProject:
             )
         of_base = re.sub(r"(?:.*/)?python:(3\.\d+).*", r"python\1", base)
         first = of_base if of_base in allowed else allowed[0]
-        return sorted(allowed, key=lambda it: (it != first, -int(it.partition(".")[2])))
+        is_listing = self.source.file in (poetry.LOCK, pdm.LOCK, "pylock.toml")
+        lock = project_files.text(self._directory / self.source.file) if is_listing else ""
+
+        def rank(python: str) -> tuple[int, ...]:
+            # What does not install for one Python seldom installs for a newer one.
+            older_by = int(first.partition(".")[2]) - int(python.partition(".")[2])
+            return (
+                python != of_base,
+                locked_wheels.lacking(lock, python),
+                older_by < 0,
+                abs(older_by),
+            )
+
+        return sorted(allowed, key=rank)
 
     def tasks(self, tool: str) -> dict[str, Any]:
         """Return the commands that a tool's `run` knows by name."""

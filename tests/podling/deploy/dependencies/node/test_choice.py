@@ -5,7 +5,7 @@ import json
 import pytest
 
 from podling.deploy.dependencies.node import choice
-from podling.deploy.dependencies.node.workspace import Workspace
+from podling.deploy.dependencies.node_workspace import Workspace
 from tests.podling.deploy.packing.made_projects import write
 
 BOTH = {"package-lock.json": "{}", "yarn.lock": ""}

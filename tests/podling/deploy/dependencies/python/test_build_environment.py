@@ -10,8 +10,8 @@ import pytest
 
 from podling.cluster import platforms
 from podling.deploy.dependencies.cache import Cache
-from podling.deploy.dependencies.directory import Directory
-from podling.deploy.dependencies.python.environment import PythonEnvironment
+from podling.deploy.dependencies.environments.directory import Directory
+from podling.deploy.dependencies.environments.python import PythonEnvironment
 from podling.deploy.packing.packing import Destination
 from podling.deploy.reading.folder import Choices, Folder
 from tests.podling.deploy.dependencies.made_packages import package, wheel

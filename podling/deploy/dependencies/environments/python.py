@@ -6,9 +6,9 @@ import sys
 from functools import cached_property
 from pathlib import Path
 
-from podling.deploy.dependencies.directory import Directory, misfit
+from podling.deploy.dependencies.environments.directory import Directory, misfit
+from podling.deploy.dependencies.environments.python_build import BuildEnvironment
 from podling.deploy.dependencies.python import launchers, use, with_uv
-from podling.deploy.dependencies.python.build_environment import BuildEnvironment
 from podling.deploy.dependencies.usage import PYTHON
 from podling.deploy.packing import foreign_environments
 from podling.launcher.mapping import mapping_checks

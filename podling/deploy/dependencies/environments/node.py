@@ -10,13 +10,13 @@ from pathlib import Path
 
 from podling.aiokit.files.file_trees import remove_tree
 from podling.cluster.platforms import Platform
-from podling.deploy.dependencies.directory import Directory, misfit
+from podling.deploy.dependencies.environments.directory import Directory, misfit
 from podling.deploy.dependencies.node import relocation
 from podling.deploy.dependencies.node.choice import Choice
 from podling.deploy.dependencies.node.installation import TREE, Installation, is_like_this_machine
 from podling.deploy.dependencies.node.members import AROUND, Member
 from podling.deploy.dependencies.node.tools import RUN_SETTINGS, Tool, Tools
-from podling.deploy.dependencies.node.workspace import (
+from podling.deploy.dependencies.node_workspace import (
     DEVELOPMENT,
     LOCKS,
     MANIFEST,
@@ -110,7 +110,7 @@ class NodeEnvironment:
 
     @cached_property
     def _tools(self) -> Tools:
-        return Tools(self._directory, self._directory.node.workspace.root)
+        return Tools(self._directory.entry, self._directory.node.workspace.root)
 
     def _installed_modules(self) -> dict[Path, str]:
         project, platform = self._directory.node, self._directory.platform

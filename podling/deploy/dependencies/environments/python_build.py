@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from podling.cluster import platforms
-from podling.deploy.dependencies.directory import Directory
+from podling.deploy.dependencies.environments.directory import Directory
 from podling.deploy.dependencies.installers import InstallerFailed
 from podling.deploy.dependencies.python import with_uv
 from podling.deploy.dependencies.python.indexes import Indexes
