@@ -180,3 +180,17 @@ def test_a_data_folder_is_packed_with_all_its_files_modes_and_times(layout, tmp_
         pack_whole(layout, "data", str(data))
     with pytest.raises(ValueError, match="files of the cluster"):
         pack_whole(layout, "data", str(tmp_path))
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "is_packed"),
+    [
+        ("pip.conf", "index-url = https://me:word@packages.example/", False),
+        ("pdm.toml", 'password = "word"', False),
+        (".yarnrc.yml", "npmAuthToken: word", False),
+        (".yarnrc.yml", "npmAuthToken: ${TOKEN}", True),
+        ("uv.toml", 'index-url = "https://packages.example/"', True),
+    ],
+)
+def test_an_installer_s_settings_are_left_out_if_they_have_a_login(tmp_path, name, text, is_packed):
+    assert bool(packing.would_pack(write(tmp_path, {name: text}), [name])) == is_packed
