@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import importlib
 import os
 import re
 from collections.abc import Iterable
@@ -160,8 +159,6 @@ def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
         from podling.deploy.reading.folder import Choices, Folder
         from podling.deploy.runner import Request
 
-        for module in ("api_target", "local_connection", "remote_connection"):
-            importlib.import_module(f"podling.deploy.targets.{module}")
     root = options["path"].resolve()
     files, env_file = [*map(os.path.abspath, options["file"])], _within(root, options["env_file"])
     include = [Path(os.path.normpath(root / each)) for each in options["include"]]

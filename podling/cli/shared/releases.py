@@ -15,6 +15,7 @@ from podling.aiokit.text.terminal_text import one_line
 from podling.cli.shared import findings, progress
 from podling.cli.shared.options import directory
 from podling.cli.shared.value_types import Timeout, UserPath
+from podling.launcher.forking.preloading import fast_imports
 
 if TYPE_CHECKING:
     from podling.deploy.rollouts.watch import DeployFailed
@@ -96,10 +97,11 @@ def runner(project: str, seconds: float = 0.0) -> Runner:
 
     $KUBECONFIG alone does not select a remote cluster.
     """
-    from podling.deploy.runner import Runner
-    from podling.deploy.targets.api_target import ApiTarget
-    from podling.deploy.targets.local_connection import LocalConnection
-    from podling.deploy.targets.remote_connection import RemoteConnection
+    with fast_imports("deploy-targets"):
+        from podling.deploy.runner import Runner
+        from podling.deploy.targets.api_target import ApiTarget
+        from podling.deploy.targets.local_connection import LocalConnection
+        from podling.deploy.targets.remote_connection import RemoteConnection
 
     context = click.get_current_context()
     file, name = context.params["kubeconfig"], context.params["kube_context"] or ""
