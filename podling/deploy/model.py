@@ -14,6 +14,8 @@ from podling.deploy.settings import Recipe, Settings
 
 APP = "/app"
 START_FIRST, STOP_FIRST = "start-first", "stop-first"
+PRISMA = "prisma generate"
+"""The one command of a Dockerfile that counts as a `Script`, although package.json lacks it."""
 INSTALLED = "node_modules", ".venv"
 SERVICES_MAX = 100
 REPLICAS_MAX = 1000
@@ -132,6 +134,8 @@ class BuildSteps(NamedTuple):
     scripts: Sequence[Script] | None = None
     """The scripts that the Dockerfile runs, or None if there is no Dockerfile."""
     collects_static: bool = True
+    ignores_scripts: bool = False
+    """Whether the Dockerfile keeps the project's `postinstall` from running."""
     outputs: Sequence[str] = ()
     """The paths in `directory` that the Dockerfile uses, and that the build must make."""
     moves: Sequence[tuple[str, str]] = ()

@@ -52,7 +52,7 @@ class PackedDirectory:
             steps = planner.scripts(lambda it: self._node(it).tool, installs=not node.is_own)
         self._venv = self._python.to_pack()
         is_a_step = any((each.folder, each.script) == (".", POSTINSTALL) for each in steps)
-        self._modules = node.to_pack(runs_postinstall=not is_a_step)
+        self._modules = node.to_pack(runs_postinstall=not (is_a_step or planner.ignores_scripts))
         if is_automatic:
             steps += planner.static_files(self._venv)
         if steps:

@@ -4,16 +4,15 @@ For a service with a Dockerfile, only those are run that a `RUN` names.
 """
 
 import json
-import posixpath
 import re
 import shlex
-from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Iterator, Mapping, Set
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from podling.deploy.building import collect_static, prebuilt
+from podling.deploy.building import collect_static, prebuilt, public_variables
 from podling.deploy.dependencies.usage import Usage
-from podling.deploy.model import BuildSteps, Project, Script, Service
+from podling.deploy.model import PRISMA, BuildSteps, Project, Script, Service
 
 POSTINSTALL: Final = "postinstall"
 """It is a build step, since it may write outside `node_modules` or use development dependencies."""
@@ -56,6 +55,7 @@ class Planner:
         self._servers = [it for it, _ in self._asked if not it.is_job]
         self.outputs = sorted({path for _, steps in self._asked for path in steps.outputs})
         """The paths that a Dockerfile uses, and that only a build can make."""
+        self.ignores_scripts = any(steps.ignores_scripts for _, steps in self._asked)
         self.moves = sorted({move for _, steps in self._asked for move in steps.moves})
 
     def own(self) -> list[Step]:
@@ -73,6 +73,25 @@ class Planner:
 
         `installs` says whether the deploy installs the directory's `node_modules`.
         """
+        wanted = [
+            each
+            for each in self._named()
+            if each.name in (PRISMA, *self._scripts(each.folder))
+            and (each.name != POSTINSTALL or (installs and not self.ignores_scripts))
+        ]
+        is_alone = [it.name for it in wanted] == [POSTINSTALL]
+        if is_alone and _FOR_DEPENDENCIES.fullmatch(self._scripts(".")[POSTINSTALL]):
+            return []
+        if wanted and not self.outputs and (output := self._prebuilt()):
+            self._say(
+                f"note: the script {wanted[-1].name} is not run, because {output} is packed as it "
+                "is; let git ignore that, or name a build step, to build in each deploy"
+            )
+            return []
+        return [self._step(each, tool_of(each.folder)) for each in wanted]
+
+    def _named(self) -> list[Script]:
+        """Return the scripts that the services would run if they exist."""
         found: dict[tuple[str, str], Script] = {}
         for service, steps in self._asked:
             if service.is_code_read_only and not steps.outputs:
@@ -88,18 +107,15 @@ class Planner:
                         f"its services run the script {each.name} with different build arguments, "
                         "but share one copy of the code; use --build"
                     )
-        wanted = [it for it in found.values() if it.name in self._scripts(it.folder)]
-        is_alone = [it.name for it in wanted] == [POSTINSTALL]
-        text = self._scripts(".").get(POSTINSTALL, "")
-        if not installs or (is_alone and _FOR_DEPENDENCIES.fullmatch(text)):
-            wanted = [it for it in wanted if it.name != POSTINSTALL]
-        if wanted and not self.outputs and (output := self._prebuilt()):
-            self._say(
-                f"note: the script {wanted[-1].name} is not run, because {output} is packed as it "
-                "is; let git ignore that, or name a build step, to build in each deploy"
-            )
-            return []
-        return [_script_step(each, tool_of(each.folder)) for each in wanted]
+        return [*found.values()]
+
+    def _step(self, script: Script, tool: str) -> Step:
+        command = PRISMA.split() if script.name == PRISMA else [tool, "run", script.name]
+        name = shlex.join(command) + ("" if script.folder == "." else f" in {script.folder}")
+        folder = self._directory / script.folder
+        given = self._project.settings.known if folder == Path(self._project.root) else None
+        variables = {**public_variables.of(folder, given), **script.variables}
+        return Step(name, tuple(command), variables, script.folder, script.name)
 
     def static_files(self, venv: str) -> list[Step]:
         """Return the step that collects a Django project's static files, if it needs that."""
@@ -154,11 +170,3 @@ class Planner:
             return {name: text for name, text in scripts.items() if text and isinstance(text, str)}
         except ValueError, AttributeError:  # If it matters, the installation says what is wrong.
             return {}
-
-
-def _script_step(script: Script, tool: str) -> Step:
-    command: Sequence[str] = tool, "run", script.name
-    place = "" if script.folder == "." else f" in {posixpath.normpath(script.folder)}"
-    return Step(
-        shlex.join(command) + place, tuple(command), script.variables, script.folder, script.name
-    )

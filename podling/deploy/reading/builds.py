@@ -46,6 +46,8 @@ They are dropped when the code is packed instead of built.
 """
 _INSTALLED: Final = re.compile(r"/(.*(env|/\.local)/bin|usr/local/s?bin|(usr/)?sbin)/(?=[^/]+$)")
 _INITS: Final = frozenset({"tini", "tini-static", "dumb-init"})
+_OF_THE_BASE: Final = "docker-entrypoint.sh"
+"""The entrypoint of the image `node`, which only runs its arguments."""
 _PROGRAM_FILE: Final = re.compile(r"[-\w./]+\.(py|[cm]?js|ts|rb|php|sh|jar|dll)")
 _NOTHING_IS_BUILT: Final = (
     "Packing does not execute a Dockerfile's `RUN`, so name the step that makes it, with "
@@ -107,7 +109,9 @@ class Build:
             for each in dockerfile_steps.scripts(stage, targets)
         ]
         self._steps = self._steps._replace(
-            scripts=scripts, collects_static=dockerfile_steps.collects_static(stage)
+            scripts=scripts,
+            collects_static=dockerfile_steps.mentions(stage, "collectstatic"),
+            ignores_scripts=bool(scripts) and dockerfile_steps.mentions(stage, "--ignore-scripts"),
         )
         self._outputs += dockerfile_steps.outputs(
             stage,
@@ -311,6 +315,8 @@ class Build:
         """Adapt a command to packed code: drop an init such as tini, and the directories of
         programs that only the built image would have.
         """
+        if len(words) > 1 and words[0] == _OF_THE_BASE and not self._on_path(words[0]):
+            words = words[1:]
         if os.path.basename(words[0]) in _INITS:
             rest = words[1:]
             words = (
@@ -318,18 +324,22 @@ class Build:
                 or words
             )
         program, *arguments = words
-        folders = [
-            each for each in self.stage.env.get("PATH", "").split(":") if each.startswith("/")
-        ]
-        folders += ["/usr/local/bin", "/usr/bin", "/bin"]
-        on_path = (joined(each, program) for each in folders if "/" not in program)
-        program = next(filter(self._file_at, on_path), program)
+        program = self._on_path(program) or program
         if "/" in program and not self._file_at(program):
             program = _INSTALLED.sub("", program, count=1)
         needed = [program] if "/" in program else []
         for word in [*needed, *filter(_PROGRAM_FILE.fullmatch, arguments[:2])]:
             self._require(word)
         return [*self._interpreter(program), program, *arguments]
+
+    def _on_path(self, program: str) -> str:
+        """Return the path in the image's PATH to which the Dockerfile copies a program, or ""."""
+        folders = [
+            each for each in self.stage.env.get("PATH", "").split(":") if each.startswith("/")
+        ]
+        folders += ["/usr/local/bin", "/usr/bin", "/bin"]
+        on_path = (joined(each, program) for each in folders if "/" not in program)
+        return next(filter(self._file_at, on_path), "")
 
     def _require(self, word: str) -> None:
         service = self._service

@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple
 
-from podling.deploy.model import Script
+from podling.deploy.model import PRISMA, Script
 from podling.deploy.reading.copy_targets import CopyTargets, joined
 from podling.deploy.reading.dockerfile import Run, Stage
 
@@ -13,6 +13,7 @@ _SCRIPT: Final = re.compile(
     r"\bcd +(?P<folder>[-\w./]+)"
     r"|(?P<variables>(?:\b\w+=[-\w./:]* +)*)\b(?:npm|yarn|pnpm)(?: +run)? +"
     r"(?P<name>(?:[\w:-]*[:-])?(?:build|compile|bundle|prod|production)(?:[:-][\w:-]*)?)(?![\w:-])"
+    rf"|\b{PRISMA}\b(?! +-)"
 )
 _INSTALLED: Final = re.compile(r"(^|/)(node_modules|\.?venv|\.yarn)(/|$)|\*")
 
@@ -46,8 +47,8 @@ def scripts(last: Stage, targets: CopyTargets) -> list[Script]:
     ]
 
 
-def collects_static(last: Stage) -> bool:
-    return any("collectstatic" in run.text for stage in stages(last) for run in stage.runs)
+def mentions(last: Stage, word: str) -> bool:
+    return any(word in run.text for stage in stages(last) for run in stage.runs)
 
 
 def outputs(
@@ -73,5 +74,5 @@ def _of(run: Run, stage: Stage, targets: CopyTargets) -> Iterator[Script]:
         if found["folder"]:
             workdir = joined(workdir, found["folder"])
         elif manifest := targets.source_in(stage, joined(workdir, "package.json")):
-            own = dict(each.split("=", 1) for each in found["variables"].split())
-            yield Script(joined(manifest, ".."), found["name"], {**run.variables, **own})
+            own = dict(each.split("=", 1) for each in (found["variables"] or "").split())
+            yield Script(joined(manifest, ".."), found["name"] or PRISMA, {**run.variables, **own})

@@ -44,6 +44,8 @@ class Job:
         except installers.InstallerFailed as failure:
             is_stale = self.lock and re.search(stale, "\n".join(failure.lines))
             failure.args = (self.stale_message if is_stale else self._failure_message,)
+            if is_stale and tool.name == "npm":
+                failure.lines = ()  # Its last lines only explain the options of `npm ci`.
             raise
 
     def edit_manifests(self, edit: Callable[[Path, dict[str, Any]], object]) -> None:

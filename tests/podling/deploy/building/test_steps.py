@@ -4,6 +4,7 @@ import pytest
 
 from podling.deploy.model import ProjectError
 from tests.podling.deploy.building.built_projects import BUNDLE, Built, needs_npm, package
+from tests.podling.deploy.packing.made_projects import write
 
 pytestmark = needs_npm
 SHOP = {
@@ -92,3 +93,29 @@ def test_two_services_cannot_build_one_folder_with_different_arguments(tmp_path)
     compose = "services: {a: {build: {args: [MODE=a]}}, b: {build: {args: [MODE=b]}}}"
     with pytest.raises(ProjectError, match="different build arguments"):
         Built(tmp_path, SHOP | {"compose.yaml": compose, "Dockerfile": BUILDER + "CMD npm start"})
+
+
+def test_a_script_gets_the_public_variables_of_files_that_are_not_packed(tmp_path):
+    files = {
+        "Dockerfile": BUILDER + "CMD npm start",
+        ".env": "VITE_A=a\nVITE_B=local\nPASSWORD=secret",
+        ".env.production": "VITE_B=b\nTOKEN=secret",
+        "package.json": package(build="echo $VITE_A$VITE_B$PASSWORD$TOKEN >out"),
+    }
+    assert Built(tmp_path, COMPOSE | files).text("out") == "ab\n"
+
+
+@pytest.mark.parametrize(("option", "steps"), [("", 2), ("--ignore-scripts", 1)])
+def test_a_dockerfile_can_keep_postinstall_from_running(tmp_path, option, steps):
+    dockerfile = BUILDER.replace("npm ci", f"npm ci {option}") + "CMD npm start"
+    files = {"Dockerfile": dockerfile, "package.json": package(postinstall="true", build="true")}
+    assert len(Built(tmp_path, COMPOSE | files).steps) == steps
+
+
+def test_a_dockerfile_s_prisma_generate_is_a_step(tmp_path, monkeypatch):
+    tools = write(tmp_path / "tools", {"prisma": "#!/bin/sh\necho $1 >client"})
+    monkeypatch.setenv("PATH", str(tools), prepend=":")
+    dockerfile = "FROM node\nCOPY . .\nRUN npx prisma generate\nCMD npm start"
+    assert (
+        Built(tmp_path, SHOP | COMPOSE | {"Dockerfile": dockerfile}).text("client") == "generate\n"
+    )

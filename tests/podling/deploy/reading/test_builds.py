@@ -140,3 +140,8 @@ def test_an_ignored_build_output_that_the_dockerfile_needs_must_be_included(tmp_
 def test_code_that_a_dockerfile_copies_to_a_system_directory_is_mounted_at_app_instead(tmp_path):
     web = built(tmp_path, "FROM node\nADD . /tmp\nWORKDIR /tmp\nCMD node src/main.py").web
     assert (web.code_at, web.working_dir) == ("/app", "")
+
+
+def test_the_entrypoint_of_the_image_node_is_dropped(tmp_path):
+    read = built(tmp_path, 'FROM node\nENTRYPOINT ["docker-entrypoint.sh"]\nCMD ["yarn", "start"]')
+    assert read.container()["command"] == ["yarn", "start"]
