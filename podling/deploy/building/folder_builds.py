@@ -24,6 +24,10 @@ _OF_THE_MACHINE: Final = re.compile(
 )
 """Matches the variables that say where this machine's tools are, and how they reach a registry."""
 _NO_UPDATE_CHECK: Final = {"npm_config_update_notifier": "false"}
+_ANOTHER_WAY: Final = (
+    ". To build in another way, or not at all, name a step such as `build: true` in the Procfile, "
+    "or under the service's `x-podling`"
+)
 _LIBRARIES: Final = ".so", ".node"
 
 
@@ -101,10 +105,9 @@ class FolderBuild:
                 self._say(f"  | {line.rstrip().replace(f'{copy}/', '')}")
         if process.returncode:
             raise ValueError(
-                f"`{step.name}` failed with status {process.returncode}, so nothing is deployed. "
-                "It has only the packed files and the project's variables, as in .env. To build in "
-                "another way, or not at all, name a step such as `build: true` in the Procfile, or "
-                "under the service's `x-podling`"
+                f"`{step.name}` failed with status {process.returncode}, so nothing is deployed; "
+                "its output above says why. A build gets only the packed files and the project's "
+                f"variables, not those of your shell{'' if step.is_own else _ANOTHER_WAY}"
             )
 
     def _check_programs(self, built: BuiltFiles) -> None:

@@ -29,8 +29,12 @@ such as `.npmrc`.
 
 Such a file is packed only if git tracks it and it contains no password or token.
 """
-_OF_INSTALLERS: Final = {".yarnrc", ".yarnrc.yml", "pip.conf", "pip.ini", "uv.toml", "pdm.toml"}
+_OF_INSTALLERS: Final = {".yarnrc", ".yarnrc.yml", "pip.conf", "pip.ini"} | {
+    f"{each}.toml" for each in ("uv", "pdm", "poetry")
+}
 """The names of files with an installer's settings. One that has a login is not packed."""
+_OF_POETRY: Final = re.compile(rb"http-basic|pypi-token")
+"""Tells Poetry's `auth.toml` from an application's own file of that name."""
 _LOGIN: Final = re.compile(
     rb"""(?m)^[^#;\n]*((_auth\w*|_password|\bpassword|npmAuth(Token|Ident))"""
     rb"""["']?[ =:]+(?![ =:]|["']?\$)\S"""
@@ -244,6 +248,8 @@ class PackedFiles:
 
         `--include` overrides this only if it names the credential itself, not a directory above it.
         """
+        if found.name == "auth.toml" and Path(found) not in self._include:
+            return found.is_file() and _OF_POETRY.search(Path(found).read_bytes()) is not None
         if found.name in _OF_INSTALLERS and Path(found) not in self._include:
             return found.is_file() and _LOGIN.search(Path(found).read_bytes()) is not None
         if not (match := _CREDENTIAL.search(found.path, len(self._project))):

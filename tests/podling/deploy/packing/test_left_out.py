@@ -186,6 +186,9 @@ def test_a_data_folder_is_packed_with_all_its_files_modes_and_times(layout, tmp_
     ("name", "text", "is_packed"),
     [
         ("pip.conf", "index-url = https://me:word@packages.example/", False),
+        ("poetry.toml", '[http-basic.a]\npassword = "word"', False),
+        ("auth.toml", '[http-basic.a]\npassword = "word"', False),
+        ("auth.toml", "password = {length = 8}", True),
         ("pdm.toml", 'password = "word"', False),
         (".yarnrc.yml", "npmAuthToken: word", False),
         (".yarnrc.yml", "npmAuthToken: ${TOKEN}", True),
