@@ -70,17 +70,36 @@ class WrappedStop:
                 status = process_table.stat(pid)
                 if _is_wrapper(pid):
                     wrappers.append(pid)
+                elif _is_watchdog(pid, wrapper):
+                    continue
                 elif status and (status.state != "Z" or status.threads > 1):
                     programs.append(pid)
         return wrappers, programs
 
 
 def _is_wrapper(pid: int) -> bool:
+    return _is_named_as_wrapper(pid) and bool(process_table.children_of_all_threads(pid))
+
+
+def _is_watchdog(pid: int, wrapper: int) -> bool:
+    """Return whether a process is a shell that reads from its wrapper, as pnpm starts one to clean
+    up. It cannot end before the wrapper does.
+    """
+    if not (_is_named_as_wrapper(pid) and (pipe := _pipe(pid, 0))):
+        return False
+    try:
+        streams = {*map(int, os.listdir(f"/proc/{wrapper}/fd"))} - {0}
+    except OSError:
+        return False
+    return any(_pipe(wrapper, each) == pipe for each in streams)
+
+
+def _is_named_as_wrapper(pid: int) -> bool:
     try:
         command = Path(f"/proc/{pid}/cmdline").read_bytes()[:1024].replace(b"\0", b" ")
     except OSError:
         return False
-    return bool(_WRAPPER.match(command) and process_table.children_of_all_threads(pid))
+    return bool(_WRAPPER.match(command))
 
 
 def _pipe(pid: int, stream: int) -> str:

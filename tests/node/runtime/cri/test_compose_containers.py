@@ -170,6 +170,8 @@ async def test_a_named_user_has_the_id_of_the_official_images(node):
         'python3 -c "$0" & wait',
         """sh -c 'python3 -c "$0"; true' "$0"; true""",
         'exec python3 -c "$0"',
+        # As in pnpm 12, a shell that ignores the signal waits for the wrapper's end.
+        """exec bash -c 'exec 3> >(trap "" TERM; read a); python3 -c "$0" 3>&-; true' "$0\"""",
     ],
 )
 async def test_the_stop_signal_reaches_a_wrapped_server_but_not_its_workers(node, level, script):
