@@ -17,6 +17,10 @@ from podling.deploy.dependencies.python.uv_program import Tool, Uv
 LOCK: Final = "poetry.lock"
 _EXPORTED: Final = "podling-poetry.txt"
 _CONSTRAINT: Final = re.compile(r"(\^|~=?|[<>=!]=?|)\s*(\d[\w.*]*)")
+_ONE_PATCH: Final = re.compile(r'python_full_version == "(\d+\.\d+)\.\d+"')
+"""The marker that each package gets if the project pins one Python. As in `.python-version`, any
+patch of that version will do, so the marker must not exclude the cluster's.
+"""
 _OF_POETRY_1: Final = {"default", "secondary"}
 """The kinds of sources that Poetry 2 refuses."""
 
@@ -61,7 +65,7 @@ class Poetry(Source):
         ]
         remedy = f"If {LOCK} is out of date, run: poetry lock"
         self._poetry(uv).run("export", "--no-interaction", *options, remedy=remedy)
-        text = project_files.text(uv.copy / _EXPORTED)
+        text = _ONE_PATCH.sub(r'python_version == "\1"', project_files.text(uv.copy / _EXPORTED))
         urls = {_plain(each): each for each in requirement_lines.index_urls(text)}
         homes: dict[str, str] = {
             canonicalize_name(each["name"]): urls.get(_plain(source["url"]), source["url"])

@@ -1,6 +1,7 @@
 """The locks of Poetry, Pipenv and PDM are checked and exported by the real tools."""
 
 import os
+import platform
 import subprocess
 import sys
 from pathlib import Path
@@ -71,3 +72,20 @@ def test_what_a_tool_has_locked_is_installed_from_its_private_index(
     assert "linter-1.0" in installed(Staged(write(shop, {"Procfile": "web: linter"})))
     with pytest.raises(ProjectError, match=f"run: {tool} lock"):
         Staged(write(shop, {file: text.replace(">=1", ">=2")}))
+
+
+@pytest.mark.skipif(not WHEELS.is_dir(), reason=f"needs the tools in {WHEELS}")
+def test_poetry_s_packages_are_installed_for_another_patch_of_the_pinned_python(
+    tmp_path, index, monkeypatch
+):
+    monkeypatch.setenv("PIP_FIND_LINKS", str(WHEELS))
+    index.add("public", "inner")
+    version = platform.python_version()
+    settings = (
+        f"[tool.poetry]\npackage-mode=false\n[tool.poetry.dependencies]\npython='{version}'\n"
+    )
+    settings += f"inner='*'\n[[tool.poetry.source]]\nname='own'\nurl='{index.url('public')}'"
+    shop = write(tmp_path / "shop", {"pyproject.toml": settings, "Procfile": "web: inner"})
+    minor = version.rpartition(".")[0]
+    cluster = {"python_versions": {f"python{minor}": f"{minor}.99"}}
+    assert installed(Staged(shop, cluster)) == ["inner-1.0"]
