@@ -136,6 +136,8 @@ class BuildSteps(NamedTuple):
     collects_static: bool = True
     ignores_scripts: bool = False
     """Whether the Dockerfile keeps the project's `postinstall` from running."""
+    extras: Collection[str] = ()
+    """The packages that the Dockerfile installs by name, as with `npm install -g`."""
     outputs: Sequence[str] = ()
     """The paths in `directory` that the Dockerfile uses, and that the build must make."""
     moves: Sequence[tuple[str, str]] = ()

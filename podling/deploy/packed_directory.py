@@ -54,6 +54,7 @@ class PackedDirectory:
         is_a_step = any((each.folder, each.script) == (".", POSTINSTALL) for each in steps)
         self._modules = node.to_pack(runs_postinstall=not (is_a_step or planner.ignores_scripts))
         if is_automatic:
+            unhandled.refuse_extras(self._directory.own, self._programs())
             steps += planner.static_files(self._venv)
         if steps:
             build = FolderBuild(
@@ -82,6 +83,10 @@ class PackedDirectory:
             if not any(each in note for each in caches):
                 self._say(f"note: {note}")
         return packed.name
+
+    def _programs(self) -> list[Path]:
+        homes = (*filter(None, [self._venv]), *self._modules, self._path / "node_modules")
+        return [Path(home, each) for home in homes for each in ("bin", ".bin")]
 
     def _selection(self) -> packing.Selection:
         services, directory = self._project.services, str(self._path)

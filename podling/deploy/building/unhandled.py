@@ -1,6 +1,7 @@
 """Finds dependencies and builds that a deploy does not handle, and that the commands need."""
 
 import fnmatch
+import os
 import re
 import shlex
 import shutil
@@ -68,13 +69,37 @@ def refuse(
         )
 
 
+def refuse_extras(services: Sequence[Service], folders: Sequence[Path]) -> None:
+    """Raise ValueError if a service runs a program that only its Dockerfile installs.
+
+    `folders` are those in which the pods find the programs of their dependencies.
+    """
+    path = ":".join([*map(str, folders), os.environ.get("PATH", os.defpath)])
+    for service in services:
+        program = _program(_words(service))
+        is_extra = service.steps and program in service.steps.extras
+        if is_extra and not shutil.which(program, os.F_OK, path):
+            raise ValueError(
+                f"it runs {program}, which only a `RUN` of its Dockerfile installs. Add that to "
+                "the project's dependencies, or use --build. If the cluster's machines have it, "
+                "add --no-install"
+            )
+
+
+def _words(service: Service) -> list[str]:
+    try:
+        return shlex.split(" ".join([*service.entrypoint, *service.command]))
+    except ValueError:
+        return []
+
+
+def _program(words: Sequence[str]) -> str:
+    return next((each for each in words if not _PREFIX.fullmatch(each)), "")
+
+
 def _missing(service: Service, files: Set[str]) -> str:
     """Return the program or archive that a service runs, if it is missing."""
-    try:
-        words = shlex.split(" ".join([*service.entrypoint, *service.command]))
-    except ValueError:
-        return ""
-    program = next((each for each in words if not _PREFIX.fullmatch(each)), "")
+    program = _program(words := _words(service))
     if service.base or service.working_dir or program in _BUILT_IN:
         return ""  # A Dockerfile's command is checked when it is read.
     if "/" not in program and not shutil.which(program):

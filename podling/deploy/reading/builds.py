@@ -110,6 +110,7 @@ class Build:
         ]
         self._steps = self._steps._replace(
             scripts=scripts,
+            extras=dockerfile_steps.extras(stage),
             collects_static=dockerfile_steps.mentions(stage, "collectstatic"),
             ignores_scripts=bool(scripts) and dockerfile_steps.mentions(stage, "--ignore-scripts"),
         )

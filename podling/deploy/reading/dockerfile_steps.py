@@ -15,6 +15,10 @@ _SCRIPT: Final = re.compile(
     r"(?P<name>(?:[\w:-]*[:-])?(?:build|compile|bundle|prod|production)(?:[:-][\w:-]*)?)(?![\w:-])"
     rf"|\b{PRISMA}\b(?! +-)"
 )
+_BY_NAME: Final = re.compile(
+    r"\b(?:p?npm +(?:i|install|add)(?=[^&;|]* (?:-g|--global)\b)|yarn +global +add|pip3? +install)"
+    r"\b([^&;|]*)"
+)
 _INSTALLED: Final = re.compile(r"(^|/)(node_modules|\.?venv|\.yarn)(/|$)|\*")
 
 
@@ -49,6 +53,11 @@ def scripts(last: Stage, targets: CopyTargets) -> list[Script]:
 
 def mentions(last: Stage, word: str) -> bool:
     return any(word in run.text for stage in stages(last) for run in stage.runs)
+
+
+def extras(last: Stage) -> set[str]:
+    lists = (each for run in last.runs for each in _BY_NAME.findall(run.text))
+    return {name for each in lists for name in re.findall(r"""\s["']?(\w[-\w.]*)""", each)}
 
 
 def outputs(

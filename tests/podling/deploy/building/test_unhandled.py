@@ -38,3 +38,17 @@ def test_a_command_that_needs_them_is_refused_and_each_way_on_works(
 def test_a_project_that_has_what_its_commands_need_is_packed(tmp_path, files, command):
     built = Built(tmp_path, dict.fromkeys(files, "") | {"Procfile": f"web: {command}"})
     assert built.files(files[1])
+
+
+@pytest.mark.parametrize(
+    "install", ["npm install -g pm2 shop-server@2", "pip install shop-server==2"]
+)
+def test_a_program_that_only_the_dockerfile_installs_is_refused(tmp_path, install):
+    files = {
+        "compose.yaml": "services: {web: {build: .}}",
+        "Dockerfile": f"FROM node\nCOPY . .\nRUN {install} && true\nCMD shop-server dist",
+    }
+    with pytest.raises(ProjectError, match="runs shop-server, which only a `RUN`"):
+        Built(tmp_path, files)
+    assert Built(tmp_path, files, install=False).name
+    assert Built(tmp_path, files | {"node_modules/.bin/shop-server": "#!/bin/sh"}).name
