@@ -85,7 +85,7 @@ class PackedDirectory:
         return packed.name
 
     def _programs(self) -> list[Path]:
-        homes = (*filter(None, [self._venv]), *self._modules, self._path / "node_modules")
+        homes = (*filter(None, [self._venv]), *self._modules, f"{self._path}/node_modules")
         return [Path(home, each) for home in homes for each in ("bin", ".bin")]
 
     def _selection(self) -> packing.Selection:

@@ -6,7 +6,7 @@ from podling.deploy.model import ProjectError
 from tests.podling.deploy.building.built_projects import BUNDLE, Built, needs_npm, package
 from tests.podling.deploy.packing.made_projects import write
 
-pytestmark = needs_npm
+pytestmark = [needs_npm, pytest.mark.ci]
 SHOP = {
     "Procfile": "web: npm start",
     "package.json": package(build=BUNDLE, start="node dist/main.js"),
