@@ -1,7 +1,7 @@
 """Finds a Django project that needs `collectstatic`, and makes the command that runs it."""
 
 import re
-from collections.abc import Set
+from collections.abc import Sequence, Set
 from pathlib import Path
 from typing import Final
 
@@ -9,6 +9,11 @@ SWITCH: Final = "DISABLE_COLLECTSTATIC"
 """The variable that turns the step off, as on Heroku."""
 _DEPTH_MAX: Final = 2
 _SETS_ROOT: Final = re.compile(rb"(?m)^[^#\n]*(STATIC_ROOT|django_(on_)?heroku)")
+_COLLECTED: Final = re.compile(r"(.+)/(staticfiles\.json|admin/js/vendor/xregexp/xregexp\.js)")
+"""Matches the manifest, and a file of Django's admin that no project overrides."""
+_NAMED_SETTINGS: Final = re.compile(
+    r"""(?:DJANGO_SETTINGS_MODULE=|--settings[= ])["']?(\w[\w.]*)"""
+)
 _SCRIPT: Final = """\
 import os
 from django.apps import apps
@@ -16,6 +21,9 @@ from django.conf import settings
 from django.core.files.storage import FileSystemStorage
 from django.core.management import call_command
 
+if not (settings.configured or os.environ.get("DJANGO_SETTINGS_MODULE")):
+    print("Nothing is collected, because the variable DJANGO_SETTINGS_MODULE is not set.")
+    raise SystemExit
 copy, root = os.getcwd() + "/", os.path.abspath(settings.STATIC_ROOT or "/") + "/"
 for place in ({code_at!r} + "/", "/app/"):
     if root.startswith(place) and not root.startswith(copy):
@@ -45,6 +53,17 @@ def manage_script(directory: Path, files: Set[str]) -> str:
     settings = (it for it in files if re.search(r"(settings|conf).*\.py$", it))
     paths = filter(Path.is_file, (directory / each for each in settings))
     return manage if manage and any(_SETS_ROOT.search(it.read_bytes()) for it in paths) else ""
+
+
+def collected(files: Set[str]) -> str:
+    """Return the folder among the packed `files` into which the user has collected, or ""."""
+    return min((found[1] for each in files if (found := _COLLECTED.fullmatch(each))), default="")
+
+
+def settings_of(words: Sequence[str]) -> dict[str, str]:
+    """Return the variable for the settings that a service's command names, if it does."""
+    found = _NAMED_SETTINGS.search(" ".join(words))
+    return {"DJANGO_SETTINGS_MODULE": found[1]} if found else {}
 
 
 def command(manage: str, code_at: str) -> tuple[str, ...]:

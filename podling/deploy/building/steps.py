@@ -83,10 +83,7 @@ class Planner:
         if is_alone and _FOR_DEPENDENCIES.fullmatch(self._scripts(".")[POSTINSTALL]):
             return []
         if wanted and not self.outputs and (output := self._prebuilt()):
-            self._say(
-                f"note: the script {wanted[-1].name} is not run, because {output} is packed as it "
-                "is; let git ignore that, or name a build step, to build in each deploy"
-            )
+            self._explain_omission(f"the script {wanted[-1].name}", output)
             return []
         return [self._step(each, tool_of(each.folder)) for each in wanted]
 
@@ -129,6 +126,10 @@ class Planner:
             if steps.collects_static and not (is_off or service.is_code_read_only):
                 if not (manage := collect_static.manage_script(self._directory, self._files())):
                     break
+                if folder := collect_static.collected(self._files()):
+                    self._explain_omission("collectstatic", folder)
+                    break
+                variables |= collect_static.settings_of([*service.entrypoint, *service.command])
                 command = collect_static.command(manage, service.code_at)
                 return [Step(f"python {manage} collectstatic", command, variables)]
         return []
@@ -152,6 +153,12 @@ class Planner:
                 seen.add(each)
                 texts += [scripts.get(each, ""), scripts.get(f"pre{each}", "")]
         return name in seen
+
+    def _explain_omission(self, step: str, output: str) -> None:
+        self._say(
+            f"note: {step} is not run, because {output} is packed as it is; let git ignore that, "
+            "or name a build step, to build in each deploy"
+        )
 
     def _prebuilt(self) -> str:
         included = [

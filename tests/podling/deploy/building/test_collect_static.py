@@ -36,8 +36,8 @@ def test_static_files_are_collected_into_the_project_and_nowhere_else(tmp_path):
         unused = shutil.ignore_patterns("*.[mp]o", "admin", "gis", "__pycache__")
         shutil.copytree(each, tmp_path / "shop/.venv" / SITE / each.name, ignore=unused)
 
-    def built(variables, command="python app.py"):
-        files = {".env": f"KEY=a\n{variables}", "Procfile": f"web: {command}"}
+    def built(variables, command="python app.py", manage=MANAGE):
+        files = {".env": f"KEY=a\n{variables}", "Procfile": f"web: {command}", "manage.py": manage}
         return Built(tmp_path, SHOP | files)
 
     assert built("ROOT=collected").text("collected/a.css") == "styles"
@@ -47,6 +47,11 @@ def test_static_files_are_collected_into_the_project_and_nowhere_else(tmp_path):
     assert not [*tmp_path.glob("outside"), *tmp_path.glob("shop/collected")]
     assert not built("ROOT=collected\nDISABLE_COLLECTSTATIC=1").steps
     assert not built("ROOT=collected", "python manage.py collectstatic && python app.py").steps
+    bare = MANAGE.replace("os.environ", "{}")
+    assert any("MODULE is not set" in each for each in built("ROOT=a", manage=bare).said)
+    assert built("ROOT=a", "python app.py --settings settings", bare).text("a/a.css") == "styles"
+    write(tmp_path / "shop", {"mine/staticfiles.json": "{}"})
+    assert any("because mine is packed as it is" in each for each in built("ROOT=mine").said)
 
 
 @pytest.mark.parametrize(
