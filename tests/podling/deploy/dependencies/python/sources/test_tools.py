@@ -14,10 +14,10 @@ from tests.podling.deploy.dependencies.python.made_indexes import PASSWORD, inst
 from tests.podling.deploy.packing.made_projects import write
 from tests.podling.deploy.stagings import Staged
 
-pytestmark = pytest.mark.release
+pytestmark = pytest.mark.ci
 
 WHEELS = Path("/opt/podling-test-python-tools")
-"""Filled by `pip download` with poetry, poetry-plugin-export, pipenv, pdm and `pipenv<2026`."""
+"""The wheels of the tools, which .ci/install downloads."""
 PROJECT = "[project]\nname='a'\nversion='1'\nrequires-python='>=3.9'\ndependencies=['inner>=1']\n"
 FILES = {
     "poetry": (
