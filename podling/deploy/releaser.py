@@ -22,7 +22,7 @@ from podling.deploy.rollouts.watch import Watch
 from podling.deploy.target import Target
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.objects import project_labels, project_users, timestamps
+from podling.kube.objects import project_code, project_labels, project_users, timestamps
 from podling.kube.objects.database_roles import MACHINES_MIN
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
 
@@ -129,7 +129,7 @@ class Releaser:
             self._say(f"domains removed: {', '.join(removed)}")
 
     async def _free_disk_space(self, live: Live) -> None:
-        """Erase the volumes and unused images of a project that was taken down with `--volumes`.
+        """Erase the volumes, unused images and logs of a project that is down with `--volumes`.
 
         If the user may not do that, or the server is too old, the cluster erases them later by
         itself.
@@ -137,6 +137,7 @@ class Releaser:
         with contextlib.suppress(Forbidden, NotFound):
             await self._deleted.discard_those_of(live)
             await self._client.raw("DELETE", project_api.path(self._name, "images"))
+            await self._client.raw("DELETE", project_api.path(self._name, project_code.LOGS))
 
     async def _exists(self) -> bool:
         try:

@@ -1,6 +1,6 @@
 """Serves Podling's own paths, such as `/podling/v1/clock`.
 
-`podling.controls.table` has the table of these paths. All but those of projects' code are for
+`podling.controls.table` has the table of these paths. All but those of projects are for
 tests, and for administrators only.
 """
 
@@ -38,7 +38,7 @@ class Controls:
     async def handle(self, request: ApiRequest, body: Body | None) -> ApiResponse:
         name, _, rest = request.path.removeprefix(PREFIX).strip("/").partition("/")
         await self._access.authorize(
-            _for_code(request, rest.partition("/")[0])
+            _for_project(request, *f"{rest}/".split("/")[:2])
             if name == project_code.CONTROL
             else everything(request.user)
         )
@@ -56,13 +56,15 @@ def everything(user: User) -> Attributes:
     return Attributes(user, "*", is_resource=True, group="*", resource="*")
 
 
-def _for_code(request: ApiRequest, namespace: str) -> Attributes:
+def _for_project(request: ApiRequest, namespace: str, topic: str) -> Attributes:
+    right = project_code.needed(request.method, topic)
     return Attributes(
         request.user,
-        "get" if request.method == "GET" else "create",
+        right.verb,
         is_resource=True,
-        group=project_code.GROUP,
-        resource=project_code.RESOURCE,
+        group=right.group,
+        resource=right.resource,
+        subresource=right.subresource,
         namespace=namespace,
     )
 

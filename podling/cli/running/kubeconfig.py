@@ -45,6 +45,9 @@ DAYS = 90
     help=f"How long a project's kubeconfig is valid, at least 10m (default: {DAYS}d).",
 )
 @click.option(
+    "--read-only", is_flag=True, help="Give the project's user only its status and its logs."
+)
+@click.option(
     "--without-isolation",
     is_flag=True,
     help="Make it even if pods have no namespaces, so that its user can take the cluster over.",
@@ -56,13 +59,14 @@ DAYS = 90
     "--list", "action", flag_value="list", help="List the users of all projects, or of one."
 )
 @click.pass_obj
-def kubeconfig(
+def kubeconfig(  # noqa: PLR0913 - one for each option
     layout: Layout,
     merge: bool,
     name: str | None,
     project: str | None,
     user: str | None,
     ttl: int | None,
+    read_only: bool,
     without_isolation: bool,
     action: str | None,
 ) -> None:
@@ -74,7 +78,7 @@ def kubeconfig(
     if name is not None and not merge:
         raise click.UsageError("--name needs --merge")
     lists, revoke = action == "list", action == "revoke"
-    has_terms = ttl is not None or without_isolation
+    has_terms = ttl is not None or without_isolation or read_only
     is_of_user = not lists and (has_terms or revoke or (project, user) != (None, None))
     if merge and (lists or is_of_user):
         raise click.UsageError("--merge is only for an administrator's kubeconfig")
@@ -95,7 +99,9 @@ def kubeconfig(
             project_users.revoke(layout, project, user)
         else:
             seconds = ttl or DAYS * 86400
-            project_users.grant(layout, cluster, project, user, seconds, not without_isolation)
+            project_users.grant(
+                layout, cluster, project, user, seconds, not without_isolation, read_only
+            )
         return
     if merge:
         _merge(layout, cluster.api_url, name or _default_name(layout))

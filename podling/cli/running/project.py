@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from podling.aiokit.text.terminal_text import one_line
+from podling.cli.running import project_backups, project_logs, project_status
 from podling.cli.shared import releases, tables
 from podling.cli.shared.options import output_format
 
@@ -15,20 +16,7 @@ if TYPE_CHECKING:
     from podling.deploy.releases.release import Entry
 
 
-def _checked(_: click.Context, __: click.Parameter, name: str) -> str:
-    from podling.deploy import model
-
-    if not model.is_name(name):
-        raise click.BadParameter(
-            f"{name!r} is not a valid name of a project; see: podling project list"
-        )
-    return name
-
-
-_name = click.argument("name", metavar="PROJECT", callback=_checked)
-
-
-@click.group()
+@click.group(commands=[*project_status.COMMANDS, *project_logs.COMMANDS, *project_backups.COMMANDS])
 def project() -> None:
     """List, roll back and configure deployed projects."""
 
@@ -52,7 +40,7 @@ def list_projects(output: str) -> None:
 
 @project.command()
 @releases.cluster
-@_name
+@releases.project_name
 @output_format
 @releases.reported()
 def history(name: str, output: str) -> None:
@@ -77,7 +65,7 @@ def history(name: str, output: str) -> None:
 
 @project.command()
 @releases.cluster
-@_name
+@releases.project_name
 @click.argument("number", metavar="[N]", type=int, required=False)
 @click.option(
     "--downgrade",
@@ -105,7 +93,7 @@ def rollback(name: str, number: int | None, downgrade: Sequence[str], timeout: f
 
 @project.command()
 @releases.cluster
-@_name
+@releases.project_name
 @click.argument("assignments", metavar="[KEY=VALUE]...", nargs=-1)
 @click.option("--unset", multiple=True, metavar="KEY", help="Remove this variable. Repeatable.")
 @releases.accept_new_answer
@@ -143,7 +131,7 @@ def env(
 
 @project.command(cls=releases.WithCommand)
 @releases.cluster
-@_name
+@releases.project_name
 @click.argument("service", metavar="[SERVICE]", nargs=-1)
 @releases.timeout
 @click.pass_context

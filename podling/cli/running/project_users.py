@@ -25,7 +25,13 @@ from podling.operate.machines import diagnosis, upgrades
 
 
 def grant(
-    layout: Layout, cluster: Cluster, project: str, name: str, seconds: int, needs_isolation: bool
+    layout: Layout,
+    cluster: Cluster,
+    project: str,
+    name: str,
+    seconds: int,
+    needs_isolation: bool,
+    is_read_only: bool,
 ) -> None:
     user = ProjectUser(project, name)
     if cluster.machine:
@@ -38,7 +44,10 @@ def grant(
         for number, each in enumerate(replicas)
     }
     token, expiry = _connected(
-        layout, lambda it: accounts.grant(it, user, seconds, needs_isolation=needs_isolation)
+        layout,
+        lambda it: accounts.grant(
+            it, user, seconds, needs_isolation=needs_isolation, is_read_only=is_read_only
+        ),
     )
     access = kubeconfigs.Access.with_token(layout.certificate("ca").read_bytes(), token)
     content = kubeconfigs.content(servers, access, user.account, project)

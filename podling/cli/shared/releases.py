@@ -38,6 +38,19 @@ accept_new_answer = click.option(
 )
 
 
+def _checked(_: click.Context, __: click.Parameter, name: str) -> str:
+    from podling.deploy import model
+
+    if not model.is_name(name):
+        raise click.BadParameter(
+            f"{name!r} is not a valid name of a project; see: podling project list"
+        )
+    return name
+
+
+project_name = click.argument("name", metavar="PROJECT", callback=_checked)
+
+
 class WithCommand(click.Command):
     """A click command that stores the arguments after `--` in `ctx.meta[COMMAND]`.
 

@@ -15,7 +15,12 @@ from podling.kube.objects.project_users import NAMESPACE
 
 
 async def grant(
-    client: Client, user: ProjectUser, seconds: int, *, needs_isolation: bool = True
+    client: Client,
+    user: ProjectUser,
+    seconds: int,
+    *,
+    needs_isolation: bool = True,
+    is_read_only: bool = False,
 ) -> tuple[str, str]:
     """Create a project user if it does not exist, and return a new token for it with the token's
     expiry.
@@ -30,7 +35,7 @@ async def grant(
     await _namespace(client, {"metadata": {"name": NAMESPACE}})
     wanted = rights.account(user, project, needs_isolation=needs_isolation)
     account = await _put(client, kinds.SERVICE_ACCOUNT, wanted)
-    await _put(client, kinds.ROLE, rights.role(user))
+    await _put(client, kinds.ROLE, rights.role(user, is_read_only=is_read_only))
     await _put(client, kinds.ROLE_BINDING, rights.binding(user))
     request = {"spec": {"expirationSeconds": seconds}}
     issued = await client.create_subresource(

@@ -40,6 +40,10 @@ _RULES: Final = (
 
 If a writable kind could affect anything outside the namespace, `project_limits` must check it.
 """
+_READER_RULES: Final = (("", "pods/log", ("get",)),)
+"""Those of a read-only user. Any object could show a variable, so this user reads none, and gets
+the project's status and logs from Podling's own paths.
+"""
 
 
 class ProjectUser(NamedTuple):
@@ -114,10 +118,10 @@ def account(user: ProjectUser, project: Object, *, needs_isolation: bool) -> Obj
     )
 
 
-def role(user: ProjectUser) -> Object:
+def role(user: ProjectUser, *, is_read_only: bool = False) -> Object:
     rules = [
         {"apiGroups": [group], "resources": resources.split(), "verbs": [*verbs]}
-        for group, resources, verbs in _RULES
+        for group, resources, verbs in (_READER_RULES if is_read_only else _RULES)
     ]
     return _object(kinds.ROLE, user.role, namespace=user.project) | {"rules": rules}
 

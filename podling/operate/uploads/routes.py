@@ -1,4 +1,4 @@
-"""Serves `/podling/v1/projects/`, whose requests the API server has already authorized."""
+"""Serves the requests of `cluster.project_api`, which the API server has already authorized."""
 
 import asyncio
 import re
@@ -17,10 +17,8 @@ from podling.cluster.layout import Layout
 from podling.cluster.project_api import Offer
 from podling.controlplane.apiserver.admission.listers import Existing
 from podling.controlplane.apiserver.api_core import ApiCore
-from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Sink
 from podling.controlplane.apiserver.rest import controls
-from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import acme, errors
@@ -34,32 +32,24 @@ from podling.operate.uploads.staging import NotWanted
 from podling.operate.uploads.upload_service import UploadService
 
 OFFERS_AT_ONCE: Final = 4
-_USER: Final = User("system:podling:projects", (MASTERS, AUTHENTICATED))
-"""The privileged identity with which the API server reads and changes objects on behalf of a
-project's restricted account.
-"""
-_NAMESPACE: Final = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
-class ProjectRoutes:
-    def __init__(self, layout: Layout, core: ApiCore) -> None:
+class UploadRoutes:
+    def __init__(self, layout: Layout, core: ApiCore, client: Client) -> None:
         self._layout = layout
         self._core = core
-        self._client = Client(InProcessTransport(core.handler.handle, _USER), user_agent=_USER.name)
+        self._client = client
         self._offers = asyncio.Semaphore(OFFERS_AT_ONCE)
 
-    async def handle(self, request: ApiRequest, path: str) -> ApiResponse:
-        project, *rest = path.split("/")
-        if not _NAMESPACE.fullmatch(project):
-            raise errors.BadRequest("the path must name a namespace")
+    async def handle(self, request: ApiRequest, project: str, path: list[str]) -> ApiResponse:
         everything = self._core.access.authorizer.authorize(controls.everything(request.user))
-        if rest[:1] == ["volumes"]:
+        if path[:1] == ["volumes"]:
             volumes = RetainedVolumes(self._client, project, sees_all=everything.allowed)
-            return await _about_volumes(volumes, request, rest[1:])
+            return await _about_volumes(volumes, request, path[1:])
         service = UploadService(
             self._layout, project, self._core.clock, sees_all=everything.allowed
         )
-        match request.method, rest:
+        match request.method, path:
             case "GET", []:
                 return await self._about(service, request.user.name)
             case "GET", ["image"]:

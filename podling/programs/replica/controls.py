@@ -42,7 +42,7 @@ def install(layout: Layout, cluster: Cluster, name: str, core: ApiCore) -> list[
 
 
 def projects(layout: Layout, core: ApiCore) -> Control:
-    """Load the control through which `podling deploy` uploads code."""
-    from podling.operate.uploads.routes import ProjectRoutes
+    """Load the control that `podling deploy` and `podling project` use."""
+    from podling.programs.replica.projects.dispatch import ProjectRoutes
 
     return ProjectRoutes(layout, core).handle

@@ -13,7 +13,7 @@ from podling.deploy.users import accounts
 from podling.kube import kinds
 from podling.kube.objects import meta, project_code, volume_retention
 from podling.kube.objects.errors import BadRequest, NotFound
-from podling.operate.uploads.routes import ProjectRoutes
+from podling.programs.replica.projects.dispatch import ProjectRoutes
 from podling.tools.simulate.cluster.scenarios import specs
 from tests.controlplane.controllers.simulated import simulated
 from tests.podling.deploy.simulated_projects import DATA, Shop, service

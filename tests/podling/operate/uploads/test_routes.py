@@ -12,8 +12,8 @@ from podling.kube import kinds
 from podling.kube.objects import meta, project_code, volume_retention
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.volume_retention import Retention
-from podling.operate.uploads.routes import ProjectRoutes
 from podling.operate.uploads.upload_service import UploadService
+from podling.programs.replica.projects.dispatch import ProjectRoutes
 from tests.podling.deploy.users.granted import granted
 from tests.podling.operate.uploads.made_uploads import Laptop
 

@@ -1,0 +1,5 @@
+"""The commands of `podling project` for status."""
+
+import click
+
+COMMANDS: tuple[click.Command, ...] = ()
