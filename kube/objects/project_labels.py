@@ -34,6 +34,10 @@ STANDBY_STATUS: Final = "podling.io/standby-status"
 
 It is `building on NODE`, `current on NODE`, `behind on NODE` or `none: REASON`.
 """
+SETS_PASSWORD: Final = "podling.io/sets-password"
+"""The annotation of a claim, with the value `true`, whose PostgreSQL gives its superuser the
+password in POSTGRES_PASSWORD at each start.
+"""
 FAILED_INIT: Final = "podling.io/failed-init"
 """The annotation of a claim whose database is only partly initialized."""
 

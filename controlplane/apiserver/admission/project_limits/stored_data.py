@@ -10,7 +10,14 @@ from podling.kube.objects import meta
 from podling.kube.objects.database_roles import WANTED
 from podling.kube.objects.meta import Object
 from podling.kube.objects.own_volumes import MAX_PAUSE
-from podling.kube.objects.project_labels import DECLARED, FAILED_INIT, IMPLIED, SEED, VOLUME
+from podling.kube.objects.project_labels import (
+    DECLARED,
+    FAILED_INIT,
+    IMPLIED,
+    SEED,
+    SETS_PASSWORD,
+    VOLUME,
+)
 from podling.kube.objects.project_users import WRITTEN_BY
 from podling.kube.objects.standing_orders import WANTED as RECOVER_AFTER
 from podling.kube.objects.volume_state import INTERVAL, INTERVAL_MIN
@@ -28,6 +35,7 @@ _CLAIM_KEYS = (
     MAX_PAUSE,
     RECOVER_AFTER,
     SEED,
+    SETS_PASSWORD,
     VOLUME,
     WANTED,
 )
