@@ -14,11 +14,13 @@ from typing import Final
 
 import msgspec
 
-from podling.kube.objects import meta, project_labels
+from podling.kube.objects import meta, project_labels, volumes
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_labels import STANDBY_STATUS
 
 ANNOTATION: Final = "podling.io/retention"
+SWITCH: Final = "podling.io/switch"
+"""The annotation with a `volume_switch`."""
 FORMAT: Final = 1
 SECONDS: Final = 7 * 24 * 3600
 
@@ -55,8 +57,7 @@ def is_released(volume: Object) -> bool:
 
 def is_retained(volume: Object) -> bool:
     """Return whether the volume outlasts its claim because of its record, and only for a week."""
-    retention = of(volume)
-    return _is_deleted_by_policy(volume) and retention is not None and not retention.is_discarded
+    return _is_deleted_by_policy(volume) and is_undeletable(volume)
 
 
 def is_due(volume: Object) -> bool:
@@ -71,6 +72,10 @@ def while_claimed(volume: Object, claim: Object, namespace: Object) -> Retention
         return current
     if current is None and not project_labels.is_own(claim, meta.namespace(claim)):
         return None
+    return new(claim, namespace)
+
+
+def new(claim: Object, namespace: Object) -> Retention:
     # That status changes often, and would then hold up the updates of a database's roles.
     annotations = (each for each in meta.annotations(claim).items() if each[0] != STANDBY_STATUS)
     return Retention(
@@ -78,6 +83,17 @@ def while_claimed(volume: Object, claim: Object, namespace: Object) -> Retention
         namespace_uid=meta.uid(namespace),
         claim_annotations={key: each for key, each in annotations if key.startswith("podling.io/")},
     )
+
+
+def is_undeletable(volume: Object) -> bool:
+    retention = of(volume)
+    return retention is not None and not retention.is_discarded
+
+
+def undeleted(volume: Object, claim: Object) -> Object:
+    """Return a retained volume as that of a new claim."""
+    in_use = msgspec.structs.replace(of(volume) or Retention(format=FORMAT), until=None)
+    return recorded(volumes.bound_to(volume, claim), in_use)
 
 
 def after_release(volume: Object, now: float) -> Retention | None:

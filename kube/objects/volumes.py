@@ -119,6 +119,16 @@ def bound_to(volume: Object, claim: Object) -> Object:
     return {**volume, "metadata": metadata, "spec": {**volume["spec"], "claimRef": reference}}
 
 
+def claim_spec_for(volume: Object) -> Object:
+    """Return the spec of a claim that asks for this volume."""
+    return {
+        "accessModes": volume["spec"]["accessModes"],
+        "resources": {"requests": volume["spec"]["capacity"]},
+        "storageClassName": class_of(volume),
+        "volumeName": meta.name(volume),
+    }
+
+
 def capacity(volume: Object) -> Quantity:
     return quantity.parse((volume["spec"].get("capacity") or {}).get("storage", 0))
 

@@ -146,6 +146,10 @@ class Layout:
         return self.root / "restore-hold.json"
 
     @property
+    def restore_uploads(self) -> Path:
+        return self.root / "run" / "restores"
+
+    @property
     def last_backups(self) -> Path:
         return self.root / "logs" / "last-backups.1.json"
 

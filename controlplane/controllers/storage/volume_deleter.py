@@ -1,8 +1,11 @@
 """Deletes the released volumes of Podling's own drivers, after a week if they are a project's.
 
 Deletion takes steps that survive a crash: the PersistentVolume is marked for deletion, its
-directory is removed, and then its finalizer.
+directory is removed, and then its finalizer. A retained volume may instead be ordered to take the
+place of another, which `volume_switcher` carries out.
 """
+
+import contextlib
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
@@ -12,8 +15,11 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import meta, own_volumes, volume_retention, volumes
+from podling.kube.objects.errors import Conflict
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_retention import Retention
+
+SWITCH_SECONDS = 0.25
 
 
 class VolumeDeleter(Controller):
@@ -35,6 +41,12 @@ class VolumeDeleter(Controller):
         volume = self.owners.get(key)
         if volume is None:
             return DONE
+        if volume_retention.SWITCH in meta.annotations(volume):
+            from podling.controlplane.controllers.storage.volume_switcher import VolumeSwitcher
+
+            with contextlib.suppress(Conflict):
+                await VolumeSwitcher(self.context.client, self.context.clock, volume).advance()
+            return RequeueAfter(SWITCH_SECONDS)
         csi = volume["spec"].get("csi") or {}
         if csi.get("driver") not in own_volumes.DRIVERS:
             return DONE

@@ -52,7 +52,7 @@ volume.add_command(deleted_volumes.discard)
 def list_volumes(layout: Layout, output: str) -> None:
     """List the volumes, with their machines, copies and backups.
 
-    Only the backups that this machine has made are known. Further tables show the standbys of
+    The last backup is that of `podling backup`, on any machine. Further tables show the standbys of
     databases, their failovers, and the deleted volumes of projects that are still set aside.
     """
     records = Records(layout, say)
@@ -75,8 +75,6 @@ def list_volumes(layout: Layout, output: str) -> None:
         say(f"there are no copies: {why}")
     if any(each.problem for each in rows):
         say("a volume or its copy needs attention; see: podling status")
-    if rows and is_several:
-        say("only the backups that this machine has made are known here")
 
 
 def _cells(row: listing.Row) -> tuple[str, ...]:

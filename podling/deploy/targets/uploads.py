@@ -30,6 +30,27 @@ REPORT_SECONDS: Final = 5.0
 _TRANSIENT: Final = frozenset({408, 409, 429, 500, 502, 503, 504})
 
 
+def is_transient(error: ApiError | TransportError) -> bool:
+    return not isinstance(error, ApiError) or error.code in _TRANSIENT
+
+
+async def post_patiently[T](transport: Transport, path: str, body: object, answer: type[T]) -> T:
+    """Send a request whose answer may take any time. Raises ApiError and TransportError."""
+    headers = {"Content-Type": "application/json"}
+    request = HttpRequest("POST", path, headers=headers, body=msgspec.json.encode(body))
+    stream = await transport.stream(request, timeout=PART_SECONDS)
+    try:
+        content = b"".join([piece async for piece in stream])
+    finally:
+        await stream.close()
+    if stream.status >= 300:
+        raise error_from(stream.status, content)
+    try:
+        return msgspec.json.decode(content, type=answer)
+    except msgspec.DecodeError:
+        raise TransportError("the server has stopped in the middle of its answer") from None
+
+
 class Upload:
     """Uploads one image to a cluster in parts, and resumes after network errors."""
 
@@ -76,8 +97,7 @@ class Upload:
                 await self._wait_to_retry(error)
 
     async def _wait_to_retry(self, error: ApiError | TransportError) -> None:
-        is_final = isinstance(error, ApiError) and error.code not in _TRANSIENT
-        if is_final or self._now() - self._progressed > RETRY_SECONDS:
+        if not is_transient(error) or self._now() - self._progressed > RETRY_SECONDS:
             raise error
         if self._part == PART_MAX:
             self._say("the upload was interrupted, and continues")
@@ -93,19 +113,8 @@ class Upload:
         )
 
     async def _offered(self) -> Receipt:
-        path, body = project_api.path(self._project, "images"), msgspec.json.encode(self._offer)
-        request = HttpRequest("POST", path, headers={"Content-Type": "application/json"}, body=body)
-        stream = await self._transport.stream(request, timeout=PART_SECONDS)
-        try:
-            content = b"".join([piece async for piece in stream])
-        finally:
-            await stream.close()
-        if stream.status >= 300:
-            raise error_from(stream.status, content)
-        try:
-            return msgspec.json.decode(content, type=Receipt)
-        except msgspec.DecodeError:
-            raise TransportError("the server has stopped in the middle of its answer") from None
+        path = project_api.path(self._project, "images")
+        return await post_patiently(self._transport, path, self._offer, Receipt)
 
     async def _send(self, missing: Sequence[Wanted]) -> None:
         self._left = sum(each.blob.size - each.offset for each in missing)

@@ -94,6 +94,9 @@ class AgentServer:
                 web.delete("/v1/volumes", self._volume),
                 web.post("/v1/captures", self._capture),
                 web.post("/v1/base-backups", partial(self._capture, is_base_backup=True)),
+                web.post("/v1/restores", self._restore),
+                web.put("/v1/restores/{uid}/{digest}", self._restore),
+                web.delete("/v1/restores/{uid}", self._restore),
                 web.get("/v1/encryption", self._encryption),
                 web.put("/v1/encryption", self._encryption),
                 web.post("/v1/images", self._image_states),
@@ -198,6 +201,12 @@ class AgentServer:
         # The body is sent after this returns, so IDLE_SECONDS does not limit it.
         stream = capture_stream.read(self._layout, limits, is_base_backup=is_base_backup)
         return web.Response(body=stream)
+
+    async def _restore(self, request: web.Request) -> web.Response:
+        from podling.operate.project_backups import agent_routes
+
+        self._authorize_administrator(request)
+        return await agent_routes.handle(self._layout, request)
 
     async def _encryption(self, request: web.Request) -> web.Response:
         self._authorize_administrator(request)

@@ -61,6 +61,10 @@ class Records:
             self.changed.set()
 
     def is_claimed_by(self, pod: Object) -> bool:
+        """A later claim of the same name has another volume, and its pods are not ours."""
+        claim, own = self._claims.view(self.claim_key), self.volume["spec"].get("claimRef") or {}
+        if claim and meta.uid(claim) != own.get("uid"):
+            return False
         return any(name == self._claim_name for _, name in volumes.claims_of(pod))
 
     def note(self, volume: Object) -> None:

@@ -69,9 +69,7 @@ class RetainedVolumes:
         """
 
         async def bound(volume: Object, retention: Retention) -> Object:
-            claim = await self._claim_for(volume, retention)
-            in_use = msgspec.structs.replace(retention, until=None)
-            return volume_retention.recorded(volumes.bound_to(volume, claim), in_use)
+            return volume_retention.undeleted(volume, await self._claim_for(volume, retention))
 
         await self._update(name, bound)
 
@@ -115,7 +113,7 @@ class RetainedVolumes:
 
     async def _claim_for(self, volume: Object, retention: Retention) -> Object:
         """Return the claim that asks for this volume, and create it if there is none."""
-        spec, name = volume["spec"], volume["spec"]["claimRef"]["name"]
+        name = volume["spec"]["claimRef"]["name"]
         if claim := await self._find(CLAIM, name, self._project):
             if claim["spec"].get("volumeName") != meta.name(volume) or meta.is_deleting(claim):
                 raise BadRequest(
@@ -131,12 +129,7 @@ class RetainedVolumes:
             "labels": project_labels.of(self._project),
             "annotations": retention.claim_annotations,
         }
-        wanted = {
-            "accessModes": spec["accessModes"],
-            "resources": {"requests": spec["capacity"]},
-            "storageClassName": volumes.class_of(volume),
-            "volumeName": meta.name(volume),
-        }
+        wanted = volumes.claim_spec_for(volume)
         return await self._client.create(CLAIM, {"metadata": metadata, "spec": wanted})
 
     async def _find(self, kind: Kind, name: str, namespace: str = "") -> Object | None:

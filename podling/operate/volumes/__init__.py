@@ -21,6 +21,7 @@ backup_stream  the stream in which volumes travel to a backup and are stored
 sending        the process that captures a machine's volumes, and writes that stream
 restoring      makes directories from the stream
 last_backups   the record of the last backups
+restore_uploads  the projects' backups that are being uploaded
 """
 
 import sys
@@ -33,4 +34,8 @@ def sender_command(root: Path, *, is_base_backup: bool = False) -> list[str]:
     Its input is a JSON object with the longest pause in seconds for each volume's directory.
     """
     package = "databases" if is_base_backup else "volumes"
-    return [sys.executable, "-I", "-m", f"podling.operate.{package}.sending", str(root)]
+    return process_command(f"podling.operate.{package}.sending", root)
+
+
+def process_command(module: str, root: Path) -> list[str]:
+    return [sys.executable, "-I", "-m", module, str(root)]

@@ -10,7 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from podling.controlplane.controllers.storage.copies.groups import Group
-from podling.kube.objects import conditions, database_roles, meta, volume_state
+from podling.kube.objects import conditions, database_roles, meta, volume_retention, volume_state
 from podling.kube.objects.database_roles import Phase, Roles, StandbyMark
 from podling.kube.objects.meta import Object
 from podling.kube.objects.volume_state import Request, State
@@ -77,7 +77,7 @@ def fate(found: StandbyMark, volume: Object, cluster: int) -> Fate:
     if roles and roles.doubted == found.number:
         return Fate.SET_ASIDE
     if not volume or volume.get("status", {}).get("phase") == "Released":
-        return Fate.DELETE
+        return Fate.KEEP if volume and volume_retention.is_retained(volume) else Fate.DELETE
     has_successor = bool((roles and roles.current) or (record and record.holder))
     wants_none = record is not None and roles is None and not record.is_copied
     return Fate.DELETE if has_successor or wants_none else Fate.KEEP

@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncGenerator, Iterable, Sequence
 from typing import Final
 
 from podling.cluster.layout import Layout
@@ -23,20 +23,22 @@ def refusal(folders: Iterable[str]) -> bytes:
     return b"".join(records.encode(Failed(folder, why)) for folder in folders)
 
 
-async def read(
-    layout: Layout, limits: bytes, *, is_base_backup: bool = False
-) -> AsyncIterator[bytes]:
-    """Start a process that reads this machine's volumes for a backup, and yield its output. The
-    process is ended when the caller stops reading.
+def read(layout: Layout, limits: bytes, *, is_base_backup: bool = False) -> AsyncGenerator[bytes]:
+    """Yield the output of a process that reads this machine's volumes for a backup."""
+    return output_of(sender_command(layout.root, is_base_backup=is_base_backup), limits)
+
+
+async def output_of(command: Sequence[str], given: bytes) -> AsyncGenerator[bytes]:
+    """Start a process with this input, and yield its output. The process is ended when the caller
+    stops reading.
     """
     pipe = asyncio.subprocess.PIPE
-    command = sender_command(layout.root, is_base_backup=is_base_backup)
     process = await asyncio.create_subprocess_exec(
         *command, stdin=pipe, stdout=pipe, start_new_session=True, limit=CHUNK
     )
     assert process.stdin is not None and process.stdout is not None
     try:
-        process.stdin.write(limits)
+        process.stdin.write(given)
         process.stdin.close()
         while chunk := await process.stdout.read(CHUNK):
             yield chunk

@@ -23,6 +23,7 @@ from podling.cluster.machines import membership
 from podling.cluster.state import cluster_file
 from podling.controlplane.controllers.storage.copies.disks import Arrival, Order
 from podling.controlplane.controllers.storage.copies.needs import Needs
+from podling.operate.volumes import restore_uploads
 from podling.operate.volumes.agent.receivers import Receivers
 from podling.operate.volumes.agent.senders import Senders
 from podling.operate.volumes.capture import writers
@@ -198,4 +199,5 @@ class DiskRoutes:
     async def _keep_recovering(self) -> None:
         while True:
             await in_own_thread(partial(store.recover, self._layout))
+            await in_own_thread(restore_uploads.remove, self._layout)
             await asyncio.sleep(RECOVERY_SECONDS)

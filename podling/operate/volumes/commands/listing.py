@@ -10,6 +10,7 @@ from pathlib import Path
 
 from podling.cluster.user_ids import user_namespace
 from podling.diagnosis.local_volumes import Volume, machine_of
+from podling.kube import kinds
 from podling.kube.objects import timestamps
 from podling.kube.objects.database_roles import Roles, Takeover
 from podling.kube.objects.volume_state import State
@@ -58,9 +59,7 @@ class Row:
     is_copy_complete: bool
     problem: str
     last_backup: str | None
-    """The time of the last backup that was made on this machine and included the
-    volume, or None.
-    """
+    """The time of the cluster's last backup that included the volume, or None."""
     deleted_claim: str
     """The name of the volume's claim if that was deleted. `claim` is then empty."""
     set_aside_until: str | None
@@ -76,7 +75,8 @@ def rows(records: Records, now: float) -> list[Row]:
     own = {"", *(node.name for node in records.cluster.nodes)}
     here = [e.folder for e in volumes if not e.holder and (e.owner in own or not e.record)]
     sizes = user_namespace.call(layout, partial(measure, layout.volumes, here)) if here else {}
-    backups, members = last_backups.load(layout), records.members()
+    stored = records.api.request("GET", kinds.PERSISTENT_VOLUME.path())["items"]
+    backups, members = last_backups.load(layout, stored), records.members()
 
     def row(volume: Volume) -> Row:
         record, saved = volume.record, backups.get(last_backups.key(volume.folder))
