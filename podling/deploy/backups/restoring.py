@@ -70,6 +70,7 @@ class Restore:
                     undoing.push_async_callback(self._discard, volumes.values())
                     await stack.enter_async_context(self._lock.acquired(self._timeout, self._say))
                     before = await self._when_idle()
+                    await self._lock.renew()
                     undoing.pop_all()
                 return await self.switch(before, volumes)
         except LockNotHeld as error:
@@ -134,7 +135,6 @@ class Restore:
         return await look(self._client, self._project)
 
     async def _exchange(self, volumes: Collection[str], clients: Collection[str]) -> None:
-        await self._lock.renew()
         body = msgspec.json.encode(Exchange(frozenset(volumes), frozenset(clients)))
         try:
             await self._client.raw("POST", messages.path(self._project, "switch"), body=body)

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import re
-from collections.abc import AsyncGenerator, Iterator
+from collections.abc import AsyncGenerator, AsyncIterator
 from functools import partial
 from typing import Final
 
@@ -27,6 +27,9 @@ from podling.operate.volumes import records, restore_uploads
 
 AT_ONCE: Final = 4
 """How many projects can be saved or unpacked at a time through one API server."""
+ENDING_SECONDS: Final = 2.0
+STALL_SECONDS: Final = 600.0
+"""A backup whose client reads nothing for so long is given up."""
 BINARY: Final = "application/octet-stream"
 
 
@@ -35,7 +38,7 @@ class BackupRoutes:
         self._layout = layout
         self._core = core
         self._client = client
-        self._busy: set[str] = set()
+        self._busy: dict[str, asyncio.Future[None]] = {}
         self._sweep: asyncio.TimerHandle | None = None
 
     async def handle(self, request: ApiRequest, project: str, path: list[str]) -> ApiResponse:
@@ -98,11 +101,12 @@ class BackupRoutes:
 
     async def _send(self, project: str, frames: AsyncGenerator[bytes], sink: Sink) -> None:
         try:
-            with self._slot(project):
-                async with contextlib.aclosing(frames):
-                    async for piece in frames:
-                        sink.write(piece)
-                        await sink.drain()
+            async with self._slot(project), contextlib.aclosing(frames):
+                async for piece in frames:
+                    sink.write(piece)
+                    await asyncio.wait_for(sink.drain(), STALL_SECONDS)
+        except TimeoutError:
+            sink.abort()
         except OSError as error:
             sink.write(records.encode(Problem(os_errors.describe(error))))
 
@@ -110,7 +114,7 @@ class BackupRoutes:
         """Once a response has begun, its client only checks that the server is alive."""
         sink.write(b" ")
         try:
-            with self._slot(project):
+            async with self._slot(project):
                 filled = Filled(await backups.fill(fill))
         except errors.ApiError as error:
             filled = Filled(problem=error.message)
@@ -118,14 +122,16 @@ class BackupRoutes:
             filled = Filled(problem=os_errors.describe(error))
         sink.write(msgspec.json.encode(filled))
 
-    @contextlib.contextmanager
-    def _slot(self, project: str) -> Iterator[None]:
+    @contextlib.asynccontextmanager
+    async def _slot(self, project: str) -> AsyncIterator[None]:
+        if earlier := self._busy.get(project):  # Its process may be ending just now.
+            await asyncio.wait([earlier], timeout=ENDING_SECONDS)
         if project in self._busy:
             raise OSError(f"another backup or restore of {project} is running")
         if len(self._busy) >= AT_ONCE:
             raise OSError(f"{AT_ONCE} other backups or restores are running; try again later")
-        self._busy.add(project)
+        self._busy[project] = asyncio.get_running_loop().create_future()
         try:
             yield
         finally:
-            self._busy.discard(project)
+            self._busy.pop(project).set_result(None)

@@ -5,8 +5,9 @@ import pytest
 from podling.controlplane.controllers.storage.copies import databases
 from podling.controlplane.controllers.storage.copies.disks import Disk, Owned, Replica
 from podling.controlplane.controllers.storage.copies.groups import Group, Host, Volume
-from podling.kube.objects import database_roles
+from podling.kube.objects import database_roles, volume_retention
 from podling.kube.objects.database_roles import Phase, Roles, Stage, Standby, StandbyMark
+from podling.kube.objects.volume_retention import Retention
 from podling.kube.objects.volume_state import Directory, Mark, Request, Version
 from tests.controlplane.controllers.storage.copies.fates import fate
 from tests.kube.objects.placed import VERSION, placed, record
@@ -51,6 +52,10 @@ def test_moves_and_recoveries_are_left_to_agents_that_can_act(request_, roles, o
 
 
 OLD = StandbyMark(7, "id", 1).mark
+DELETED = {
+    "spec": database()["spec"] | {"persistentVolumeReclaimPolicy": "Delete"},
+    "status": {"phase": "Released"},
+}
 
 
 @pytest.mark.parametrize(
@@ -65,6 +70,7 @@ OLD = StandbyMark(7, "id", 1).mark
         (OLD, placed(record(is_copied=False)), "deleted"),
         (OLD, placed(record(identity="restored")), "set aside"),
         (OLD, database() | {"status": {"phase": "Released"}}, "deleted"),
+        (OLD, volume_retention.recorded(database() | DELETED, Retention(format=1)), "stays"),
         (OLD, None, "deleted"),
         (StandbyMark(6, "id", 1).mark, None, "set aside"),
         (Mark("id", Version(1, 9)), database(standby=Standby("node-b", 3)), "stays"),

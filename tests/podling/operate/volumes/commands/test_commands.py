@@ -34,9 +34,10 @@ def test_volume_list_shows_the_machine_the_copy_and_the_last_backup_of_each_volu
     assert data == ["shop/data", "b", "2.0 MB", "a", "1970-01-01T00:00:00Z"]
     assert off == ["shop/off", "b", "?", "off", "-", "-"]
     assert moving[1::3] == ["b (moving to node-a)", "complete"] and shared[1] == "shared"
-    assert "only the backups that this machine has made" in said
+    stage.served.layout.last_backups.unlink()  # Another machine has no such file.
     first, *_ = json.loads(stage.run("volume list -o json"))["volumes"]
     assert first["copy_age_seconds"] >= 7200 and first["volume"] == "pv-data"
+    assert first["last_backup"] == "1970-01-01T00:00:00Z"
 
 
 def test_a_cluster_of_one_machine_lists_its_volumes_but_refuses_to_move_them(stage):
