@@ -14,6 +14,12 @@ from podling.kube.objects import meta, volume_retention, volumes
 from podling.kube.objects.meta import Object
 
 FORMAT: Final = 1
+_OF_THE_VOLUME: Final = (
+    "podling.io/",
+    "pv.kubernetes.io/",
+    "volume.beta.kubernetes.io/",
+    "volume.kubernetes.io/",
+)
 
 
 class Switch(msgspec.Struct, frozen=True, kw_only=True):
@@ -47,11 +53,7 @@ def patch(switch: Switch | None) -> Object:
 def successor(claim: Object, volume: Object) -> Object:
     """Return the claim that replaces this one, and has a retained volume and its settings."""
     retention = volume_retention.of(volume)
-    notes = {
-        key: value
-        for key, value in meta.annotations(claim).items()
-        if not key.partition("/")[0].endswith(("kubernetes.io", "podling.io"))
-    }
+    notes = {k: v for k, v in meta.annotations(claim).items() if not k.startswith(_OF_THE_VOLUME)}
     metadata = {
         "name": meta.name(claim),
         "namespace": meta.namespace(claim),

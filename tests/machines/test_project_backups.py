@@ -82,6 +82,17 @@ def test_one_machine_restores_a_project_into_itself_and_into_another(lan):
 
     staging.restore()
     assert staging.read() == ("saved", "saved")
+    pods = one(names := "podling kubectl -n staging get pods -o name")
+    staging.podling("deploy staging")
+    assert one(names) == pods
+    assert "sets-password" in one("podling kubectl -n staging get pvc data -o yaml")
+    assert "sets-password" not in one("podling kubectl -n shop get pvc files -o yaml")
+
+    shop.within("db", "sh -c 'echo nonsense >>$PGDATA/postgresql.conf'")
+    shop.podling("project backup shop saved")
+    said = one.refuses("podling project restore staging saved --volume data --timeout 30s")
+    assert "db did not start with the restored data" in said
+    assert staging.read() == ("saved", "saved")
     assert not one("find .podling/run/restores -type f")
 
 

@@ -29,6 +29,10 @@ HEAD_START: Final = 60.0
 """The most seconds for which clients wait until the services with the volumes are ready."""
 OVERDUE: Final = 30.0
 """A pod that has not ended so many seconds after its grace period is deleted by force."""
+_STOPPED: Final[Object] = {
+    "metadata": {"annotations": {release_labels.COMPLETED: None}},
+    "spec": {"replicas": 0},
+}
 
 
 class VolumeSwitcher:
@@ -58,7 +62,7 @@ class VolumeSwitcher:
         """Return whether all claims have their new volumes. None gets one while an old is used."""
         await self._suspend(switch.cron_jobs, is_suspended=True)
         for name in (stopped := [*switch.clients, *switch.users]):
-            await self._change(kinds.DEPLOYMENT, name, replicas=0)
+            await self._change(kinds.DEPLOYMENT, name, _STOPPED)
         arriving, outdated = [], set()
         for claim in switch.claims:
             volume = await self._find(VOLUME, claim["spec"]["volumeName"])
@@ -118,7 +122,7 @@ class VolumeSwitcher:
         for name, count in replicas.items():
             found = await self._find(kinds.DEPLOYMENT, name)
             if found and not found["spec"]["replicas"] and not release_labels.completed_at(found):
-                await self._change(kinds.DEPLOYMENT, name, replicas=count)
+                await self._change(kinds.DEPLOYMENT, name, {"spec": {"replicas": count}})
                 are_ready = False
             elif found:
                 are_ready &= release_labels.is_complete(found)
@@ -126,11 +130,11 @@ class VolumeSwitcher:
 
     async def _suspend(self, cron_jobs: Collection[str], *, is_suspended: bool) -> None:
         for name in cron_jobs:
-            await self._change(kinds.CRON_JOB, name, suspend=is_suspended)
+            await self._change(kinds.CRON_JOB, name, {"spec": {"suspend": is_suspended}})
 
-    async def _change(self, kind: Kind, name: str, **spec: object) -> None:
+    async def _change(self, kind: Kind, name: str, patch: Object) -> None:
         with contextlib.suppress(NotFound):
-            await self._client.patch(kind, name, {"spec": spec}, self._project)
+            await self._client.patch(kind, name, patch, self._project)
 
     async def _record(self, switch: Switch | None) -> None:
         await self._client.patch(VOLUME, self._name, volume_switch.patch(switch))

@@ -91,8 +91,8 @@ class Restore:
             await self._exchange(former.values(), clients)
             await self._unready((users | clients) & were_ready)
             raise ProjectError(
-                f"{', '.join(sorted(broken))} did not start with the restored data, so the former "
-                "data is back, and the restored data is set aside; see: "
+                f"{', '.join(sorted(broken))} did not start with the restored data within the "
+                "--timeout, so the former data is back, and the restored data is set aside; see: "
                 f"podling project logs {self._project} {min(broken)}"
             )
         if failed:

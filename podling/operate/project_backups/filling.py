@@ -15,7 +15,7 @@ import tempfile
 import threading
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Final
+from typing import BinaryIO, Final
 
 import msgspec
 from msgspec.structs import replace
@@ -78,23 +78,19 @@ def fill(layout: Layout, order: Order) -> None:
 def _stage(parent: Path, cleaning: contextlib.ExitStack) -> Path:
     """Make a directory that no pod can enter, and remove those that killed processes have left."""
     durable_files.make_folder(parent, 0o755)
-    with contextlib.ExitStack() as closing:
-        _lock(parent, closing, fcntl.LOCK_EX)  # Nobody sees a new directory without its lock.
-        for each in parent.glob(f"{_STAGE}*"):
-            with contextlib.suppress(BlockingIOError, FileNotFoundError):
-                _lock(each, closing, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    for each in parent.glob(f"{_STAGE}*"):
+        with contextlib.suppress(BlockingIOError, FileNotFoundError), _lock(each) as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            if (each / "new").exists():  # Without that, its process may be about to lock it.
                 remove_tree(each)
-        stage = Path(tempfile.mkdtemp(prefix=_STAGE, dir=parent))
-        _lock(stage, cleaning, fcntl.LOCK_EX)
+    stage = Path(tempfile.mkdtemp(prefix=_STAGE, dir=parent))
+    fcntl.flock(cleaning.enter_context(_lock(stage)), fcntl.LOCK_EX)
     cleaning.callback(remove_tree, stage)
     return stage
 
 
-def _lock(folder: Path, closing: contextlib.ExitStack, how: int) -> None:
-    """Lock a directory through a file in it, which also works on NFS."""
-    descriptor = os.open(folder / ".restore-lock", os.O_WRONLY | os.O_CREAT, 0o600)
-    closing.callback(os.close, descriptor)
-    fcntl.flock(descriptor, how)
+def _lock(stage: Path) -> BinaryIO:
+    return (stage / "lock").open("ab")
 
 
 def _unpack(stream: Iterator[Record], stages: Mapping[str, Path]) -> None:

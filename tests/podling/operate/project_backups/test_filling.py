@@ -34,7 +34,7 @@ def fill(layout, content, claims=("data",), size=100, present=""):
 
 def left(layout):
     found = (*layout.volumes.glob("*/*"), *layout.restore_uploads.iterdir())
-    return sorted({each.name for each in found} - {".restore-lock"})
+    return sorted(each.name for each in found)
 
 
 def test_a_file_of_the_first_format_is_restored(layout):
