@@ -94,10 +94,9 @@ class BackupRoutes:
         """A single machine has no agent that would remove an abandoned upload."""
         if self._sweep:
             self._sweep.cancel()
+        sweep = partial(restore_uploads.remove, self._layout)
         later = asyncio.get_running_loop().call_later
-        self._sweep = later(
-            restore_uploads.KEPT_SECONDS + 60, in_own_thread, restore_uploads.remove, self._layout
-        )
+        self._sweep = later(restore_uploads.KEPT_SECONDS + 60, lambda: in_own_thread(sweep))
 
     async def _send(self, project: str, frames: AsyncGenerator[bytes], sink: Sink) -> None:
         try:
