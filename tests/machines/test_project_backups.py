@@ -22,7 +22,7 @@ services:
   app: {{image: python, command: sleep inf, init: true, volumes: [files:/files], depends_on: [db]}}
   db:
     image: postgres:{Path(max(SERVERS, default="15")).name}
-    environment: {{POSTGRES_USER: shop, POSTGRES_PASSWORD: hush}}
+    environment: {{POSTGRES_USER: shop, POSTGRES_PASSWORD: of-NAME}}
     volumes: [data:/var/lib/postgresql/data]
 volumes: {{files: , data: }}
 """
@@ -35,7 +35,7 @@ class Project:
             f"podling kubeconfig --project {name} --user ci --without-isolation 2>/dev/null"
         )
         laptop(f"printf %s {shlex.quote(config)} >{name}.kubeconfig; mkdir {name}")
-        laptop(f"printf %s {shlex.quote(COMPOSE)} >{name}/compose.yaml")
+        laptop(f"printf %s {shlex.quote(COMPOSE.replace('NAME', name))} >{name}/compose.yaml")
         self.podling(f"deploy {name}")
 
     def podling(self, words):
@@ -46,7 +46,8 @@ class Project:
         return until(self.admin, f"timeout 30 {line}").strip()
 
     def sql(self, text):
-        return self.within("db", f"env PGPASSWORD=hush psql -U shop -qAtc {shlex.quote(text)}")
+        psql = f"env PGPASSWORD=of-{self.name} psql -h db -U shop -qAtc"
+        return self.within("db", f"{psql} {shlex.quote(text)}")
 
     def write(self, word):
         self.sql(f"DROP TABLE IF EXISTS t; CREATE TABLE t AS SELECT '{word}' AS word")

@@ -52,7 +52,7 @@ volume.add_command(deleted_volumes.discard)
 def list_volumes(layout: Layout, output: str) -> None:
     """List the volumes, with their machines, copies and backups.
 
-    The last backup is that of `podling backup`, on any machine. Further tables show the standbys of
+    The last backup is the whole cluster's, from any machine. Further tables show the standbys of
     databases, their failovers, and the deleted volumes of projects that are still set aside.
     """
     records = Records(layout, say)

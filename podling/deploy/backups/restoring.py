@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
 import msgspec
@@ -58,10 +58,13 @@ class Restore:
         """Restore the chosen claims, or else all."""
         with needing_upgrade():
             await self._is_switched()
-        claims, header = await self._claims(backup, chosen), backup.header
-        namespace = await self._client.get(kinds.NAMESPACE, self._project)
-        is_foreign = meta.uid(namespace) != header.namespace_uid
-        sets_password = [it for it in claims if is_foreign or header.volumes[it].sets_password]
+        present = _volumes((await self._client.list(CLAIM, self._project)).items)
+        saved = backup.header.volumes
+        claims = _choose(sorted(saved), present, chosen)
+        # Any other volume, even an earlier one of this project, may have another password.
+        sets_password = [
+            it for it in claims if saved[it].sets_password or saved[it].volume != present.get(it)
+        ]
         upload = Upload(self._client, self._project, backup, self._say)
         volumes = await upload.fill(claims, sets_password)
         try:
@@ -78,7 +81,7 @@ class Restore:
 
     async def switch(self, before: Live, volumes: Mapping[str, str]) -> list[Restored]:
         """Give the claims these volumes, and wait until the services are ready."""
-        had = {meta.name(it): it["spec"].get("volumeName", "") for it in before.all(CLAIM)}
+        had = _volumes(before.all(CLAIM))
         former = {claim: had.get(claim, "") for claim in volumes}
         users, clients = affected(before, volumes.keys())
         self._say(f"stopping and starting: {', '.join(sorted(users | clients)) or 'no service'}")
@@ -101,20 +104,6 @@ class Restore:
                 f"see: podling project status {self._project}"
             )
         return [Restored(claim, volumes[claim], former[claim]) for claim in sorted(volumes)]
-
-    async def _claims(self, backup: Backup, chosen: Collection[str]) -> list[str]:
-        saved = sorted(backup.header.volumes)
-        if (lacking := sorted({*chosen} - {*saved})) or not saved:
-            wanted = f" {', '.join(lacking)}; it has: {', '.join(saved)}" if saved else ""
-            raise ProjectError(f"the backup has no volume{wanted}")
-        claims = (await self._client.list(CLAIM, self._project)).items
-        used = {meta.name(it) for it in claims if it["spec"].get("volumeName")}
-        if not chosen and used >= {*saved} and (others := sorted(used - {*saved})):
-            raise ProjectError(
-                f"the backup lacks the volume {', '.join(others)} of {self._project}; to keep that "
-                f"as it is, add: {' '.join(f'--volume {each}' for each in saved)}"
-            )
-        return sorted({*chosen}) or saved
 
     async def _when_idle(self) -> Live:
         """Wait until no Job runs and no earlier switch is under way, and return the objects."""
@@ -183,6 +172,23 @@ class Restore:
             with contextlib.suppress(ApiError, TransportError):  # It is erased after a week then.
                 path = project_api.path(self._project, "volumes", name, "discard")
                 await self._client.raw("POST", path)
+
+
+def _volumes(claims: Iterable[Object]) -> dict[str, str]:
+    return {meta.name(it): name for it in claims if (name := it["spec"].get("volumeName"))}
+
+
+def _choose(saved: Sequence[str], present: Collection[str], chosen: Collection[str]) -> list[str]:
+    """Return the claims to restore. The server refuses those that the project lacks."""
+    if (lacking := sorted({*chosen} - {*saved})) or not saved:
+        wanted = f" {', '.join(lacking)}; it has: {', '.join(saved)}" if saved else ""
+        raise ProjectError(f"the backup has no volume{wanted}")
+    if not chosen and {*present} > {*saved}:
+        raise ProjectError(
+            f"the backup lacks the project's volume {', '.join(sorted({*present} - {*saved}))}; to "
+            f"keep that as it is, add: {' '.join(f'--volume {each}' for each in saved)}"
+        )
+    return sorted({*(chosen or saved)})
 
 
 def affected(live: Live, claims: Collection[str]) -> tuple[set[str], set[str]]:

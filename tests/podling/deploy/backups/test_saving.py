@@ -95,7 +95,7 @@ async def test_a_backup_replaces_no_other_file_and_omits_no_volume(cluster, tmp_
 @pytest.mark.parametrize(
     ("saved", "chosen", "why"),
     [
-        (["data"], [], "lacks the volume files of shop; to keep that as it is, add: --volume data"),
+        (["data"], [], "the project's volume files; to keep that as it is, add: --volume data"),
         (["data"], ["files"], "the backup has no volume files; it has: data"),
         (["data", "logs"], [], "shop has no volume logs, and its volumes are: data, files"),
     ],
