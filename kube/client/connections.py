@@ -145,13 +145,11 @@ class Pool:
             timeout=aiohttp.ClientTimeout(total=None, sock_connect=connect_timeout),
         )
 
-    async def web_socket(
-        self, request: HttpRequest, protocol: str
-    ) -> aiohttp.ClientWebSocketResponse:
+    async def web_socket(self, target: str, protocol: str) -> aiohttp.ClientWebSocketResponse:
         return await self._session.ws_connect(
-            URL(f"{self.endpoint}{request.path}?{urlencode(request.query)}", encoded=True),
+            URL(self.endpoint + target, encoded=True),
             protocols=[protocol],
-            headers=self._with_token(request.headers),
+            headers=self._with_token({}),
             server_hostname=self._server_name,
         )
 

@@ -102,16 +102,19 @@ class HttpTransport:
 
     @asynccontextmanager
     async def web_socket(
-        self, request: HttpRequest, protocol: str, *, timeout: float
+        self, target: str, protocol: str, *, timeout: float
     ) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
-        """Open a WebSocket. It cannot resume elsewhere, so a failover does not abort it."""
+        """Open a WebSocket at `target`, an encoded path with its query.
+
+        It cannot resume elsewhere, so a failover does not abort it.
+        """
         server = self._open(self._chosen)
         try:
             try:
                 async with asyncio.timeout(timeout):
-                    socket = await server.web_socket(request, protocol)
+                    socket = await server.web_socket(target, protocol)
             except BROKEN as error:
-                raise TransportError(f"GET {request.path}: {describe(error)}") from error
+                raise TransportError(f"GET {target}: {describe(error)}") from error
             yield socket
         finally:
             await server.close()

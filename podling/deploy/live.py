@@ -5,7 +5,7 @@ query them. Pure.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from podling.deploy import own_objects
+from podling.deploy import model, own_objects
 from podling.kube import kinds
 from podling.kube.deployments import revisions
 from podling.kube.kinds import Kind
@@ -32,6 +32,17 @@ class Live:
     def own(self, kind: Kind) -> dict[str, Object]:
         """Return the objects of this kind that `podling deploy` has made, by name."""
         return {meta.name(it): it for it in self.all(kind) if own_objects.is_own(it, self.project)}
+
+    def service(self, name: str) -> Object:
+        """Return the Deployment of the service that a user has named. Raises ProjectError."""
+        found = self.own(kinds.DEPLOYMENT)
+        if not found:
+            raise model.ProjectError(f"{self.project} runs no service; see: podling project list")
+        if model.service_name(name) not in found:
+            raise model.ProjectError(
+                f"{self.project} runs no service {name}; choose from: {', '.join(found)}"
+            )
+        return found[model.service_name(name)]
 
     def revisions(self, deployment: Object) -> list[Object]:
         """Return a Deployment's ReplicaSets, newest first."""

@@ -3,7 +3,7 @@
 import contextlib
 import getpass
 import socket
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 
 from podling.cluster import project_api
 from podling.deploy import domains, settings
@@ -14,15 +14,17 @@ from podling.deploy.releases.drafts import Draft, Drafts
 from podling.deploy.releases.history import History
 from podling.deploy.releases.release import Release
 from podling.deploy.rollouts import preflight, stand_ins, standby_reports
+from podling.deploy.rollouts.database_versions import DatabaseVersions
 from podling.deploy.rollouts.deploy_lock import DeployLock, LockNotHeld
 from podling.deploy.rollouts.diagnoser import Diagnoser
 from podling.deploy.rollouts.project_objects import ProjectObjects
 from podling.deploy.rollouts.rollout import Rollout
+from podling.deploy.rollouts.steps import Patch, Step
 from podling.deploy.rollouts.watch import Watch
 from podling.deploy.target import Target
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.objects import project_code, project_labels, project_users, timestamps
+from podling.kube.objects import meta, project_code, project_labels, project_users, timestamps
 from podling.kube.objects.database_roles import MACHINES_MIN
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
 
@@ -43,6 +45,7 @@ class Releaser:
         self._timeout = timeout
         self._say = say
         self._deleted = DeletedVolumes(client, name, say)
+        self._versions = DatabaseVersions(client, target, timeout, say)
         self._lock = DeployLock(client, name, target.now)
         objects = ProjectObjects(client, name, self._lock, target.username)
         watch = Watch(objects, Diagnoser(client, name, target), target.now, say)
@@ -58,13 +61,13 @@ class Releaser:
         """Take the project's deploy lock, call `choose` to prepare the next release, and roll that
         release out.
         """
-        if not await self._exists():
-            raise ProjectError(f"nothing is deployed as {self._name}; see: podling project list")
+        await self._check_exists()
         async with self._drafts() as (drafts, live):
             draft, current = choose(drafts), drafts.history.current
             if problems := [*preflight.deleted_claims(live, draft.release)]:
                 raise ProjectError(*problems)
             await self._check_domains(draft.release, live)
+            await self._versions.check(drafts.history, live, draft.release)
             for note in (*draft.notes, *await self._deleted.notes(live, draft.release)):
                 self._say(f"note: {note}")
             if current:
@@ -79,6 +82,21 @@ class Releaser:
             for line in await standby_reports.lines(self._client, self._name, release):
                 self._say(line)
         return release
+
+    async def adjust(self, choose: Callable[[Live, str], Sequence[Step]]) -> dict[str, int]:
+        """Scale or restart services, and return their numbers of replicas.
+
+        `choose` gets the project's objects and the time, and returns the steps.
+        """
+        await self._check_exists()
+        async with self._drafts() as (drafts, live):
+            planned = choose(live, timestamps.format_time(self._target.now()))
+            names = [each.deployment for each in planned if isinstance(each, Patch)]
+            if problems := [*preflight.deleted_claims_of(live, map(live.service, names))]:
+                raise ProjectError(*problems)
+            await self._rollout.adjust(drafts.history.need_current(), live, planned)
+            found = [await self._client.get(kinds.DEPLOYMENT, it, self._name) for it in names]
+        return {meta.name(each): each["spec"]["replicas"] for each in found}
 
     async def take_down(self, check: Callable[[History], None], *, with_volumes: bool) -> bool:
         """Remove the project's services, and return whether it had any services or volumes.
@@ -138,6 +156,10 @@ class Releaser:
             await self._deleted.discard_those_of(live)
             await self._client.raw("DELETE", project_api.path(self._name, "images"))
             await self._client.raw("DELETE", project_api.path(self._name, project_code.LOGS))
+
+    async def _check_exists(self) -> None:
+        if not await self._exists():
+            raise ProjectError(f"nothing is deployed as {self._name}; see: podling project list")
 
     async def _exists(self) -> bool:
         try:

@@ -31,6 +31,7 @@ from podling.deploy.releases.history import History
 from podling.deploy.releases.release import Release, Summary
 from podling.deploy.rollouts import impersonation
 from podling.deploy.rollouts.project_objects import look
+from podling.deploy.rollouts.steps import Step
 from podling.deploy.target import Target
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -97,6 +98,10 @@ class Runner:
             return await self._releaser(client, name).release(draft)
 
         return self.connected(run)
+
+    def adjust(self, name: str, choose: Callable[[Live, str], Sequence[Step]]) -> dict[str, int]:
+        self._announce()
+        return self.connected(lambda client: self._releaser(client, name).adjust(choose))
 
     def render(self, request: Request, live: Live) -> bytes:
         """Return the project's manifests as YAML, for `--dry-run`.

@@ -21,6 +21,10 @@ class Target(Protocol):
         """The cluster's name in messages, such as `the cluster in /home/me/.podling`."""
 
     @property
+    def project_command(self) -> Sequence[str]:
+        """`podling project`, followed by the options with which it reaches this cluster."""
+
+    @property
     def namespace(self) -> str:
         """The default namespace of the kubeconfig's context."""
 

@@ -35,6 +35,7 @@ from podling.controlplane.apiserver.admission.plugins.certificate_subject_restri
 from podling.controlplane.apiserver.admission.plugins.cluster_trust_bundle_attest import (
     ClusterTrustBundleAttest,
 )
+from podling.controlplane.apiserver.admission.plugins.database_passwords import DatabasePasswords
 from podling.controlplane.apiserver.admission.plugins.default_ingress_class import (
     DefaultIngressClass,
 )
@@ -168,6 +169,11 @@ ORDERED_PLUGINS = (
     Row(
         "ProjectConnections",
         lambda d: ProjectConnections(d.existing, d.access.catch_up),
+        required=True,
+    ),
+    Row(
+        "DatabasePasswords",
+        lambda d: DatabasePasswords(d.existing(kinds.PERSISTENT_VOLUME_CLAIM), d.access.catch_up),
         required=True,
     ),
     Row("MutatingAdmissionPolicy", lambda d: MutatingAdmissionPolicy(d.dynamic)),

@@ -3,8 +3,6 @@
 import asyncio
 import contextlib
 import os
-import re
-from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -163,7 +161,7 @@ def _run(layout: Layout, command: list[str], options: dict[str, Any]) -> None:
     files, env_file = [*map(os.path.abspath, options["file"])], _within(root, options["env_file"])
     include = [Path(os.path.normpath(root / each)) for each in options["include"]]
     with releases.reported():
-        scale = _replicas(options["scale"])
+        scale = releases.replicas(options["scale"], "--scale")
         choices = Choices(files, command, env_file, options["profile"], scale, include)
         choices = choices._replace(
             install=options["install"],
@@ -225,12 +223,3 @@ def _order(text: str | None) -> str:
     except ValueError as error:
         raise click.BadParameter(f"it {error}") from None
     return text or ""
-
-
-def _replicas(scales: Iterable[str]) -> dict[str, int]:
-    found = {}
-    for each in scales:
-        if not (parts := re.fullmatch("(.+)=([0-9]{1,9})", each)):
-            raise click.UsageError(f"--scale takes NAME=N, but got {each!r}")
-        found[parts[1]] = int(parts[2])
-    return found

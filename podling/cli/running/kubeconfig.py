@@ -35,8 +35,8 @@ DAYS = 90
 @click.option(
     "--project",
     metavar="NAME",
-    help="Print a kubeconfig that can only deploy this project, read its logs and run commands in "
-    "it (default: an administrator's).",
+    help="Print a kubeconfig that can only deploy and operate this project "
+    "(default: an administrator's).",
 )
 @click.option("--user", metavar="NAME", help="The project's user, such as ci (no default).")
 @click.option(
@@ -92,16 +92,15 @@ def kubeconfig(  # noqa: PLR0913 - one for each option
     check_administers(layout, cluster)
     if lists or is_of_user:
         from podling.cli.running import project_users  # The API's client is slow to import.
+        from podling.deploy.users.rights import ProjectUser, Terms
 
         if not (project and user):
             project_users.show(layout, project)
         elif revoke:
             project_users.revoke(layout, project, user)
         else:
-            seconds = ttl or DAYS * 86400
-            project_users.grant(
-                layout, cluster, project, user, seconds, not without_isolation, read_only
-            )
+            terms = Terms(ttl or DAYS * 86400, read_only or not without_isolation, read_only)
+            project_users.grant(layout, cluster, ProjectUser(project, user), terms)
         return
     if merge:
         _merge(layout, cluster.api_url, name or _default_name(layout))

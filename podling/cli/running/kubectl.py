@@ -1,7 +1,9 @@
 """The command `podling kubectl`, which runs the real kubectl against this cluster."""
 
+import argparse
 import importlib.util
 import os
+from collections.abc import Sequence
 from pathlib import Path
 
 import click
@@ -32,7 +34,8 @@ def kubectl(layout: Layout, arguments: tuple[str, ...]) -> None:
         raise click.ClickException(kubectl_program.MISSING)
     if not layout.kubeconfig.exists():
         if any(each.partition("=")[0] in ("--kubeconfig", "--context") for each in arguments):
-            os.execv(program, ["kubectl", *arguments])  # This is a laptop, which names a cluster.
+            # This is a laptop, which names a cluster.
+            os.execv(program, ["kubectl", *_with_server(arguments)])
         strays.check_none(layout)
         raise click.ClickException(f"no cluster in {layout.root}; make one with: podling up")
     # A store alone, which has a lock of its own, answers no kubectl.
@@ -51,6 +54,24 @@ def kubectl(layout: Layout, arguments: tuple[str, ...]) -> None:
         # kubectl would do without a cache, or leave it in the working directory.
         environment.setdefault("KUBECACHEDIR", str(layout.root / "run" / "kubectl-cache"))
     os.execve(program, ["kubectl", *arguments], environment)
+
+
+def _with_server(arguments: Sequence[str]) -> Sequence[str]:
+    """Add the server of another replica if the kubeconfig's own does not answer.
+
+    kubectl would try only that one.
+    """
+    from podling.deploy.targets import remote_connection
+
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False, exit_on_error=False)
+    for flags in (("--kubeconfig",), ("--context",), ("--server", "-s")):
+        parser.add_argument(*flags, nargs="?")
+    given = parser.parse_known_args(arguments)[0]
+    if given.server:
+        return arguments
+    file = Path(given.kubeconfig) if given.kubeconfig else None
+    other = remote_connection.other_server(file, given.context or "", os.environ)
+    return [f"--server={other}", *arguments] if other else arguments
 
 
 def _without_colon(path: Path) -> str:

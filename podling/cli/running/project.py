@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from podling.aiokit.text.terminal_text import one_line
-from podling.cli.running import project_backups, project_logs, project_status
+from podling.cli.running import project_backups, project_logs, project_services, project_status
 from podling.cli.shared import releases, tables
 from podling.cli.shared.options import output_format
 
@@ -16,9 +16,12 @@ if TYPE_CHECKING:
     from podling.deploy.releases.release import Entry
 
 
-@click.group(commands=[*project_status.COMMANDS, *project_logs.COMMANDS, *project_backups.COMMANDS])
+_MODULES = project_status, project_logs, project_services, project_backups
+
+
+@click.group(commands=[each for module in _MODULES for each in module.COMMANDS])
 def project() -> None:
-    """List, roll back and configure deployed projects."""
+    """Inspect and operate deployed projects."""
 
 
 @project.command("list")

@@ -14,26 +14,18 @@ from podling.cluster.identity import kubeconfigs
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.state.cluster_file import Cluster
-from podling.deploy.users import accounts
-from podling.deploy.users.rights import ProjectUser
+from podling.deploy.users import accounts, rights
+from podling.deploy.users.rights import ProjectUser, Terms
 from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
-from podling.kube.objects import timestamps
+from podling.kube.objects import meta, timestamps
 from podling.kube.objects.errors import ApiError
 from podling.operate.machines import diagnosis, upgrades
 
 
-def grant(
-    layout: Layout,
-    cluster: Cluster,
-    project: str,
-    name: str,
-    seconds: int,
-    needs_isolation: bool,
-    is_read_only: bool,
-) -> None:
-    user = ProjectUser(project, name)
+def grant(layout: Layout, cluster: Cluster, user: ProjectUser, terms: Terms) -> None:
+    project, name = user
     if cluster.machine:
         states = diagnosis.observe(layout, cluster)
         upgrades.check_finished(((each.machine, each.report) for each in states), __version__)
@@ -43,19 +35,16 @@ def grant(
         f"{project}-{each.name}" if number else project: each.api_url
         for number, each in enumerate(replicas)
     }
-    token, expiry = _connected(
-        layout,
-        lambda it: accounts.grant(
-            it, user, seconds, needs_isolation=needs_isolation, is_read_only=is_read_only
-        ),
-    )
+    token, expiry = _connected(layout, lambda client: accounts.grant(client, user, terms))
     access = kubeconfigs.Access.with_token(layout.certificate("ca").read_bytes(), token)
-    content = kubeconfigs.content(servers, access, user.account, project)
+    suffix = rights.READ_ONLY_SUFFIX if terms.is_read_only else ""
+    content = kubeconfigs.content(servers, access, user.account + suffix, project)
     click.echo(yaml.safe_dump(content), nl=False)
-    _say(f"{name} can deploy {project} until {expiry}; to end that sooner, add --revoke")
-    if not needs_isolation:
+    right = "read the status and the logs of" if terms.is_read_only else "deploy"
+    _say(f"{name} can {right} {project} until {expiry}; to end that sooner, add --revoke")
+    if not terms.needs_isolation:
         _say(f"warning: where pods have no namespaces, {name} can take the cluster over")
-    elif not cluster.has_private_network:
+    elif not (cluster.has_private_network or terms.is_read_only):
         _say(
             f"warning: pods share the machine's network, so a malicious program of {name} may get "
             "past NetworkPolicies, and reach the machine's own servers"
@@ -74,11 +63,12 @@ def revoke(layout: Layout, project: str, name: str) -> None:
 
 def show(layout: Layout, project: str | None) -> None:
     now = timestamps.format_time(system_wall_clock())
-    rows = [
-        (*user, expiry if expiry > now else f"{expiry} (expired)")
-        for user, expiry in sorted(_connected(layout, accounts.expiries).items())
-        if project in (None, user.project)
-    ]
+    rows = []
+    for user, account in sorted(_connected(layout, accounts.listed).items()):
+        expiry = meta.annotations(account).get(rights.EXPIRES, "")
+        remarks = " (expired)" * (expiry <= now) + " (read-only)" * rights.is_read_only(account)
+        if project in (None, user.project):
+            rows.append((*user, expiry + remarks))
     if rows:
         click.echo("\n".join(tables.aligned([("PROJECT", "USER", "EXPIRES"), *rows])))
     else:

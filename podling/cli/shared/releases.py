@@ -4,7 +4,8 @@ import asyncio
 import contextlib
 import functools
 import os
-from collections.abc import Callable, Iterator
+import re
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
@@ -98,6 +99,16 @@ def cluster[Function: Callable[..., Any]](function: Function) -> Function:
         "--context", "kube_context", metavar="NAME", help="Use this context's cluster."
     )
     return directory(with_file(with_context(cast(Function, chosen))))
+
+
+def replicas(scales: Iterable[str], taker: str) -> dict[str, int]:
+    """Parse words such as `web=3`. `taker` is the option or the command that has got them."""
+    found = {}
+    for each in scales:
+        if not (parts := re.fullmatch("(.+)=([0-9]{1,9})", each)):
+            raise click.UsageError(f"{taker} takes NAME=N, but got {each!r}")
+        found[parts[1]] = int(parts[2])
+    return found
 
 
 def is_remote() -> bool:

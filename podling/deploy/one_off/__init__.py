@@ -1,7 +1,8 @@
 """`podling project run`: runs one command in a new pod of a service.
 
 `job` makes the pod's Job and reads its state, `terminal` connects this process's standard streams
-to the pod's, and `session` creates the Job, waits for it and deletes it.
+to the pod's, and `session` creates the Job, waits for it and deletes it. `queries` runs
+commands whose output a deploy needs.
 """
 
 from podling.deploy.one_off.session import run

@@ -65,6 +65,21 @@ def manifest(
     }
 
 
+def unattached(workload: Object, command: Sequence[str], timeout: float) -> Object:
+    """Return a Job that runs `command` in the workload's image, and logs its output.
+
+    It has neither the image's entrypoint nor the workload's volumes and variables.
+    """
+    made = manifest(workload, command, timeout, is_terminal=False)
+    template = made["spec"]["template"]
+    del template["metadata"]["annotations"][AWAIT_ATTACH]
+    template["spec"].pop("volumes", None)
+    given = template["spec"]["containers"][0]
+    kept = {name: given[name] for name in ("name", "image", "resources") if name in given}
+    template["spec"]["containers"] = [kept | {"command": [*command]}]
+    return made
+
+
 def _kept(fields: Object) -> Object:
     return {name: value for name, value in fields.items() if name not in _OF_A_SERVER}
 

@@ -5,6 +5,7 @@ import contextlib
 import signal
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
+from urllib.parse import urlencode
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.deploy.model import ProjectError
@@ -12,7 +13,7 @@ from podling.deploy.one_off import job, terminal
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
-from podling.kube.client.transport import HttpRequest, TransportError
+from podling.kube.client.transport import TransportError
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import ApiError, NotFound
 from podling.kube.objects.meta import Object
@@ -183,8 +184,8 @@ class _Session:
         assert isinstance(transport, HttpTransport)
         streams = "stdin", "stdout", "tty" if self._is_terminal else "stderr"
         path = kinds.POD.path(self._namespace, meta.name(self._pod), "attach")
-        request = HttpRequest("GET", path, dict.fromkeys(streams, "true"))
-        opening = transport.web_socket(request, terminal.PROTOCOL, timeout=job.ATTACH_SECONDS)
+        target = f"{path}?{urlencode(dict.fromkeys(streams, 'true'))}"
+        opening = transport.web_socket(target, terminal.PROTOCOL, timeout=job.ATTACH_SECONDS)
         async with opening as socket:
             self._is_attached = True
             lifted = {"spec": {"activeDeadlineSeconds": None}}

@@ -3,6 +3,7 @@
 import dataclasses
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
+from typing import Final
 
 import msgspec
 
@@ -13,12 +14,14 @@ from podling.deploy.own_objects import Secrets
 from podling.deploy.releases import kept_domains, kept_volumes
 from podling.deploy.releases.history import History, pending_release
 from podling.deploy.releases.release import SUCCEEDED, Release, Summary
-from podling.deploy.settings import Settings
+from podling.deploy.settings import Recipe, Settings
 from podling.kube import kinds
 from podling.kube.deployments import release_labels
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.images import packed_names
+
+_PASSWORD: Final = "POSTGRES_PASSWORD"
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +105,7 @@ class Drafts:
             raise ProjectError(f"release {goal.number} has no service {unknown[0]}")
         goal, notes = self._with_what_stays(goal)
         objects, recipes = list(goal.objects), dict(goal.settings.recipes)
-        writer = goal.writer
+        writer, with_old_password = goal.writer, []
         for name, workload in goal.workloads.items():
             if name in downgraded:
                 continue
@@ -113,14 +116,9 @@ class Drafts:
             image = own_objects.container(later.workloads[name])["image"]
             objects = [it for it in objects if not _belongs(it, name)]
             objects += [it for it in later.objects if _belongs(it, name) or _is_claim(it, objects)]
-            plain, secret = later.settings.of(name)
-            recipes[name] = msgspec.structs.replace(
-                later.settings.recipes[name],
-                files=[secret],
-                literals=plain,
-                templates={},
-                ignored=sorted(goal.settings.overrides),
-            )
+            recipes[name] = _frozen(name, later.settings, goal.settings)
+            if recipes[name].files != [later.settings.of(name)[1]]:
+                with_old_password.append(name)
             notes.append(
                 f"{name} stays as it is, because an older image may not read the data that {image} "
                 f"has written to its volume; --downgrade {name} would roll its image back anyway"
@@ -136,6 +134,9 @@ class Drafts:
             is_behind_proxy=current.is_behind_proxy,
             recover_after=current.recover_after,
         )
+        for at, each in enumerate(objects):
+            if meta.name(each) in with_old_password:
+                objects[at] = manifests.with_variables([each], settings, self._secrets)[0]
         draft = self._draft(
             f"rollback to {goal.number}", goal.summary, objects, settings, writer=writer
         )
@@ -235,6 +236,25 @@ class Drafts:
             self.history.next_number, summary, objects=objects, settings=settings, writer=writer
         )
         return Draft(release, [*self._secrets.made.values()])
+
+
+def _frozen(name: str, today: Settings, goal: Settings) -> Recipe:
+    """Return the recipe of a service that keeps its variables in a rollback.
+
+    Only a PostgreSQL's password goes back, because its clients get their former one.
+    """
+    plain, secret = today.of(name)
+    former = goal.values(name).get(_PASSWORD)
+    if former and today.values(name).get(_PASSWORD, former) != former:
+        plain.pop(_PASSWORD, None)
+        secret[_PASSWORD] = former
+    return msgspec.structs.replace(
+        today.recipes[name],
+        files=[secret],
+        literals=plain,
+        templates={},
+        ignored=sorted(goal.overrides),
+    )
 
 
 def _is_own_code(workload: Object) -> bool:

@@ -1,6 +1,6 @@
 """The checks that stop a release before it changes anything, mostly to prevent data loss. Pure."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 
 from podling.deploy import checks, model, own_objects
@@ -78,6 +78,11 @@ def deleted_claims(live: Live, release: Release) -> Iterator[str]:
     affected += [
         new for name, new in release.workloads.items() if not _stays(running.get(name), new)
     ]
+    yield from deleted_claims_of(live, affected)
+
+
+def deleted_claims_of(live: Live, workloads: Iterable[Object]) -> Iterator[str]:
+    affected = [*workloads]
     for name, claim in live.own(CLAIM).items():
         users = sorted({meta.name(each) for each in affected if name in claim_paths(each)})
         if users and meta.is_deleting(claim):

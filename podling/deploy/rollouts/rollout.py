@@ -12,7 +12,7 @@ from podling.deploy.releases import release as records
 from podling.deploy.releases.drafts import Draft
 from podling.deploy.releases.history import History
 from podling.deploy.releases.release import FAILED, SUCCEEDED, UNFINISHED, Release
-from podling.deploy.rollouts import advice, plan, steps
+from podling.deploy.rollouts import advice, databases, plan, steps
 from podling.deploy.rollouts.front_pages import FrontPages
 from podling.deploy.rollouts.project_objects import WATCHED, ProjectObjects
 from podling.deploy.rollouts.watch import POLL_SECONDS, DeployFailed, Watch
@@ -79,7 +79,7 @@ class Rollout:
         self._before = live
         self._jobs = [name for name, each in release.workloads.items() if each["kind"] == "Job"]
         try:
-            await self._take(planned.attempt)
+            await self._take([*databases.password_steps(history, live, draft), *planned.attempt])
             if is_new:
                 await self._end(release, SUCCEEDED)
         except DeployFailed as failure:
@@ -93,6 +93,16 @@ class Rollout:
         if is_new:
             await self._collect(history, release)
         return release if is_new or previous is None else previous
+
+    async def adjust(self, release: Release, live: Live, planned: Sequence[steps.Step]) -> None:
+        """Take steps that make no release, and are not undone. Raises DeployFailed."""
+        self._before = live
+        try:
+            await self._take(planned)
+        except DeployFailed as failure:
+            await self._explain(failure, release)
+            failure.outcome = f"the change stays; see: podling project status {live.project}"
+            raise
 
     async def delete_volumes(self) -> None:
         await self._take(plan.without_volumes(await self._objects.look()))

@@ -44,6 +44,10 @@ class ApiTarget:
         return self._connection.description
 
     @property
+    def project_command(self) -> Sequence[str]:
+        return self._connection.project_command
+
+    @property
     def namespace(self) -> str:
         return self._connection.config.namespace
 

@@ -34,6 +34,10 @@ class Connection(Protocol):
         """The cluster's name in messages, such as `the cluster in /home/me/.podling`."""
 
     @property
+    def project_command(self) -> Sequence[str]:
+        """`podling project`, followed by the options with which it reaches this cluster."""
+
+    @property
     def config(self) -> Kubeconfig: ...
 
     @property

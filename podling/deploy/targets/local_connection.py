@@ -29,6 +29,7 @@ class LocalConnection:
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
         self.description = f"the cluster in {layout.root}"
+        self.project_command = [*layout.program(), "project"]
 
     @cached_property
     def _cluster(self) -> Cluster:

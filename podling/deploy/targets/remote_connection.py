@@ -1,5 +1,6 @@
 """The `Connection` to a cluster that is chosen with `--kubeconfig` or `--context`."""
 
+import asyncio
 import contextlib
 import fcntl
 import os
@@ -16,6 +17,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.platforms import Platform
 from podling.deploy.packing.packing import Destination
 from podling.deploy.targets.connection import LocalSite
+from podling.deploy.users.rights import READ_ONLY_SUFFIX
 from podling.diagnosis.findings import Diagnosis
 from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
@@ -46,6 +48,7 @@ class RemoteConnection:
             self._kubectl += ["--kubeconfig", str(path)]
         if context:
             self._kubectl += ["--context", context]
+        self.project_command = ["podling", "project", *self._kubectl[1:]]
         self._is_checked = False
 
     async def check(self, client: Client) -> None:
@@ -72,6 +75,11 @@ class RemoteConnection:
             )
         if isinstance(error, Forbidden) and project and own not in (project, "default"):
             return f"this kubeconfig is for the project {own}, not {project}: {error.message}"
+        if isinstance(error, Forbidden) and self.config.user.endswith(READ_ONLY_SUFFIX):
+            return (
+                "this kubeconfig is read-only, and works only with these commands of "
+                "`podling project`: status, logs, list and history"
+            )
         return error.message
 
     @contextlib.contextmanager
@@ -118,6 +126,25 @@ class RemoteConnection:
         forward = "-n", site.project, "port-forward", f"service/{site.service}"
         command = shlex.join([*self._kubectl, *forward, f"{own}:{site.port}"])
         return f"http://{site.host}:{own}, while you run: {command}"
+
+
+def other_server(file: Path | None, context: str, environment: Mapping[str, str]) -> str:
+    """Return another replica's server if the context's own does not answer, or else ""."""
+
+    async def answering(config: kubeconfig.Kubeconfig) -> str:
+        transport = kubeconfig.transport(config, [config.server, *config.other_servers])
+        try:
+            await Client(transport, user_agent="podling").raw("GET", "/version")
+            return transport.endpoint
+        finally:
+            await transport.close()
+
+    with contextlib.suppress(LauncherError, kubeconfig.KubeconfigError, ApiError, TransportError):
+        if file is None or file.is_file():  # A pipe can be read only once.
+            config = RemoteConnection(file, context, environment).config
+            if config.other_servers and (found := asyncio.run(answering(config))) != config.server:
+                return found
+    return ""
 
 
 def _first(paths: Sequence[Path], context: str) -> tuple[Path, kubeconfig.Kubeconfig]:

@@ -4,7 +4,7 @@ import contextlib
 
 from podling.cluster.errors import LauncherError
 from podling.deploy.users import rights
-from podling.deploy.users.rights import EXPIRES, ProjectUser
+from podling.deploy.users.rights import EXPIRES, ProjectUser, Terms
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.kinds import Kind
@@ -14,30 +14,26 @@ from podling.kube.objects.meta import Object
 from podling.kube.objects.project_users import NAMESPACE
 
 
-async def grant(
-    client: Client,
-    user: ProjectUser,
-    seconds: int,
-    *,
-    needs_isolation: bool = True,
-    is_read_only: bool = False,
-) -> tuple[str, str]:
+async def grant(client: Client, user: ProjectUser, terms: Terms) -> tuple[str, str]:
     """Create a project user if it does not exist, and return a new token for it with the token's
     expiry.
 
     The user's earlier tokens stay valid. Raises LauncherError, ApiError and TransportError.
     """
     user.check()
-    if needs_isolation:
+    with contextlib.suppress(NotFound):
+        stored = await client.get(kinds.SERVICE_ACCOUNT, user.account, NAMESPACE)
+        rights.check_same_kind(stored, terms)
+    if terms.needs_isolation and not terms.is_read_only:
         rights.check_isolation((await client.list(kinds.NODE)).items)
     project = await _namespace(client, project_labels.namespace(user.project))
     rights.check_namespace(project)
     await _namespace(client, {"metadata": {"name": NAMESPACE}})
-    wanted = rights.account(user, project, needs_isolation=needs_isolation)
+    wanted = rights.account(user, project, terms)
     account = await _put(client, kinds.SERVICE_ACCOUNT, wanted)
-    await _put(client, kinds.ROLE, rights.role(user, is_read_only=is_read_only))
+    await _put(client, kinds.ROLE, rights.role(user, is_read_only=terms.is_read_only))
     await _put(client, kinds.ROLE_BINDING, rights.binding(user))
-    request = {"spec": {"expirationSeconds": seconds}}
+    request = {"spec": {"expirationSeconds": terms.seconds}}
     issued = await client.create_subresource(
         kinds.SERVICE_ACCOUNT, user.account, "token", request, NAMESPACE
     )
@@ -49,14 +45,10 @@ async def grant(
     return token, expiry
 
 
-async def expiries(client: Client) -> dict[ProjectUser, str]:
-    """Return each user with the time at which their last token expires."""
+async def listed(client: Client) -> dict[ProjectUser, Object]:
+    """Return the ServiceAccount of each user."""
     accounts = (await client.list(kinds.SERVICE_ACCOUNT, NAMESPACE)).items
-    return {
-        ProjectUser.of(each): meta.annotations(each).get(EXPIRES, "")
-        for each in accounts
-        if "." in meta.name(each)
-    }
+    return {ProjectUser.of(each): each for each in accounts if "." in meta.name(each)}
 
 
 async def revoke(client: Client, user: ProjectUser) -> None:
@@ -64,7 +56,7 @@ async def revoke(client: Client, user: ProjectUser) -> None:
 
     A token names the ServiceAccount's UID, so it does not work for a later user of the same name.
     """
-    if user not in await expiries(client):
+    if user not in await listed(client):
         raise LauncherError(
             f"{user.project} has no user {user.name}; see: podling kubeconfig --list"
         )

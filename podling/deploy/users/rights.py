@@ -1,5 +1,5 @@
-"""Makes the ServiceAccount, Role and RoleBinding of a project user: an account that may only deploy
-one project. Pure.
+"""Makes the ServiceAccount, Role and RoleBinding of a project user: an account that may only
+operate one project, or only watch it. Pure.
 """
 
 import re
@@ -16,6 +16,10 @@ from podling.node.isolation_levels import PROCESS
 
 EXPIRES: Final = "podling.io/expires"
 """The annotation of a project user's ServiceAccount that says when their last token expires."""
+READ_ONLY: Final = "podling.io/read-only"
+"""The annotation of the ServiceAccount of a user who only gets the status and the logs."""
+READ_ONLY_SUFFIX: Final = ".read-only"
+"""What such a user's name ends with in a kubeconfig, so that a command can explain a refusal."""
 ISOLATION: Final = "podling.io/isolation"
 _NAME: Final = re.compile(r"[a-z]([-a-z0-9]{0,48}[a-z0-9])?")
 _READ: Final = "get", "list", "watch"
@@ -27,11 +31,13 @@ _RULES: Final = (
     ("", "namespaces pods/log pods/proxy", ("get",)),
     ("", "events", _READ),
     ("apps", "deployments", _WRITE),
+    ("apps", "deployments/scale", ("get", "patch", "update")),
     ("apps", "replicasets", (*_READ, "delete")),
     ("apps", "daemonsets statefulsets", _READ),
     ("autoscaling", "horizontalpodautoscalers", _READ),
     ("batch", "cronjobs jobs", _WRITE),
     ("coordination.k8s.io", "leases", _WRITE),
+    ("metrics.k8s.io", "pods", ("get", "list")),
     ("networking.k8s.io", "ingresses networkpolicies", _WRITE),
     ("policy", "poddisruptionbudgets", _WRITE),
     (project_code.GROUP, project_code.RESOURCE, project_code.VERBS),
@@ -79,6 +85,26 @@ class ProjectUser(NamedTuple):
             )
 
 
+class Terms(NamedTuple):
+    seconds: int
+    needs_isolation: bool = True
+    is_read_only: bool = False
+
+
+def is_read_only(stored: Object) -> bool:
+    return READ_ONLY in meta.annotations(stored)
+
+
+def check_same_kind(stored: Object, terms: Terms) -> None:
+    """Raise LauncherError if new terms would change what a user's earlier kubeconfigs may do."""
+    if is_read_only(stored) != terms.is_read_only:
+        user, kind = ProjectUser.of(stored), "can deploy" if terms.is_read_only else "is read-only"
+        raise LauncherError(
+            f"{user.name} {kind}, and all of a user's kubeconfigs have the same rights; choose "
+            "another --user, or first end the present ones with --revoke"
+        )
+
+
 def check_namespace(stored: Object) -> None:
     """Raise LauncherError if a Namespace was not made by `podling deploy`, or is being deleted."""
     name = meta.name(stored)
@@ -102,18 +128,19 @@ def check_isolation(nodes: Iterable[Object]) -> None:
         )
 
 
-def account(user: ProjectUser, project: Object, *, needs_isolation: bool) -> Object:
+def account(user: ProjectUser, project: Object, terms: Terms) -> Object:
     """Return a project user's ServiceAccount.
 
     The project's Namespace is its owner, so that the user is deleted with the project.
     """
     owner = {"apiVersion": "v1", "kind": "Namespace", "name": user.project}
-    mark = project_users.ALWAYS if needs_isolation else project_users.WHERE_POSSIBLE
+    mark = project_users.ALWAYS if terms.needs_isolation else project_users.WHERE_POSSIBLE
     return _object(
         kinds.SERVICE_ACCOUNT,
         user.account,
         namespace=project_users.NAMESPACE,
-        annotations={project_users.CONFINED: mark},
+        annotations={project_users.CONFINED: mark}
+        | ({READ_ONLY: "true"} if terms.is_read_only else {}),
         ownerReferences=[owner | {"uid": meta.uid(project)}],
     )
 

@@ -12,13 +12,11 @@ import aiohttp
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.cluster.clients.admin_client import AdminClient
+from podling.kube.client import port_forwarding
+from podling.kube.client.port_forwarding import PROTOCOL
 
-PROTOCOL = "v4.channel.k8s.io"
-DATA = b"\0"
-"""The channel of the forwarded bytes. The first message on each channel only names the port."""
 HANDSHAKE = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Protocol": PROTOCOL}
 CLOSE_SECONDS = 5.0
-PIECE = 32 << 10
 
 
 @contextlib.contextmanager
@@ -101,24 +99,5 @@ async def _relay(
     writer: asyncio.StreamWriter,
 ) -> None:
     with contextlib.suppress(ConnectionError):
-        async with session.ws_connect(url, protocols=[PROTOCOL]) as pod, TaskSet("relay") as tasks:
-            tasks.spawn(_send(reader, pod), name="send")
-            named: set[bytes] = set()
-            async for message in pod:
-                if message.type is not aiohttp.WSMsgType.BINARY:
-                    return
-                channel, data = message.data[:1], message.data[1:]
-                if channel not in named:
-                    named.add(channel)
-                elif channel == DATA:
-                    writer.write(data)
-                    await writer.drain()
-                else:
-                    raise OSError(data.decode(errors="replace"))
-
-
-async def _send(reader: asyncio.StreamReader, pod: aiohttp.ClientWebSocketResponse) -> None:
-    with contextlib.suppress(ConnectionError):
-        while piece := await reader.read(PIECE):
-            await pod.send_bytes(DATA + piece)
-    await pod.close()
+        async with session.ws_connect(url, protocols=[PROTOCOL]) as pod:
+            await port_forwarding.relay(pod, reader, writer)

@@ -34,6 +34,7 @@ class Shop:
     """Deploys and inspects the project `shop`. It also acts as the `Target` of its own deploys."""
 
     machine_count = 1
+    project_command = "podling", "project", "--context", "far"
 
     def __init__(self, user, client=None, name="admin"):
         self.user, self.client, self.said = user, client or user.client, []

@@ -10,6 +10,7 @@ from podling.deploy.deleted_volumes import DeletedVolumes
 from podling.deploy.live import CLAIM
 from podling.deploy.model import ProjectError
 from podling.deploy.users import accounts
+from podling.deploy.users.rights import Terms
 from podling.kube import kinds
 from podling.kube.objects import meta, project_code, volume_retention
 from podling.kube.objects.errors import BadRequest, NotFound
@@ -37,7 +38,7 @@ class Site(Shop):
 
     @classmethod
     async def granted(cls, user):
-        token, _ = await accounts.grant(user.client, CI, 30 * 86400)
+        token, _ = await accounts.grant(user.client, CI, Terms(30 * 86400))
         return cls(user, await signed_in(user.client.transport, token), NAME)
 
     @property

@@ -9,6 +9,7 @@ from podling.deploy import domains, stored_certificates
 from podling.deploy.model import Domain, ProjectError, Tls
 from podling.deploy.reading.folder import Past
 from podling.deploy.users import accounts
+from podling.deploy.users.rights import Terms
 from podling.kube import kinds
 from podling.kube.objects import acme, meta
 from podling.kube.objects.first_request import FirstRequest
@@ -134,7 +135,7 @@ async def test_a_deploy_can_change_its_domain_but_not_to_one_that_another_namesp
 
     shop = Shop(user)
     if is_limited:
-        token, _ = await accounts.grant(user.client, CI, 86400)
+        token, _ = await accounts.grant(user.client, CI, Terms(86400))
         shop = Shop(user, await signed_in(user.client.transport, token), NAME)
     await shop.deploy(service("web"), domains=public("a.example"))
     pods = shop.pods()

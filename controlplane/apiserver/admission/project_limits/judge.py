@@ -86,6 +86,11 @@ class Judge:
         if admission.subresource == "proxy":
             if pod["spec"].get("hostNetwork"):
                 raise admission.forbidden(f"{_MAY_NOT} call a pod in the machine's network")
+        elif CONFINED not in meta.annotations(pod) and admission.subresource == "portforward":
+            raise admission.forbidden(
+                f"{_MAY_NOT} reach the localhost of a pod that an administrator has deployed; "
+                "replace it by one of your own with: podling project restart"
+            )
         elif CONFINED not in meta.annotations(pod):
             raise admission.forbidden(
                 f"{_MAY_NOT} run commands in a pod that an administrator has deployed; "

@@ -11,6 +11,7 @@ from podling.controlplane.apiserver.authentication import revocation
 from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.controlplane.clusterpb import cluster_pb2 as pb
 from podling.deploy.users import accounts
+from podling.deploy.users.rights import Terms
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects.errors import Unauthorized
@@ -31,7 +32,7 @@ async def test_the_watches_of_a_project_s_user_end_with_its_token(monkeypatch, e
     monkeypatch.setattr(revocation, "CHECK_SECONDS", 0.01)
     async with both_ports(lean=False) as ports, contextlib.AsyncExitStack() as stack:
         admin = Client(InProcessTransport(ports.api.core.handler.handle, ADMIN), user_agent="test")
-        token, _ = await accounts.grant(admin, CI, HOUR)
+        token, _ = await accounts.grant(admin, CI, Terms(HOUR))
         connector = aiohttp.TCPConnector(ssl=ports.certificates.client_context())
         session = await stack.enter_async_context(aiohttp.ClientSession(connector=connector))
         url = f"https://{HOST}:{ports.http.port}{kinds.CONFIG_MAP.path('shop')}?watch=1"

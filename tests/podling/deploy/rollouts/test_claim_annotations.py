@@ -6,6 +6,7 @@ from podling.deploy.live import CLAIM
 from podling.deploy.model import ProjectError
 from podling.deploy.rollouts.watch import DeployFailed
 from podling.deploy.users import accounts
+from podling.deploy.users.rights import Terms
 from podling.kube.objects import meta
 from podling.kube.objects.own_volumes import MAX_PAUSE
 from podling.kube.objects.volume_state import INTERVAL
@@ -21,7 +22,7 @@ def database(settings, version="1"):
 
 
 async def deployed(user, settings):
-    token, _ = await accounts.grant(user.client, CI, 86400)
+    token, _ = await accounts.grant(user.client, CI, Terms(86400))
     shop = Shop(user, await signed_in(user.client.transport, token), NAME)
     await shop.deploy(database(settings))
     return shop

@@ -6,6 +6,7 @@ from podling.deploy.live import CLAIM
 from podling.deploy.model import Claim
 from podling.deploy.rollouts.watch import DeployFailed
 from podling.deploy.users import accounts
+from podling.deploy.users.rights import Terms
 from podling.kube.objects import database_roles, meta, project_labels
 from podling.kube.objects.errors import Invalid
 from tests.controlplane.controllers.simulated import simulated
@@ -21,7 +22,7 @@ def database(*more, **settings):
 
 
 async def shop_of(user):
-    token, _ = await accounts.grant(user.client, CI, 86400)
+    token, _ = await accounts.grant(user.client, CI, Terms(86400))
     return Shop(user, await signed_in(user.client.transport, token), NAME)
 
 

@@ -4,7 +4,7 @@ import contextlib
 
 from podling.aiokit.system.ids import random_uuid
 from podling.deploy.users import accounts
-from podling.deploy.users.rights import ProjectUser
+from podling.deploy.users.rights import ProjectUser, Terms
 from podling.kube.client.client import Client
 from podling.tools.simulate.api_server import MemoryApiServer
 
@@ -26,7 +26,7 @@ class Granted:
         self.admin = Client(self.server, user_agent="admin")
 
     async def grant(self, user=CI, seconds=HOUR, **options):
-        self.token, self.expiry = await accounts.grant(self.admin, user, seconds, **options)
+        self.token, self.expiry = await accounts.grant(self.admin, user, Terms(seconds, **options))
         self.ci = await signed_in(self.server, self.token)
         return self.token
 

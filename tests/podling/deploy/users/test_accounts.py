@@ -29,6 +29,36 @@ async def may(client, verb, resource, namespace="shop", group=""):
     return orjson.loads(answer.body)["status"]["allowed"]
 
 
+async def expiries(client):
+    found = await accounts.listed(client)
+    return {user: meta.annotations(each)[rights.EXPIRES] for user, each in found.items()}
+
+
+async def test_a_read_only_user_may_read_logs_and_no_object():
+    async with granted() as it:
+        await it.grant(ProjectUser("shop", "bob"), is_read_only=True)
+        assert await may(it.ci, "get", "pods/log")
+        assert not await may(it.ci, "get", "pods/log", "blog")
+        for rule in rights.role(CI)["rules"]:
+            for resource in set(rule["resources"]) - {"pods/log"}:
+                for verb in rule["verbs"]:
+                    assert not await may(it.ci, verb, resource, group=rule["apiGroups"][0])
+
+
+async def test_a_new_kubeconfig_never_changes_the_rights_of_a_user_s_earlier_ones():
+    async with granted() as it:
+        bob = ProjectUser("shop", "bob")
+        with pytest.raises(LauncherError, match="ci can deploy"):
+            await it.grant(is_read_only=True)
+        await it.grant(bob, is_read_only=True)
+        with pytest.raises(LauncherError, match="bob is read-only"):
+            await it.grant(bob)
+        assert not await may(it.ci, "list", "secrets")
+        await accounts.revoke(it.admin, bob)
+        await it.grant(bob)
+        assert await may(it.ci, "list", "secrets")
+
+
 async def test_a_project_user_has_only_deploy_rights_in_the_project_s_namespace():
     async with granted() as it:
         stored = await it.ci.get(kinds.NAMESPACE, "shop")
@@ -40,6 +70,8 @@ async def test_a_project_user_has_only_deploy_rights_in_the_project_s_namespace(
             assert not await may(it.ci, verb, project_code.RESOURCE, "blog", project_code.GROUP)
         assert await may(it.ci, "get", "pods/log") and await may(it.ci, "create", "pods/exec")
         assert await may(it.ci, "create", "pods/portforward")
+        assert await may(it.ci, "patch", "deployments/scale", group="apps")
+        assert await may(it.ci, "list", "pods", group="metrics.k8s.io")
         for namespace in ("", "default", "kube-system", project_users.NAMESPACE):
             assert not await may(it.ci, "list", "secrets", namespace)
         with pytest.raises(Forbidden):
@@ -59,7 +91,7 @@ async def test_a_project_user_has_only_deploy_rights_in_the_project_s_namespace(
 def test_admission_checks_each_writable_kind_that_could_affect_other_namespaces():
     rules = rights.role(CI)["rules"]
     written = {name for each in rules if "patch" in each["verbs"] for name in each["resources"]}
-    harmless = {"leases", "networkpolicies", "poddisruptionbudgets"}
+    harmless = {"deployments/scale", "leases", "networkpolicies", "poddisruptionbudgets"}
     assert written - harmless == {each.plural for each in ProjectWrites.applies_to}
 
 
@@ -74,7 +106,7 @@ async def test_each_token_expires_at_its_own_time():
         first = it.token
         longest, expiry = await it.grant(seconds=3 * HOUR), it.expiry
         await it.grant(seconds=2 * HOUR)
-        assert await accounts.expiries(it.admin) == {CI: expiry} == {CI: "2027-01-15T11:00:00Z"}
+        assert await expiries(it.admin) == {CI: expiry} == {CI: "2027-01-15T11:00:00Z"}
         it.now += HOUR - 1
         await signed_in(it.server, first)
         it.now += 1
@@ -88,7 +120,7 @@ async def test_revoking_a_project_user_invalidates_their_tokens_even_if_the_user
         jane = ProjectUser("shop", "jane")
         ended, kept = [it.token, await it.grant()], await it.grant(jane)
         await accounts.revoke(it.admin, CI)
-        assert [*await accounts.expiries(it.admin)] == [jane]
+        assert [*await expiries(it.admin)] == [jane]
         for kind in (kinds.ROLE, kinds.ROLE_BINDING):
             assert [*map(meta.name, (await it.admin.list(kind, "shop")).items)] == [jane.role]
         with pytest.raises(LauncherError, match="shop has no user ci"):
@@ -107,7 +139,7 @@ async def test_a_project_user_stored_in_format_1_is_still_listed_and_restricted(
         for each in stored:
             await it.admin.create(own_objects.kind_of(each), each)
         old = ProjectUser("shop", "old")
-        assert (await accounts.expiries(it.admin))[old] == "2027-04-08T16:19:16Z"
+        assert (await expiries(it.admin))[old] == "2027-04-08T16:19:16Z"
         issued = await it.admin.create_subresource(
             kinds.SERVICE_ACCOUNT, "shop.old", "token", {"spec": {}}, "podling-users"
         )
@@ -140,7 +172,7 @@ async def test_no_project_user_is_created_for_a_foreign_namespace_or_on_nodes_wi
             await it.admin.create(kinds.NODE, node)
         with pytest.raises(LauncherError, match="pods on b have no namespaces"):
             await it.grant(ProjectUser("blog", "ci"))
-        assert [*await accounts.expiries(it.admin)] == [CI]
+        assert [*await expiries(it.admin)] == [CI]
 
         await it.grant(needs_isolation=False)
         await it.server.core.access.catch_up()

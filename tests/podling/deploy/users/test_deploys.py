@@ -10,6 +10,7 @@ from podling.deploy.model import HostPort, ProjectError
 from podling.deploy.releases import release as records
 from podling.deploy.rollouts.watch import DeployFailed
 from podling.deploy.users import accounts
+from podling.deploy.users.rights import Terms
 from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.project_users import CONFINED
@@ -25,7 +26,7 @@ MORE = {
 
 
 async def limited(user):
-    token, _ = await accounts.grant(user.client, CI, 86400)
+    token, _ = await accounts.grant(user.client, CI, Terms(86400))
     return Shop(user, await signed_in(user.client.transport, token), NAME)
 
 

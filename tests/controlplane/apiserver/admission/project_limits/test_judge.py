@@ -341,6 +341,8 @@ async def test_a_project_user_can_exec_only_into_confined_pods_without_extra_pri
     for name, part, cause in [
         ("own", "exec", ""),
         ("plain", "exec", "that an administrator has deployed"),
+        ("own", "portforward", ""),
+        ("plain", "portforward", "podling project restart"),
         ("plain", "attach", "that an administrator has deployed"),
         ("edited", "exec", "hostNetwork=true"),
         ("plain:80", "proxy", ""),

@@ -81,6 +81,10 @@ initialize() (
 password=$(sed 's/[\\:]/\\&/g' <<<"$POSTGRES_PASSWORD")
 (umask 077 && printf '%s:*:*:*:%s\n' localhost "$password" 127.0.0.1 "$password" >/var/run/postgresql/pgpass)
 
-# A relocated path is too long for a socket: there PGHOST is localhost.
-[ -z "$PODLING_ROOT" ] || set -- -c unix_socket_directories= "$@"
+# A relocated path is too long for a socket: there PGHOST is localhost. Only the hook that sets a new
+# password uses the socket, through the same descriptor.
+[ -z "$PODLING_ROOT" ] || {
+    exec 9</var/run/postgresql
+    set -- -c unix_socket_directories=/proc/self/fd/9 -c unix_socket_permissions=0700 "$@"
+}
 exec postgres "$@"
