@@ -59,13 +59,13 @@ only once the container counts as started.
 If even the container's own socket asks for the former password, a rule opens it for a moment. A
 rule that a power cut has left behind is removed at the next start.
 """
-SET_PASSWORD: Final = f"""
+SET_PASSWORD: Final = f"""(
+[ -z "$PODLING_ROOT" ] || {{ cd "$PODLING_ROOT" && exec 9<var/run/postgresql; }}
 command -v psql && cd "${{PGDATA:-.}}" && [ -s PG_VERSION ] && [ ! -e standby.signal ] || exit 0
 {LOGIN}
 [ -n "$POSTGRES_PASSWORD" ] || exit 0
-[ -z "$PODLING_ROOT" ] || exec 9<"$PODLING_ROOT"/var/run/postgresql
 {_WAIT}{_SET}
-exit 0
+) || :
 """
 """Gives the superuser of a starting server the password in POSTGRES_PASSWORD.
 

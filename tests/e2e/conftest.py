@@ -50,6 +50,12 @@ def guestbook(podling_cluster: TestCluster) -> str:
 
 
 @pytest.fixture
+def no_registry(monkeypatch):
+    """Behind a proxy that refuses connections, stand-ins run in place of the official images."""
+    monkeypatch.setenv("https_proxy", "http://127.0.0.1:1")
+
+
+@pytest.fixture
 def podling(tmp_path: Path) -> Iterator[Shell]:
     """A folder for a cluster, which the test makes; nothing of it may be left afterwards."""
     shell = Shell(tmp_path / "c")

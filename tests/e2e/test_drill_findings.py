@@ -101,12 +101,6 @@ def test_the_patch_for_a_short_grace_period_helps(podling_cluster, tmp_path):
     assert_patch_helps(podling_cluster, finding, **options)
 
 
-@pytest.fixture
-def no_registry(monkeypatch):
-    """Behind a proxy that refuses connections, stand-ins run in place of the official images."""
-    monkeypatch.setenv("https_proxy", "http://127.0.0.1:1")
-
-
 @pytest.mark.release
 @pytest.mark.skipif(not shutil.which("redis-server"), reason="the example needs Redis")
 def test_the_patch_for_two_pods_on_one_volume_helps(no_registry, podling_cluster, tmp_path):
