@@ -92,6 +92,9 @@ nav:
       - docs/reference/python-dependencies.md
       - docs/reference/node-dependencies.md
       - docs/reference/releases.md
+      - docs/reference/status.md
+      - docs/reference/logs.md
+      - docs/reference/project-backups.md
       - docs/reference/mapping.md
       - docs/reference/storage.md
       - docs/reference/databases.md
