@@ -124,6 +124,7 @@ class ApiCore:
         self._stopping = False
         self.hooks = ControlHooks()
         self.heavy = dependencies.heavy
+        self.nodes = dependencies.nodes
         self.clock = cluster_clock.of(dependencies.clock)
         self.catalogue = Catalogue(built_in(StrategyConfig(config.allow_loopback_endpoints)))
         self._keys = config.encryption and Keyring(

@@ -480,6 +480,7 @@ class Kubelet:
             anonymous=self._config.anonymous,
             traffic=self._parts.traffic,
             observations=self._parts.observations,
+            project_logs=self._parts.project_logs,
         )
         tell = self._parts.stop_witness.entered if self._parts.stop_witness else None
         streams = StreamHandlers(StreamRequests(self._pods.pod, self._cache, self._runtime, tell))

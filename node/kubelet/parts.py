@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from podling.kube.client.client import Client
 from podling.node.kubelet.containers.node_facts import NodeFacts
@@ -16,7 +17,7 @@ from podling.node.kubelet.network_gate import NetworkGate, OpenGate
 from podling.node.kubelet.pods.node_tools import NodeTools, StopWitness
 from podling.node.kubelet.pods.user_namespaces import UserNamespaces
 from podling.node.kubelet.probes.prober import Prober
-from podling.node.kubelet.server.node_api import NodeApi
+from podling.node.kubelet.server.node_api import NodeApi, ProjectLogs
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,10 +27,10 @@ class KubeletParts:
     facts: type[NodeFacts] = NodeFacts
     tools: type[NodeTools] = NodeTools
     prober: Callable[[RuntimeClient], Prober] = Prober
-    log_directory: type[LogDirectory] = LogDirectory
+    log_directory: Callable[[Path], LogDirectory] = LogDirectory
     user_namespaces: type[UserNamespaces] = UserNamespaces
     node_api: type[NodeApi] = NodeApi
-    log_rotation: type[LogRotation] = LogRotation
+    log_rotation: Callable[..., LogRotation] = LogRotation
     image_collector: type[ImageCollector] = ImageCollector
     eviction_manager: type[EvictionManager] = EvictionManager
     csi: type[CsiGate] = CsiGate
@@ -45,6 +46,7 @@ class KubeletParts:
     stop_witness: StopWitness | None = None
     observations: Callable[[], Awaitable[object]] | None = None
     """Returns what the node's API serves as `/observations`."""
+    project_logs: ProjectLogs | None = None
 
 
 REAL_PARTS = KubeletParts()

@@ -7,6 +7,7 @@ Source: Kubernetes documentation, "Logging Architecture", section "Log rotation"
 import asyncio
 import logging
 import os
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -31,8 +32,15 @@ class LogRotation:
     """Rotates the logs of all running containers on a node."""
 
     def __init__(
-        self, policy: LogPolicy, runtime: RuntimeClient, cache: RuntimeCache, clock: WallClock
+        self,
+        policy: LogPolicy,
+        runtime: RuntimeClient,
+        cache: RuntimeCache,
+        clock: WallClock,
+        before_removal: Callable[[Path], None] = lambda _: None,
     ) -> None:
+        """`before_removal` is given a pod's directory before any file in it is deleted."""
+        self._before_removal = before_removal
         self._policy = policy
         self._runtime = runtime
         self._cache = cache
@@ -57,6 +65,7 @@ class LogRotation:
             return
         if size < self._policy.max_size:
             return
+        self._before_removal(path.parent.parent)
         older = sorted(path.parent.glob(f"{path.name}.*"), key=os.path.getmtime, reverse=True)
         for surplus in older[self._policy.max_files - 2 :]:
             surplus.unlink()

@@ -11,7 +11,7 @@ directory.
 
 import os
 import posixpath
-from collections.abc import Container
+from collections.abc import Callable, Container
 from pathlib import Path
 from typing import Final
 
@@ -39,7 +39,9 @@ def find(path: str, directory: Path) -> Path | None:
 class LogDirectory:
     """Creates and removes pod log directories and symlinks below `root`. Calls block briefly."""
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, before_removal: Callable[[Path], None] = lambda _: None) -> None:
+        """`before_removal` is given a pod's directory before any file in it is deleted."""
+        self._before_removal = before_removal
         self._pods = root / PODS
         self._containers = root / CONTAINERS
 
@@ -47,6 +49,14 @@ class LogDirectory:
         """Return the directory of a pod's logs, which is absolute if the root is."""
         start, end = f"{meta.namespace(pod)}_{meta.name(pod)}", f"_{meta.uid(pod)}"
         return self._pods / (start[: NAME_MAX - len(end)] + end)
+
+    @staticmethod
+    def uid_of(folder: Path) -> str:
+        return folder.name.rpartition("_")[2]
+
+    def folders(self) -> list[Path]:
+        """Return the directories of all pods."""
+        return [*self._pods.glob("*_*_*")]
 
     def make(self, pod: Object, container: str = "") -> None:
         """Make the directory of a pod, or of one of its containers."""
@@ -67,18 +77,21 @@ class LogDirectory:
 
     def remove(self, log_path: Path) -> None:
         """Remove one log, with its rotated files."""
+        self._before_removal(log_path.parent.parent)
         for path in log_path.parent.glob(f"{log_path.name}*"):
             path.unlink(missing_ok=True)
         self._remove_dangling_links()
 
     def remove_pod(self, pod: Object) -> None:
+        self._before_removal(self.of(pod))
         remove_tree(self.of(pod))
         self._remove_dangling_links(meta.name(pod)[: NAME_MAX - 4])
 
     def keep(self, uids: Container[str]) -> None:
         """Remove the logs of all pods but these."""
-        for folder in self._pods.glob("*_*_*"):
-            if folder.name.rpartition("_")[2] not in uids:
+        for folder in self.folders():
+            if self.uid_of(folder) not in uids:
+                self._before_removal(folder)
                 remove_tree(folder)
         self._remove_dangling_links()
 

@@ -12,6 +12,7 @@
     GET /metrics/slis        the result of /healthz, for Prometheus
     GET /traffic             what the node's proxies carry, for `podling ui`
     GET /observations        the ports of its pods and their failed calls, for `podling status`
+    GET /projectLogs         the kept logs of a project (see `kube.objects.kept_logs`)
     GET /healthz             ok
 
 A caller needs a client certificate in the group `system:masters`, as the API server has, or a
@@ -21,13 +22,14 @@ opens /healthz.
 
 import asyncio
 import ssl
-from collections.abc import Awaitable, Callable, Container
+from collections.abc import AsyncGenerator, Awaitable, Callable, Container
 from contextlib import aclosing
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import orjson
 from aiohttp import web
 from prometheus_client import CollectorRegistry, Gauge
@@ -37,7 +39,7 @@ from podling.aiokit.tls.tls_contexts import serving_context
 from podling.aiokit.web.anonymous_peers import AnonymousLimits
 from podling.aiokit.web.web_server import WebServer
 from podling.kube import component_metrics
-from podling.kube.objects import observations
+from podling.kube.objects import kept_logs, observations
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.logs.container_logs import ContainerLogs, LogRequestError
@@ -56,6 +58,8 @@ REFUSALS = {
     503: "cannot verify the token: the API server is unavailable",
 }
 
+type ProjectLogs = Callable[[kept_logs.Request], AsyncGenerator[bytes]]
+
 
 @dataclass(frozen=True, slots=True)
 class NodeApiConfig:
@@ -72,6 +76,7 @@ class NodeApiConfig:
     anonymous: AnonymousLimits = field(default_factory=AnonymousLimits)
     traffic: Callable[[float], object] | None = None
     observations: Callable[[], Awaitable[object]] | None = None
+    project_logs: ProjectLogs | None = None
 
 
 class NodeApi:
@@ -128,6 +133,7 @@ class NodeApi:
         app.router.add_get("/traffic", self._traffic)
         app.router.add_get(observations.PATH, self._observations)
         app.router.add_get("/containerLogs/{namespace}/{pod}/{container}", self._container_logs)
+        app.router.add_get(kept_logs.PATH, self._project_logs)
         self._streams.add_to(app.router)
         return web.AppRunner(
             app,
@@ -214,14 +220,27 @@ class NodeApi:
             )
         except LogRequestError as error:
             return web.Response(status=error.status, text=str(error))
-        response = web.StreamResponse(headers={"Content-Type": "text/plain"})
-        response.enable_chunked_encoding()
-        await response.prepare(request)
-        async with aclosing(self._logs.read(log, options)) as pieces:
-            async for piece in pieces:
-                await response.write(piece)
-        await response.write_eof()
-        return response
+        return await _streamed(request, self._logs.read(log, options))
+
+    async def _project_logs(self, request: web.Request) -> web.StreamResponse:
+        if self._config.project_logs is None:
+            raise web.HTTPNotFound(text="this kubelet keeps no logs of projects")
+        try:
+            asked = msgspec.json.decode(request.query.get("request", ""), type=kept_logs.Request)
+        except msgspec.DecodeError as error:
+            raise web.HTTPBadRequest(text=f"bad request for logs: {error}") from None
+        return await _streamed(request, self._config.project_logs(asked))
+
+
+async def _streamed(request: web.Request, pieces: AsyncGenerator[bytes]) -> web.StreamResponse:
+    response = web.StreamResponse(headers={"Content-Type": "text/plain"})
+    response.enable_chunked_encoding()
+    await response.prepare(request)
+    async with aclosing(pieces):
+        async for piece in pieces:
+            await response.write(piece)
+    await response.write_eof()
+    return response
 
 
 async def _health_metrics(request: web.Request) -> web.Response:

@@ -29,8 +29,10 @@ from podling.kube.control.informer import InformerFactory
 from podling.launcher import pod_stopping
 from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.config import KubeletConfig
+from podling.node.kubelet.housekeeping.log_rotation import LogRotation
 from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.logs import log_directory
+from podling.node.kubelet.logs.kept.keeper import LogKeeper
 from podling.node.kubelet.parts import KubeletParts
 from podling.node.kubelet.planning.restart_policy import DelayRange
 from podling.node.kubelet.probes.prober import Prober
@@ -89,6 +91,8 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     network = NodeNetwork(layout, cluster, node, machines, informers, events, stop.fail, clock)
     runtime = _runtime(layout, cluster, node, network.pods, clock, lambda: kubelet.halt.is_held)
     listeners = ListenRecords(layout.shim_state(node.name))
+    data = layout.data(node.name)
+    keeper = LogKeeper(data / "project-logs", data / "log", node.name, informers, system_wall_clock)
     kubelet: Kubelet = Kubelet(
         _kubelet_config(layout, cluster, node, runtime, machines, network.dns_port),
         api.client,
@@ -99,6 +103,9 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         metrics,
         KubeletParts(
             prober=partial(Prober, listeners=listeners, pauses=PauseRecord(layout.pause_record)),
+            log_directory=partial(log_directory.LogDirectory, before_removal=keeper.before_removal),
+            log_rotation=partial(LogRotation, before_removal=keeper.before_removal),
+            project_logs=keeper.read,
             network_gate=network.guard,
             watch_client=api.watches,
             traffic=network.traffic.read,
@@ -123,6 +130,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         *network.inheritance(stop.request),
         runtime,
         informers,
+        keeper,
         kubelet,
         PowerSignal(kubelet.shutdown),
         HaltServer(layout.socket(pod_stopping.socket_name(node.name)), kubelet.halt),
