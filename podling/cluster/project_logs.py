@@ -25,7 +25,7 @@ from podling.kube.objects.project_code import LOGS
 
 TAIL_MAX: Final = 100_000
 SEARCH_MAX: Final = 1000
-POLL_SECONDS: Final = 0.5
+POLL_SECONDS: Final = 1.0
 _END_START: Final = b'{"cursor":'
 
 
@@ -54,7 +54,9 @@ class End(msgspec.Struct, frozen=True):
     """The nodes that have not answered in full. Their positions have not moved."""
 
 
-async def read(client: Client, project: str, query: Query) -> AsyncGenerator[list[Line]]:
+async def read(
+    client: Client, project: str, query: Query, pause: float = POLL_SECONDS
+) -> AsyncGenerator[list[Line]]:
     """Yield the lines in batches, as they arrive. Raises ApiError and TransportError.
 
     Once a query that follows has had an answer, it outlasts the failures that may pass.
@@ -76,7 +78,7 @@ async def read(client: Client, project: str, query: Query) -> AsyncGenerator[lis
                 raise
         if not query.follow:
             return
-        await asyncio.sleep(POLL_SECONDS)
+        await asyncio.sleep(pause)
 
 
 async def _ask(client: Client, project: str, query: Query) -> AsyncGenerator[list[Line] | End]:

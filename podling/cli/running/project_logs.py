@@ -1,6 +1,5 @@
 """The command `podling project logs`."""
 
-import os
 import sys
 from contextlib import aclosing
 from datetime import datetime
@@ -87,6 +86,7 @@ def logs(name: str, service: str, output: str, **options: Any) -> None:
     """
     import msgspec
 
+    from podling.aiokit.concurrency.own_threads import in_own_thread
     from podling.cluster import project_logs
     from podling.deploy import model
     from podling.kube.objects.errors import NotFound
@@ -101,17 +101,22 @@ def logs(name: str, service: str, output: str, **options: Any) -> None:
         try:
             async with aclosing(project_logs.read(client, name, query)) as batches:
                 async for lines in batches:
-                    sys.stdout.buffer.write(encode(lines))
-                    sys.stdout.buffer.flush()
+                    await in_own_thread(_write, encode(lines))  # A pager may take its time.
         except NotFound:
             raise click.ClickException(
                 "this cluster keeps no logs of projects yet; its administrator must run: "
                 "podling upgrade"
             ) from None
         except BrokenPipeError:
-            os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+            return
 
     releases.runner(name).connected(show)
+
+
+def _write(data: bytes) -> None:
+    """Write without the buffer of `sys.stdout`, which the exit would wait for."""
+    with open(sys.stdout.fileno(), "wb", closefd=False) as file:
+        file.write(data)
 
 
 def _as_text(lines: list[Line]) -> bytes:

@@ -179,10 +179,9 @@ class Reading:
                 for piece in self._open(item):
                     heapq.heappush(waiting, (piece.first, next(order), piece))
             else:
-                ready += self._encoded(item)
-            ready += self._marks
+                _insert(ready, self._encoded(item))
+            _insert(ready, [*self._marks])
             self._marks.clear()
-            ready.sort()
             if waiting and (end := bisect.bisect(ready, LINE_START + waiting[0][0].encode())):
                 yield b"".join(ready[:end])
                 del ready[:end]
@@ -222,3 +221,12 @@ class Reading:
 
     def _mark(self, time: str, text: str) -> bytes:
         return _encode(Line(time, text, node=self._node, is_mark=True)) + b"\n"
+
+
+def _insert(ordered: list[bytes], lines: list[bytes]) -> None:
+    if len(lines) * 32 > len(ordered):
+        ordered += lines
+        ordered.sort()
+    else:  # A CronJob leaves thousands of short files, and each would cost a whole sort.
+        for line in lines:
+            bisect.insort(ordered, line)

@@ -25,7 +25,7 @@ DAMAGE: Final = (OSError, ValueError, msgspec.DecodeError, zstd.ZstdError, struc
 _RECORD_MAX: Final = 17 << 10
 _SKIPPABLE: Final = 0x184D2A50
 _STAMP: Final = re.compile(rb"(?m)^" + records.STAMP)
-_WHOLE: Final = re.compile(rb"\n" + records.STAMP + rb" std(?:out|err) F[^\n]*\n")
+_RECORD: Final = re.compile(rb"(?<=\n)" + records.STAMP + rb" (stdout|stderr) ([FP])[^\n]*\n")
 
 
 class Block(msgspec.Struct, array_like=True, gc=False):
@@ -63,8 +63,11 @@ def cut(file: BinaryIO, start: int = 0) -> list[Block]:
 def _end_of_block(descriptor: int, start: int, size: int) -> int:
     at = start + BLOCK
     for length in (2048, LINE_MAX) if at < size else ():
-        if whole := _WHOLE.search(os.pread(descriptor, min(length, size - at), at)):
-            return at + whole.end()
+        tags = {}
+        for record in _RECORD.finditer(os.pread(descriptor, min(length, size - at), at)):
+            tags[record[1]] = record[2]
+            if b"P" not in tags.values():
+                return at + record.end()
     end = min(size, at + LINE_MAX)
     at = max(start, end - _RECORD_MAX)
     found = os.pread(descriptor, end - at, at).rfind(b"\n")

@@ -1,12 +1,15 @@
 """Compresses a project's kept logs, and drops the oldest. Calls block, and raise OSError."""
 
 import errno
+import logging
 from typing import Final
 
 from podling.aiokit.files import durable_files
 from podling.kube.objects import kept_logs
 from podling.node.kubelet.logs.kept import segments
 from podling.node.kubelet.logs.kept.shelf import AGE, BUDGET, DISK, PACKED, PLAIN, Entry, Shelf
+
+log = logging.getLogger(__name__)
 
 KEPT_DAYS: Final = 14
 BUDGET_BYTES: Final = 1 << 30
@@ -20,10 +23,13 @@ def tend(shelf: Shelf, now: float, budget: int = BUDGET_BYTES) -> None:
     entries = shelf.entries()
     packed = {each.number for each in entries if each.kind == PACKED}
     for entry in sorted(each for each in entries if each.kind == PLAIN):
-        if (shelf.folder / entry.name).stat().st_nlink == 1:
-            if entry.number not in packed:
-                _pack_or_make_room(shelf, entry)
-            shelf.remove(entry)
+        try:
+            if (shelf.folder / entry.name).stat().st_nlink == 1:
+                if entry.number not in packed:
+                    _pack_or_make_room(shelf, entry)
+                shelf.remove(entry)
+        except OSError as error:
+            log.warning("cannot compress %s: %s", shelf.folder / entry.name, error)
     sizes = _sizes(shelf)
     oldest = kept_logs.stamp(now - KEPT_DAYS * 86400)
     _drop(shelf, [each for each in sizes if each.last < oldest], AGE)

@@ -15,7 +15,7 @@ from podling.controlplane.apiserver.rest.handlers.logs import NodeAddress, NodeL
 from podling.kube.objects import kept_logs
 from podling.kube.objects.kept_logs import LINE_START, MARK_END, Head, Line, Position, Request
 
-ANSWER_SECONDS: Final = 5.0
+ANSWER_SECONDS: Final = 3.0
 UNREADY_SECONDS: Final = 1.0
 """How long a node that is not Ready may take to begin its answer."""
 SILENCE_SECONDS: Final = 15.0
