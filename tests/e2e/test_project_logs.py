@@ -65,6 +65,10 @@ def test_logs_outlive_their_pods_until_the_volumes_are_deleted(podling: Shell, t
     assert texts("--search", "one", "--tail", "2", "--since", "1h") == ["web one", "bye one"]
     assert r"migrate one\x1b]0;title\x07\xff" in podling("project", "logs", "shop", "migrate")
     assert "it has: migrate, web" in podling("project", "logs", "shop", "wbe", fails=True)
+    command = PODLING, "--dir", podling.root, "project", "logs", "shop", "--follow"
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as unread:
+        unread.stdout.close()
+        assert (unread.stderr.read(), unread.wait()) == (b"", 0)
 
     podling("deploy", str(tmp_path / "shop"), "--down", "--volumes")
     assert texts() == []

@@ -50,4 +50,3 @@ def test_following_outlasts_its_api_server_and_has_every_line_once(lan: Lan) -> 
     everything = by_pod(vm2("podling project logs shop -o json"))
     assert len(followed) >= 3
     assert followed == {pod: everything[pod][: len(times)] for pod, times in followed.items()}
-    assert vm2("set -o pipefail; podling project logs shop --follow | head -1").count("\n") == 1

@@ -2,7 +2,7 @@
 
 import os
 import sys
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
 
@@ -111,15 +111,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
             traffic=network.traffic.read,
             on_heartbeat=network.contact.heartbeat,
             stop_witness=network.journal,
-            observations=partial(
-                observe,
-                runtime.table,
-                listeners,
-                network.failures,
-                network.outcomes,
-                network.host_ports,
-                network.unserved,
-            ),
+            observations=_observer(runtime, listeners, network),
         ),
     )
     parts: list[Component] = [
@@ -142,6 +134,13 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         return await components.run(parts, stop)
     finally:
         await api.close()
+
+
+def _observer(
+    runtime: RuntimeServer, listeners: ListenRecords, network: NodeNetwork
+) -> Callable[[], Awaitable[object]]:
+    seen = network.failures, network.outcomes, network.host_ports, network.unserved
+    return partial(observe, runtime.table, listeners, *seen)
 
 
 def _metrics(certificate: Path) -> CollectorRegistry:

@@ -25,7 +25,12 @@ async def test_only_the_full_logs_of_running_containers_are_rotated(tmp_path):
     wire.answers["ReopenContainerLog"] = lambda request: (
         UNAVAILABLE if request.container_id == "refused-0" else cri.ReopenContainerLogResponse()
     )
-    await run_for(15, LogRotation(LogPolicy(), client, cache, clock).run())
+    before_removal = set()
+    rotation = LogRotation(
+        LogPolicy(), client, cache, clock, lambda _: before_removal.update(os.listdir(tmp_path))
+    )
+    await run_for(15, rotation.run())
+    assert before_removal >= set(older)
     assert [call[2].container_id for call in wire.calls] == ["refused-0", "missing-0", "full-0"]
     kept = {"refused", "small", "ended", "full.20260101-000010", *older[2:]}
     assert set(os.listdir(tmp_path)) == kept

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import shutil
 from random import Random
 from types import SimpleNamespace
 
@@ -71,6 +72,7 @@ class Node:
             answer = b"".join([each async for each in self.keeper.read(request)])
             yield answer[: -1 if fault in ("cut", "stuck") else None]
             if fault == "stuck":
+                self.stuck_task = asyncio.current_task()
                 await asyncio.Event().wait()
 
         if (fault := self.fault) == "down":
@@ -107,16 +109,18 @@ async def test_lines_of_all_nodes_are_merged_and_a_node_that_fails_is_marked(clu
     gone = await cluster.a.run("gone", record(1, "1"))
     await cluster.b.run("standby", record(2, "2"), record(4, "4"), labels={STANDBY_POD: "1"})
     append(cluster.a.logs.of(gone) / "web/1.log", record(3, "3"))
+    cluster.a.logs.remove(cluster.a.logs.of(gone) / "web/1.log")
+    append(cluster.a.logs.of(gone) / "web/2.log", record(5, "5"))
     cluster.a.logs.remove_pod(gone)
 
-    assert await texts(cluster.ci) == ["1", "2", "3", "4"]
-    assert await texts(cluster.ci, tail=3) == ["2", "3", "4"]
+    assert await texts(cluster.ci) == [*"12345"]
+    assert await texts(cluster.ci, tail=3) == [*"345"]
     cluster.b.fault = "down"
-    assert await texts(cluster.ci) == ["b cannot be reached, so its lines are missing", "1", "3"]
+    assert await texts(cluster.ci) == ["b cannot be reached, so its lines are missing", *"135"]
     cluster.b.fault = "old"
     assert "podling upgrade" in (await texts(cluster.ci))[0]
     cluster.b.fault = "cut"
-    assert "b broke off" in (await texts(cluster.ci))[-1]
+    assert "b broke off" in (await texts(cluster.ci))[-2]
 
 
 async def test_following_repeats_and_loses_no_line_through_failures(cluster):
@@ -144,6 +148,22 @@ async def test_following_repeats_and_loses_no_line_through_failures(cluster):
 
     assert [each for each in seen if not each.startswith(("b ", "the "))] == [*"12345"]
     assert len(seen) == 8
+
+
+async def test_a_tail_that_loses_its_api_server_goes_on_from_its_last_line(cluster):
+    pod = await cluster.a.run("web", *(record(at, str(at)) for at in range(3)))
+    cluster.a.fault = "stuck"
+    batches = project_logs.read(cluster.ci, "shop", Query(tail=2, follow=True), pause=0)
+    async with contextlib.aclosing(batches), asyncio.timeout(30):
+        seen = await anext(batches)
+        cluster.a.say(pod, *(record(at, str(at)) for at in range(3, 7)))
+        cluster.a.fault = ""
+        cluster.a.stuck_task.cancel()
+        while seen[-1].text != "6":
+            seen += await anext(batches)
+
+    mark = "the cluster has stopped answering; trying again"
+    assert [each.text for each in seen] == [*"12", mark, *"3456"]
 
 
 async def test_only_the_projects_own_users_get_only_its_own_lines(cluster):
@@ -186,6 +206,10 @@ async def test_a_node_that_was_down_serves_no_line_of_an_earlier_project(cluster
 
 async def test_the_logs_of_a_pod_that_was_deleted_while_the_kubelet_was_down_are_kept(cluster):
     pod = await cluster.a.run("web", record(1, "1"))
+    await cluster.a.stop()
+    shutil.rmtree(cluster.a.kept)  # The pod has been running since before an upgrade.
+    await cluster.a.start()
+    await until(lambda: any(cluster.a.kept.glob("*/*.json")))
     await cluster.a.stop()
     append(cluster.a.logs.of(pod) / "web/0.log.1", record(2, "2"))
     await cluster.admin.delete(kinds.POD, "web", "shop", grace_period_seconds=0)
