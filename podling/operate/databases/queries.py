@@ -3,20 +3,9 @@
 from typing import Final
 
 from podling.kube.objects.database_roles import OWN_NAME
+from podling.kube.objects.postgres_containers import LOGIN
 from podling.operate.databases.configuration import PASSWORD
 
-LOGIN: Final = """
-export PGUSER="${POSTGRES_USER:-postgres}" PGPORT="$1" PGCONNECT_TIMEOUT=5
-[ -z "$POSTGRES_USER_FILE" ] || read -r PGUSER <"$POSTGRES_USER_FILE" || :
-[ -z "$POSTGRES_PASSWORD_FILE" ] || read -r POSTGRES_PASSWORD <"$POSTGRES_PASSWORD_FILE" || :
-export PGPASSWORD="${POSTGRES_PASSWORD:-$PGPASSWORD}"
-unset PGHOSTADDR PGSERVICE PGAPPNAME PGOPTIONS
-[ -n "$PODLING_ROOT" ] || unset PGHOST
-"""
-"""It takes the port. A PGHOST of the user's could lead to the other server.
-
-Only a stand-in without a mount namespace has PODLING_ROOT, and it has no socket.
-"""
 PSQL: Final = f"""{LOGIN}
 export PGAPPNAME=podling PGOPTIONS='-c search_path=pg_catalog -c statement_timeout=0 -c jit=off
     -c log_statement=none -c log_min_duration_statement=-1 -c default_transaction_read_only=off'
