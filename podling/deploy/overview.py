@@ -1,14 +1,15 @@
-"""Lists projects and their releases for `podling project`, with only the rights of a viewer."""
+"""Lists projects and their releases for `podling project`, also for a read-only user."""
 
-from collections.abc import Sequence
 from typing import NamedTuple
 
+from podling.aiokit.timing.clock import system_wall_clock
 from podling.deploy import model, own_objects
-from podling.deploy.live import Live
 from podling.deploy.model import ProjectError
-from podling.deploy.releases import adoption, history
-from podling.deploy.releases.release import SUCCEEDED, Entry, Release
+from podling.deploy.releases.release import Entry, Release
 from podling.deploy.rollouts.project_objects import look
+from podling.deploy.status import report, standing
+from podling.deploy.status.report import Standing
+from podling.deploy.status.standing import current as current
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import meta
@@ -21,41 +22,36 @@ _SHOWN = kinds.CONFIG_MAP, kinds.DEPLOYMENT, kinds.JOB
 
 class Overview(NamedTuple):
     name: str
-    release: Entry
-    state: str
+    standing: Standing
+
+    @property
+    def release(self) -> Entry:
+        return self.standing.release
+
+    @property
+    def state(self) -> str:
+        return self.standing.state
 
 
-async def projects(client: Client, own: str) -> list[Overview]:
+async def projects(client: Client, own: str, now: float | None = None) -> list[Overview]:
     """Return all deployed projects, or only the one in the namespace `own` if the client may not
-    list other namespaces.
+    list other namespaces. `now` is the cluster's time, and by default this machine's.
     """
     selector = f"{own_objects.MANAGED_BY}={own_objects.MANAGER}"
-
-    async def listed(namespace: str) -> list[Object]:
-        lists = [await client.list(kind, namespace, label_selector=selector) for kind in _SHOWN]
-        return [it for each in lists for it in each.items]
-
     try:
-        made = await listed("")
+        lists = [await client.list(kind, "", label_selector=selector) for kind in _SHOWN]
+        names = sorted({meta.namespace(it) for each in lists for it in each.items})
     except Forbidden:
-        made = await listed(own)
-    found = []
-    for name in sorted(set(map(meta.namespace, made))):
-        live = await look(client, name, _SHOWN)
-        if entries := _entries(live):
-            found.append(Overview(name, current(entries) or entries[-1], _state(live)))
-    return found
+        names = [own]
+    found = {name: await _standing(client, name, now) for name in names}
+    return [Overview(name, each) for name, each in found.items() if each]
 
 
 async def releases(client: Client, name: str) -> list[Entry]:
     """Return a project's releases, oldest first. Raises ProjectError."""
-    if entries := _entries(await look(client, name, _SHOWN)):
-        return entries
-    raise ProjectError(f"nothing is deployed as {name}; see: podling project list")
-
-
-def current(entries: Sequence[Entry]) -> Entry | None:
-    return next((each for each in reversed(entries) if each.outcome == SUCCEEDED), None)
+    if found := await _standing(client, name):
+        return found.history
+    raise report.not_deployed(name)
 
 
 def service(release: Release, name: str) -> Object:
@@ -81,19 +77,10 @@ def service(release: Release, name: str) -> Object:
     raise ProjectError(f"{problem}; choose from: {', '.join(workloads)}")
 
 
-def _entries(live: Live) -> list[Entry]:
-    if entries := history.entries(live):
-        return entries
-    adopted = adoption.adopted(live, 1)
-    return [adopted] if adopted else []
-
-
-def _state(live: Live) -> str:
-    deployments = live.own(kinds.DEPLOYMENT).values()
-    wanted = [each for each in deployments if each["spec"]["replicas"]]
-    ready = [
-        it
-        for it in wanted
-        if it.get("status", {}).get("readyReplicas", 0) >= it["spec"]["replicas"]
-    ]
-    return f"{len(ready)} of {len(wanted)} services ready" if deployments else "down"
+async def _standing(client: Client, name: str, now: float | None = None) -> Standing | None:
+    """Read the objects, which also works with an older server, or else ask the server."""
+    try:
+        live = await look(client, name, standing.NEEDED)
+    except Forbidden:
+        return await report.read_standing(client, name)
+    return standing.of(live, now or system_wall_clock())

@@ -11,6 +11,7 @@
 
 `volume_safety` judges the copies of volumes on several machines, which `local_volumes` reads.
 `standbys` does that for the standbys of databases, and `recoveries` for standing orders.
+`volume_picture` turns their judgments into rows.
 
 A false finding is worse than a missing one, so a rule stays silent about what may still pass by
 itself, and about what it has no evidence for.

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Self
+from typing import Final, Self
 
 from podling.kube.objects import (
     database_roles,
@@ -17,6 +17,9 @@ from podling.kube.objects.database_roles import Roles
 from podling.kube.objects.meta import Object
 from podling.kube.objects.standing_orders import Order
 from podling.kube.objects.volume_state import Request, State, VolumeRecord
+
+LAST_BACKUP: Final = "podling.io/last-backup"
+LAST_PROJECT_BACKUP: Final = "podling.io/last-project-backup"
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +43,9 @@ class Volume:
     order: Order | None = None
     is_leased: bool = False
     """Whether the holder of its copy may take it over, on that order."""
+    last_backup: str = ""
+    last_project_backup: str = ""
+    """The times of the last backups of the cluster and of the project that included it."""
 
     @classmethod
     def of(cls, volume: Object) -> Self | None:
@@ -66,6 +72,8 @@ class Volume:
                 roles=database_roles.of(volume),
                 order=standing_orders.of(volume),
                 is_leased=standing_orders.has_lease(volume),
+                last_backup=meta.annotations(volume).get(LAST_BACKUP, ""),
+                last_project_backup=meta.annotations(volume).get(LAST_PROJECT_BACKUP, ""),
             )
         retention = volume_retention.of(volume) if volume_retention.is_retained(volume) else None
         until = retention.until if retention else None

@@ -48,7 +48,7 @@ RUNNING: Final = Summary("good", "Running")
 COMPLETED: Final = Summary("idle", "Completed")
 
 
-def summary(pod: Object, warning: str = "") -> Summary:
+def summary(pod: Object, warning: str = "", now: float | None = None) -> Summary:
     """Summarize a pod. `warning` is the message of its latest warning Event."""
     ready = conditions.of(pod, "Ready") or {}
     phase = pod_state.phase(pod)

@@ -6,10 +6,12 @@ import pytest
 
 from podling.deploy.overview import Overview
 from podling.deploy.releases.release import FAILED, SUCCEEDED, Entry, Summary
+from podling.deploy.status.report import Service, Standing
+from podling.diagnosis import volume_picture
 from podling.diagnosis.local_volumes import Volume
 from podling.diagnosis.volume_safety import Situation
 from podling.kube.objects.volume_state import State, VolumeRecord
-from podling.tools.ui.views.projects import releases, volume_picture
+from podling.tools.ui.views.projects import releases
 
 RECORD = VolumeRecord(
     format=1, cluster=1, identity="i", state=State.OPEN, holder="node-b", moment=988.0
@@ -18,12 +20,35 @@ COPIED = Volume("pv", "shop/data", "folder", "node-a", RECORD)
 WELL = Situation([COPIED], {"node-a", "node-b"}, 1000.0)
 
 
-def test_a_newer_release_that_has_failed_is_shown_beside_the_current_one():
+def test_all_releases_are_shown_newest_first_with_the_error_of_each_failure():
     good, bad = Entry(1, Summary("deploy"), SUCCEEDED), Entry(2, Summary("deploy"), FAILED, "why")
-    shop = Overview("shop", good, "down")
-    assert releases.project(shop, [good])["attempt"] is None
-    shown = releases.project(shop, [good, bad])
-    assert (shown["release"]["number"], shown["attempt"]["reason"]) == (1, "why")
+    back = Entry(3, Summary("rollback"), SUCCEEDED)
+    shown = releases.project(Overview("shop", Standing(back, [good, bad, back], [], [])))
+    assert shown["release"] == 3
+    assert [(it["number"], it["reason"]) for it in shown["history"]] == [
+        (3, ""),
+        (2, "why"),
+        (1, ""),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("ready", "replicas", "differences", "tone", "state"),
+    [
+        (2, 2, [], "good", "1 of 1 services ready"),
+        (2, 2, ["web was changed"], "warning", "1 of 1 services ready, but not as released"),
+        (1, 2, [], "warning", "0 of 1 services ready"),
+        (0, 2, [], "bad", "0 of 1 services ready"),
+        (0, 0, [], "idle", "scaled to zero"),
+    ],
+)
+def test_only_a_project_that_serves_its_release_is_green(ready, replicas, differences, tone, state):
+    entry, web = (
+        Entry(1, Summary("deploy")),
+        Service("web", "Deployment", "good", "", ready, replicas),
+    )
+    shown = releases.project(Overview("shop", Standing(entry, [entry], [web], differences)))
+    assert (shown["tone"], shown["state"]) == (tone, state)
 
 
 @pytest.mark.parametrize(

@@ -4,6 +4,7 @@ import pytest
 
 from podling.cluster.state.cluster_file import HOLLOW_LABEL
 from podling.diagnosis.facts import LISTED, Facts
+from podling.launcher.checks import questions
 from podling.tools.ui.views.cluster import vitals
 from podling.tools.ui.views.cluster.vitals import CRASH_SECONDS, Vitals
 from tests.podling.diagnosis.cluster_picture import NOW, ago, made
@@ -80,4 +81,4 @@ def test_a_workload_is_down_if_its_pods_are_on_lost_nodes_or_wait_for_one():
 
 def test_only_real_nodes_that_count_as_ready_are_asked():
     nodes = node("a"), node("b", "False"), node("c", labels={HOLLOW_LABEL: "true"})
-    assert vitals.ready_nodes(facts(*nodes)) == ["a"]
+    assert questions.ready_nodes(facts(*nodes)) == ["a"]

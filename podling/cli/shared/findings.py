@@ -1,10 +1,22 @@
 """Prints the findings about applications."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from typing import Protocol
 
-from podling.diagnosis.findings import Diagnosis, Finding
+from podling.diagnosis.findings import Diagnosis
 
 SHOWN = 5
+
+
+class Worded(Protocol):
+    """A finding, as the diagnosis or a project's status has it."""
+
+    @property
+    def summary(self) -> str: ...
+    @property
+    def evidence(self) -> Sequence[str]: ...
+    @property
+    def remedy(self) -> str: ...
 
 
 def lines(diagnosis: Diagnosis, *, shows_all: bool) -> Iterator[str]:
@@ -18,7 +30,7 @@ def lines(diagnosis: Diagnosis, *, shows_all: bool) -> Iterator[str]:
         yield f"only the first {SHOWN} are shown; see all with: podling status --all"
 
 
-def paragraph(finding: Finding) -> list[str]:
+def paragraph(finding: Worded) -> list[str]:
     """Return what is broken, the evidence, and the remedy."""
     return [finding.summary, *(f"  | {line}" for line in finding.evidence), f"  {finding.remedy}"]
 

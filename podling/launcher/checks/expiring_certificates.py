@@ -48,21 +48,27 @@ def find(layout: Layout, cluster: Cluster, now: float) -> list[Expiring]:
             named.add(meta.split_key(cluster.ingress_default_certificate))
         for namespace, name in sorted(named):
             try:
-                found.append(_expiring(get(kinds.SECRET.path(namespace, name)), now))
+                found.append(expiring(get(kinds.SECRET.path(namespace, name)), now))
             except ProbeError as error:
                 if not error.status:
                     raise
     return list(filter(None, found))
 
 
-def _expiring(secret: Object, now: float) -> Expiring | None:
+def leaf(secret: Object) -> x509.Certificate | None:
+    """Return the first certificate of a Secret, or None if it has none that can be read."""
     chain = base64.b64decode((secret.get("data") or {}).get("tls.crt") or "")
     try:
-        leaf = x509.load_pem_x509_certificate(pem.only(chain, pem.CERTIFICATE))
+        return x509.load_pem_x509_certificate(pem.only(chain, pem.CERTIFICATE))
     except ValueError, x509.InvalidVersion:
         return None
-    end = leaf.not_valid_after_utc
+
+
+def expiring(secret: Object, now: float) -> Expiring | None:
+    if (first := leaf(secret)) is None:
+        return None
+    end = first.not_valid_after_utc
     left = end.timestamp() - now
-    if left > min(NOTICE_SECONDS, (end - leaf.not_valid_before_utc).total_seconds() / 4):
+    if left > min(NOTICE_SECONDS, (end - first.not_valid_before_utc).total_seconds() / 4):
         return None
     return Expiring(meta.key(secret), f"{end:%Y-%m-%dT%H:%M:%SZ}", left < 0)

@@ -16,6 +16,7 @@ from podling.kube.client.kubeconfig import Kubeconfig
 from podling.kube.client.transport import Transport
 from podling.kube.control.informer import InformerFactory
 from podling.tools.ui import failover
+from podling.tools.ui.cluster_time import ClusterTime
 
 USER_AGENT = "podling-ui"
 REQUEST_SECONDS = 5.0
@@ -40,6 +41,7 @@ class Session:
     rng: Random
     layout: Layout | None
     """The cluster's directory, if it is on this machine."""
+    time: ClusterTime
 
 
 def replica_urls(layout: Layout) -> dict[str, str]:
@@ -81,4 +83,5 @@ async def opened(config: Kubeconfig, layout: Layout | None) -> AsyncIterator[Ses
         await informers.start()
         stack.push_async_callback(informers.stop)
         tasks = await stack.enter_async_context(TaskSet("ui"))
-        yield Session(config, any_one, each_alone, informers, tasks, rng, layout)
+        time = ClusterTime(any_one, layout)
+        yield Session(config, any_one, each_alone, informers, tasks, rng, layout, time)

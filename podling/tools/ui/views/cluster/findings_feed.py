@@ -5,28 +5,21 @@ import contextlib
 import logging
 from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from email.utils import parsedate_to_datetime
 from functools import partial
-from http import HTTPStatus
-from itertools import compress
 from typing import Final
-from urllib.parse import parse_qsl
 
 import orjson
 
 from podling.cluster.errors import LauncherError
-from podling.cluster.state import clock_file, cluster_file
-from podling.diagnosis.diagnose import diagnose
-from podling.diagnosis.facts import LISTED, ROUNDS, Answer, Facts, Question
+from podling.cluster.state import cluster_file
+from podling.diagnosis.facts import LISTED, Facts
 from podling.diagnosis.findings import Diagnosis
 from podling.kube import kinds
 from podling.kube.client.transport import TransportError
 from podling.kube.kinds import Kind
-from podling.kube.objects import timestamps
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
-from podling.launcher.checks import applications
-from podling.launcher.checks.applications import ALL_ANSWERS_SECONDS, ANSWER_SECONDS, AT_ONCE
+from podling.launcher.checks import applications, questions
 from podling.tools.ui import failover
 from podling.tools.ui.endpoints import Parameters
 from podling.tools.ui.session import LIST_SECONDS, Session
@@ -40,9 +33,6 @@ REST: Final = 5
 """A big cluster is diagnosed less often: the pause grows by this many times the computing time."""
 FAILURES: Final = 3
 """Consecutive failures after which the last result is withdrawn. One or two may hit an election."""
-NODES_MAX: Final = 50
-"""The most nodes that are asked whether they are alive."""
-CLOCK: Final = "/podling/v1/clock"
 
 
 class _NotChecked(Exception):
@@ -98,11 +88,12 @@ class FindingsFeed:
             self._computing_seconds = 0.0
             try:
                 facts = await self._gather()
-                silent = await self._silent(vitals.ready_nodes(facts)[:NODES_MAX])
+                silent = await questions.silent_nodes(self._client, facts)
                 counted = await self._compute(partial(vitals.of, silent=silent), facts)
                 if diagnosis is not None and not failures:  # The next waits for silent nodes.
                     self._picture = findings_picture.of(diagnosis, counted)
-                diagnosis = await self._diagnose(facts)
+                ask = partial(questions.answer, self._client)
+                diagnosis = await questions.diagnosed(facts, ask, self._compute)
                 if layout := self._session.layout:
                     diagnosis = applications.aimed_at(layout, diagnosis)
                 self._picture, failures = findings_picture.of(diagnosis, counted), 0
@@ -124,43 +115,12 @@ class FindingsFeed:
         if forbidden := await self._forbidden():
             names = ", ".join(kind.plural for kind in forbidden)
             raise _Forbidden(f"your user may not list and watch these in all namespaces: {names}")
-        now, layout = await self._now(), self._session.layout
+        now, layout = await self._session.time.measure(), self._session.layout
         encoded = await self._snapshot()
         machines = {}
         if layout is not None:
             machines = applications.machines(layout, cluster_file.load(layout.cluster_file))
         return Facts(await self._compute(self._decode, encoded), now, machines)
-
-    async def _silent(self, nodes: Sequence[str]) -> list[str]:
-        """Return the nodes that fail to respond twice. The API calls them ready for a while yet."""
-
-        async def is_silent(node: str) -> bool:
-            answer = await self._answer(Question(kinds.NODE.path("", node) + "/proxy/healthz", ""))
-            return not 0 < answer.status < HTTPStatus.INTERNAL_SERVER_ERROR
-
-        silent = list(nodes)
-        for _ in range(2):
-            silent = [*compress(silent, await asyncio.gather(*map(is_silent, silent)))]
-        return silent
-
-    async def _diagnose(self, facts: Facts) -> Diagnosis:
-        for _ in range(ROUNDS - 1):
-            diagnosis = await self._compute(diagnose, facts)
-            if not (questions := sorted(facts.questions)):
-                return diagnosis
-            await self._ask(iter(questions), facts.answers)
-        return await self._compute(diagnose, facts)
-
-    async def _ask(self, questions: Iterator[Question], answers: dict[Question, Answer]) -> None:
-        """What is still open after `ALL_ANSWERS_SECONDS` ends up as not checked."""
-
-        async def take_turns() -> None:
-            for each in questions:
-                answers[each] = await self._answer(each)
-
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(ALL_ANSWERS_SECONDS):
-                await asyncio.gather(*(take_turns() for _ in range(AT_ONCE)))
 
     async def _forbidden(self) -> list[Kind]:
         async def may(verb: str, group: str, resource: str) -> bool:
@@ -175,16 +135,6 @@ class FindingsFeed:
         if await may_follow("*", "*"):
             return []
         return [kind for kind in LISTED if not await may_follow(kind.group, kind.plural)]
-
-    async def _now(self) -> float:
-        """Return the cluster's time. This computer's clock may be wrong, and is never used."""
-        try:
-            response = await self._client.raw("GET", CLOCK)
-            return timestamps.parse_time(orjson.loads(response.body)["now"])
-        except ApiError:  # Only administrators of a cluster on one machine may read that clock.
-            response, layout = await self._client.raw("GET", "/version"), self._session.layout
-            real = parsedate_to_datetime(response.headers["date"]).timestamp()
-            return real + (clock_file.load(layout) if layout else 0.0)
 
     async def _snapshot(self) -> dict[Kind, list[bytes]]:
         """Return the objects of one moment. They stay encoded, so that this is quick."""
@@ -220,17 +170,3 @@ class FindingsFeed:
             raise _NotChecked(f"there is an error in Podling ({type(error).__name__})") from error
         finally:
             self._computing_seconds += loop.time() - began
-
-    async def _answer(self, question: Question) -> Answer:
-        path, _, query = question.path.partition("?")
-        try:
-            # The client would take its own timeout for a dead replica, though a node is silent.
-            async with asyncio.timeout(ANSWER_SECONDS):
-                response = await self._client.raw(
-                    "GET", path, query=dict(parse_qsl(query)), accept=question.accept
-                )
-        except ApiError as error:
-            return Answer(error.code, str(error).encode())
-        except TransportError, TimeoutError:
-            return Answer(0, b"there was no response")
-        return Answer(HTTPStatus.OK, response.body)

@@ -3,7 +3,6 @@
 from collections.abc import Collection
 from typing import Final, NamedTuple
 
-from podling.cluster.state.cluster_file import HOLLOW_LABEL
 from podling.diagnosis import pod_summary, workloads
 from podling.diagnosis.facts import Facts
 from podling.diagnosis.workloads import Workload
@@ -22,12 +21,6 @@ class Vitals(NamedTuple):
     """The other workloads that lack a ready pod."""
     failing_pods: int = 0
     lost_nodes: int = 0
-
-
-def ready_nodes(facts: Facts) -> list[str]:
-    """Return the real nodes that count as ready. One that has just died is still among them."""
-    real = (each for each in facts.all(kinds.NODE) if HOLLOW_LABEL not in meta.labels(each))
-    return [meta.name(each) for each in real if _is_true(each, "Ready")]
 
 
 def of(facts: Facts, silent: Collection[str] = ()) -> Vitals:

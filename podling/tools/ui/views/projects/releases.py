@@ -1,7 +1,7 @@
 """Sends a page what `podling project list` and `podling project history` show."""
 
 import asyncio
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator
 from typing import Final
 
 from podling.deploy import overview
@@ -19,27 +19,28 @@ INTERVAL: Final = 3.0
 
 async def feed(session: Session, _: Parameters) -> AsyncGenerator[object]:
     """Yield all projects every few seconds: see `Project` in `releases.js`."""
-    client = session.client
+    client, own = session.client, session.config.namespace
     while True:
         try:
-            found = await overview.projects(client, session.config.namespace)
-            shown = [project(each, await overview.releases(client, each.name)) for each in found]
+            found = await overview.projects(client, own, await session.time.measure())
         except TransportError as error:
             raise probing.error_for_page(error) from error
         except ProjectError as error:
             raise ValueError(str(error)) from error
-        yield shown
+        yield [*map(project, found)]
         await asyncio.sleep(INTERVAL)
 
 
-def project(found: Overview, entries: Sequence[Entry]) -> Object:
-    """Return the current release, and the newest one if that has not taken its place."""
-    newest = entries[-1]
+def project(found: Overview) -> Object:
+    standing = found.standing
     return {
         "name": found.name,
         "state": found.state,
-        "release": _release(found.release),
-        "attempt": _release(newest) if newest.number > found.release.number else None,
+        "tone": standing.tone,
+        "release": found.release.number,
+        "differences": standing.differences,
+        "services": [each.name for each in standing.services],
+        "history": [*map(_release, reversed(standing.history))],
     }
 
 

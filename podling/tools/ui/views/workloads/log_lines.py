@@ -91,9 +91,14 @@ def gap(restarts: int, *, was_broken: bool) -> str:
     return "It was restarted, or lines are missing." if was_broken and not restarts else RESTARTED
 
 
-def _split_timestamp(line: bytes) -> tuple[str, str]:
+def shown(line: bytes) -> str:
+    """Return a line as the page shows it: of limited length, and without colors."""
     text = line[:LINE_MAX].decode(errors="replace") + "…" * (len(line) > LINE_MAX)
-    text = without_colors(text).replace("\r", "")
+    return without_colors(text).replace("\r", "")
+
+
+def _split_timestamp(line: bytes) -> tuple[str, str]:
+    text = shown(line)
     if stamp := _STAMP.match(text):
         # With all nine digits, times can be compared as text.
         return f"{stamp[1]}.{stamp[2] or '':0<9}Z", text[stamp.end() :]

@@ -1,4 +1,7 @@
-"""Turns the volumes, and what `podling status` says of their copies, into the picture. Pure."""
+"""Turns the volumes, and what `podling status` says of their copies, into rows. Pure.
+
+The page and `podling project status` show them.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -31,9 +34,14 @@ def unjudged(volumes: Sequence[Volume], why: str, copy: str) -> Object:
     return _picture([_row(each, each.owner, "idle", copy) for each in volumes], "idle", why)
 
 
+def not_checked(volumes: Sequence[Volume], why: str) -> Object:
+    picture = unjudged(volumes, f"not checked: the copies of volumes: {why}", "not checked")
+    return picture | {"isChecked": False}
+
+
 def _picture(rows: list[Object], tone: str, verdict: str, notes: Sequence[str] = ()) -> Object:
-    shown = rows[:VOLUMES_MAX]
-    return {"tone": tone, "verdict": verdict, "notes": notes, "volumes": shown, "total": len(rows)}
+    shown = {"volumes": rows[:VOLUMES_MAX], "total": len(rows)}
+    return {"tone": tone, "verdict": verdict, "notes": notes, "isChecked": True, **shown}
 
 
 def _judged(volume: Volume, situation: Situation, concerns: Sequence[Concern]) -> Object:
@@ -59,4 +67,6 @@ def _row(volume: Volume, place: str, tone: str, copy: str, notes: Sequence[str] 
         "tone": tone,
         "copy": copy,
         "notes": notes,
+        "lastBackup": volume.last_backup,
+        "lastProjectBackup": volume.last_project_backup,
     }
