@@ -27,11 +27,11 @@ class State(NamedTuple):
     progress: Progress | None = None
 
 
-def state(obj: Object, warning: Object | None = None) -> State:
+def state(obj: Object, warning: Object | None = None, now: float | None = None) -> State:
     """Summarize an object of any kind. `warning` is its latest Event that `explains` something."""
     api, kind, warning = obj["apiVersion"], obj["kind"], warning or {}
     if (api, kind) == ("v1", "Pod"):
-        return State(pod_summary.summary(obj, warning.get("message", "")))
+        return State(pod_summary.summary(obj, warning.get("message", ""), now))
     if meta.is_deleting(obj):
         finalizers = ", ".join(meta.finalizers(obj))
         return State(Summary("busy", "Terminating", with_cause("Its deletion waits", finalizers)))

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from typing import Final, Literal, NamedTuple
 
-from podling.kube.objects import conditions, meta, pod_state
+from podling.kube.objects import conditions, meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 
 Tone = Literal["good", "busy", "warning", "bad", "idle"]
@@ -14,6 +14,16 @@ QUOTE_MAX: Final = 300
 PULL_FAILURES: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
 START_ERRORS: Final = ("StartError", "ContainerCannotRun")
 STARTING: Final = ("", "ContainerCreating", "PodInitializing")
+CRASHING, OUT_OF_MEMORY = "Crashing", "Out of memory"
+CRASH_SECONDS: Final = 30.0
+"""A container counts as failing for at least this long after a crash, although it runs again."""
+MEMORY_SECONDS: Final = 300
+"""For how many seconds a kill for memory counts after the container has started again."""
+ENDS_MIN: Final = 3
+"""After so many ends, a container keeps ending."""
+LONG_RUN: Final = 600
+"""After a run of so many seconds, the kubelet too regards an exit as the first."""
+SET_UP: Final = "PodReadyToStartContainers"
 _EXIT_CODES: Final = {
     126: "its command cannot be executed",
     127: "its command was not found",
@@ -49,7 +59,10 @@ COMPLETED: Final = Summary("idle", "Completed")
 
 
 def summary(pod: Object, warning: str = "", now: float | None = None) -> Summary:
-    """Summarize a pod. `warning` is the message of its latest warning Event."""
+    """Summarize a pod. `warning` is the message of its latest warning Event.
+
+    Given the time, it counts a pod that runs between two crashes as crashing.
+    """
     ready = conditions.of(pod, "Ready") or {}
     phase = pod_state.phase(pod)
     # A kubelet says why a pod with ready containers is not ready. The node controller does not.
@@ -67,9 +80,49 @@ def summary(pod: Object, warning: str = "", now: float | None = None) -> Summary
         return _failure_summary(pod)
     if not pod_state.node_name(pod):
         return _unscheduled_summary(pod)
+    crash = None if now is None else recent_crash(pod, now)
     if ready.get("status") == "True":
-        return RUNNING
-    return _container_problem(pod) or _unready(pod, warning)
+        return crash or RUNNING
+    return _container_problem(pod) or crash or _unready(pod, warning)
+
+
+def recent_crash(pod: Object, now: float) -> Summary | None:
+    """Describe the first container that has ended lately, and has not yet recovered from that."""
+    set_up = (conditions.of(pod, SET_UP) or {}).get("lastTransitionTime", "")
+    for each in (pod.get("status") or {}).get("containerStatuses") or ():
+        ended = _state(each, "terminated", "lastState")
+        if not ended.get("finishedAt"):
+            continue
+        finished = timestamps.parse_time(ended["finishedAt"])
+        is_recent = ended.get("exitCode") and now - finished < CRASH_SECONDS
+        started = _state(each, "running").get("startedAt")
+        if started and ended["finishedAt"] >= set_up:  # Otherwise it has ended with its node.
+            is_recent = is_recent or now - timestamps.parse_time(started) < _doubt(each, finished)
+        if is_recent:
+            return _crash(f"The container {each.get('name')}", each)
+    return None
+
+
+def recovery_seconds(last_run: float) -> float:
+    """Return for how long a container must run to have clearly outlasted its last run."""
+    return 1.5 * last_run + 5
+
+
+def _doubt(container: Object, finished: float) -> float:
+    """Return for how long after its start a diagnosis may still report the container's last end."""
+    ended = _state(container, "terminated", "lastState")
+    if ended.get("reason") == "OOMKilled":
+        return MEMORY_SECONDS
+    ran = finished - timestamps.parse_time(ended.get("startedAt") or ended["finishedAt"])
+    keeps_ending = container.get("restartCount", 0) >= ENDS_MIN and ran <= LONG_RUN
+    return recovery_seconds(ran) if keeps_ending else 0.0
+
+
+def _crash(who: str, container: Object) -> Summary:
+    last = _state(container, "terminated") or _state(container, "terminated", "lastState")
+    count = container.get("restartCount", 0)
+    restarts = f", after {count} restart{'s' * (count != 1)}" if count else ""
+    return Summary("bad", _label(last, CRASHING), f"{who} {ending(last)}{restarts}.")
 
 
 def with_cause(statement: str, message: object) -> str:
@@ -143,13 +196,10 @@ def has_crashed(container: Object) -> bool:
 def _container_problem(pod: Object) -> Summary | None:
     """Explain the first container that has crashed or cannot be started."""
     for who, container in _containers(pod):
-        waiting, ended = _state(container, "waiting"), _state(container, "terminated")
+        waiting = _state(container, "waiting")
         reason, message = waiting.get("reason", ""), str(waiting.get("message") or "")
         if has_crashed(container):
-            last = ended or _state(container, "terminated", "lastState")
-            count = container.get("restartCount", 0)
-            restarts = f", after {count} restart{'s' * (count != 1)}" if count else ""
-            return Summary("bad", _label(last, "Crashing"), f"{who} {ending(last)}{restarts}.")
+            return _crash(who, container)
         if reason in PULL_FAILURES:
             statement = f"The image {container.get('image', '')} cannot be pulled"
             why = message.rpartition("ErrImagePull: ")[2]
@@ -166,6 +216,9 @@ def _unready(pod: Object, warning: str) -> Summary:
     status = pod.get("status") or {}
     running = [(who, each) for who, each in _containers(pod) if "running" in each.get("state", ())]
     if not running:
+        for who, each in _containers(pod) if warning.startswith("Back-off restarting") else ():
+            if _state(each, "terminated", "lastState"):
+                return _crash(who, each)
         if warning:
             return Summary("warning", "Stuck", with_cause("It cannot start", warning))
         sentence = f"The node {pod_state.node_name(pod)} is starting its containers."
@@ -202,7 +255,7 @@ def _state(container: Object, name: str, field: str = "state") -> Object:
 
 
 def _label(ended: Object, otherwise: str) -> str:
-    return "Out of memory" if ended.get("reason") == "OOMKilled" else otherwise
+    return OUT_OF_MEMORY if ended.get("reason") == "OOMKilled" else otherwise
 
 
 def ending(ended: Object) -> str:

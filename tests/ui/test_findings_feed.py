@@ -16,10 +16,10 @@ pytestmark = pytest.mark.e2e
 
 
 @contextlib.asynccontextmanager
-async def followed(config):
+async def followed(config, layout=None):
     async with (
         asyncio.timeout(90),
-        session.opened(kubeconfig.load(config), None) as opened_session,
+        session.opened(kubeconfig.load(config), layout) as opened_session,
         contextlib.aclosing(FindingsFeed(opened_session).follow({})) as pictures,
     ):
         yield pictures
@@ -70,3 +70,18 @@ async def test_a_dead_node_is_noticed_while_the_api_calls_it_ready(podling_clust
         await anext(each async for each in pictures if "1 node down" in each["headline"])
     node = podling_cluster.get("node/node-1")
     assert conditions.status_of(node, "Ready") == "True"
+
+
+@pytest.mark.release
+@pytest.mark.podling(fresh=True, replicas=3, nodes=1)
+async def test_the_headline_is_not_checked_within_seconds_of_losing_the_quorum(podling_cluster):
+    loop, layout = asyncio.get_running_loop(), podling_cluster.launcher.layout
+    async with followed(podling_cluster.kubeconfig, layout) as pictures:
+        await anext(each async for each in pictures if each["tone"] == "good")
+        podling_cluster.chaos.pause("replica-1")
+        podling_cluster.chaos.pause("replica-2")
+        began = loop.time()
+        await anext(each async for each in pictures if "not checked" in each["headline"])
+        assert loop.time() - began < 12
+        podling_cluster.chaos.heal()
+        await anext(each async for each in pictures if each["tone"] == "good")

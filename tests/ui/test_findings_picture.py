@@ -37,8 +37,8 @@ def test_the_headline_is_green_only_if_all_was_checked_and_nothing_found(diagnos
     [
         ((OUTAGE,), Vitals(down=2), "bad", "1 outage"),
         ((PROBLEM,), Vitals(down=2, starting=1), "bad", "2 down"),
-        ((), Vitals(lost_nodes=2, failing_pods=1, starting=1), "warning", "2 nodes down"),
-        ((), Vitals(failing_pods=1, starting=1), "warning", "1 pod failing"),
+        ((), Vitals(lost_nodes=2, failing_pods=("a/b",), starting=1), "warning", "2 nodes down"),
+        ((), Vitals(failing_pods=("a/b",), starting=1), "warning", "1 pod failing in a/b"),
         ((), Vitals(starting=2), "busy", "2 not ready yet"),
     ],
 )

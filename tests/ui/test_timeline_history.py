@@ -1,5 +1,6 @@
 """What the timeline makes of the trace's records."""
 
+import asyncio
 import pickle
 
 from podling.tools.ui.views.timeline import document
@@ -143,3 +144,19 @@ async def test_an_export_has_all_writes_of_the_history_and_names_the_dropped_one
     assert content["leftOut"] == (
         "This leaves out the oldest 2 writes and the oldest 3 heartbeats and Events."
     )
+
+
+async def test_an_export_does_not_wait_for_other_work_after_each_write():
+    follower = Follower(None)
+    for revision in range(1, 301):
+        made = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": f"c{revision}"}}
+        made["metadata"]["uid"] = str(revision)
+        record = {"revision": revision, "index": 0, "action": "create", "old": None, "new": made}
+        follower.history.add_write(record)
+    async with asyncio.TaskGroup() as tasks:
+        exporting, turns = tasks.create_task(document.content(follower, "")), 0
+        while not exporting.done():
+            await asyncio.sleep(0)
+            turns += 1
+    assert len(exporting.result()["rows"]) == 300
+    assert turns < 10

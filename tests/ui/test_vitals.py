@@ -4,9 +4,10 @@ import pytest
 
 from podling.cluster.state.cluster_file import HOLLOW_LABEL
 from podling.diagnosis.facts import LISTED, Facts
+from podling.diagnosis.pod_summary import CRASH_SECONDS
 from podling.launcher.checks import questions
 from podling.tools.ui.views.cluster import vitals
-from podling.tools.ui.views.cluster.vitals import CRASH_SECONDS, Vitals
+from podling.tools.ui.views.cluster.vitals import Vitals
 from tests.podling.diagnosis.cluster_picture import NOW, ago, made
 
 RUNS = {"state": {"running": {"startedAt": ago(5)}}}
@@ -41,7 +42,7 @@ def test_a_workload_without_a_ready_pod_is_starting_unless_something_has_failed(
     assert vitals.of(facts(web, pod(web, ready=True))) == Vitals()
     assert vitals.of(facts(web, pod(web))) == Vitals(starting=1)
     assert vitals.of(facts(web, pod(web, on=""))) == Vitals(starting=1)
-    assert vitals.of(facts(web, pod(web, CRASHES))) == Vitals(down=1, failing_pods=1)
+    assert vitals.of(facts(web, pod(web, CRASHES))) == Vitals(down=1, failing_pods=("shop/web",))
     assert vitals.of(facts(web, pod(web, since=2))) == Vitals(down=1)
     assert vitals.of(facts(owner(kind, 0))) == Vitals()
 
@@ -59,7 +60,7 @@ def test_a_deployment_that_has_served_is_down_until_it_is_deleted():
 def test_a_pod_is_still_failing_while_it_runs_between_two_crashes(code, seconds, failing):
     web, ended = owner("DaemonSet"), {"exitCode": code, "finishedAt": ago(seconds)}
     restarted = pod(web, RUNS | {"lastState": {"terminated": ended}}, ready=True)
-    assert vitals.of(facts(web, restarted)) == Vitals(failing_pods=failing)
+    assert vitals.of(facts(web, restarted)) == Vitals(failing_pods=("shop/web",) * failing)
 
 
 def test_the_failed_pod_of_a_job_is_left_to_the_diagnosis():

@@ -109,6 +109,10 @@ def test_a_rollout_is_followed_and_a_collapsed_owner_says_why_it_hangs(browser, 
         expect(web).to_contain_text("3 of 3 ready")
         page.get_by_role("tab", name="Logs").press("ArrowRight")
         expect(page.get_by_role("tabpanel")).to_contain_text("ScalingReplicaSet")
+        page.get_by_role("tab", name="Logs").click()
+        for count in (0, 6):  # The lines of the replaced pods outlast both clicks.
+            page.get_by_role("button", name="Before last restart").click()
+            expect(lines).to_have_count(count, timeout=10_000)
         assert serious_violations(page) == []
         podling_api.delete("deployment/web")
         expect(page.get_by_role("complementary")).to_contain_text("has been deleted")

@@ -109,3 +109,12 @@ def test_nothing_is_kept_of_what_was_removed():
     for uid in list(tree.items):
         tree.remove(uid)
     assert (tree.items, tree.children, tree.owner_kinds) == ({}, {}, {})
+
+
+def test_a_search_finds_the_states_and_the_namespaces_that_the_page_shows():
+    tree = shop()
+    waiting = State(Summary("busy", "Scaling"), Progress(0, 2, ""))
+    tree.put(replace(tree.items["web"], state=waiting))
+    assert outline(tree, search="none ready") == ["shop", " web", "  web-b", "  web-a"]
+    assert outline(tree, search="failing web-") == ["shop", " web", "  web-b"]
+    assert outline(tree, search="other") == ["alone"]

@@ -10,6 +10,7 @@ import orjson
 from podling.diagnosis import owner_summary, wording
 from podling.diagnosis.facts import Facts, Question
 from podling.diagnosis.findings import Finding, Subject
+from podling.diagnosis.pod_summary import SET_UP
 from podling.diagnosis.workloads import Workload
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta, pod_state
@@ -21,7 +22,6 @@ LIKELY: Final = 20
 """The seconds after which a state counts that healthy applications pass through, too."""
 SETTLING: Final = 120
 """For how many seconds a new pod may fail because another one is still starting."""
-SET_UP: Final = "PodReadyToStartContainers"
 _SPEC_PATHS: Final = {
     "Deployment": "/spec/template/spec",
     "StatefulSet": "/spec/template/spec",

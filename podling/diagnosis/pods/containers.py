@@ -7,6 +7,7 @@ from typing import Final
 from urllib.parse import urlencode
 
 from podling.diagnosis.facts import Question
+from podling.diagnosis.pod_summary import recovery_seconds
 from podling.diagnosis.pods.case import Case
 from podling.diagnosis.pods.log_excerpts import excerpt
 from podling.kube import kinds
@@ -76,7 +77,7 @@ class Container:
         """Whether it has done its work, or has run clearly longer than the last time."""
         if self.is_init and self.state("terminated").get("exitCode") == 0:
             return True
-        return self.is_running and self.running_for > 1.5 * self.last_run + 5
+        return self.is_running and self.running_for > recovery_seconds(self.last_run)
 
     def path(self, rest: str) -> str | None:
         """Return the JSON pointer of one of its fields in the template, if that has the field."""

@@ -5,16 +5,14 @@ from typing import Final
 
 from podling.diagnosis import pod_summary
 from podling.diagnosis.findings import Finding
+from podling.diagnosis.pod_summary import ENDS_MIN, LONG_RUN, MEMORY_SECONDS, SET_UP
 from podling.diagnosis.pods import closed_machine, images, refused_writes
-from podling.diagnosis.pods.case import CERTAIN, LIKELY, SET_UP, Case
+from podling.diagnosis.pods.case import CERTAIN, LIKELY, Case
 from podling.diagnosis.pods.containers import LACKS_SERVER, Container, containers
 from podling.kube.objects import conditions, quantity
 
-ENDS_MIN: Final = 3
 RECENT: Final = 300
-"""For how many seconds a kill for memory is reported after the container has started again."""
-LONG_RUN: Final = 600
-"""After a run of so many seconds, the kubelet too regards an exit as the first."""
+"""How many seconds before a run an Event may have been written, and still explain its end."""
 HELD: Final = ("CrashLoopBackOff", "RunContainerError", "PostStartHookError")
 """The reasons for which a container waits between two of its ends."""
 _FRAME: Final = re.compile(r"log: \s+at ")
@@ -39,7 +37,7 @@ def _keeps_ending(container: Container) -> bool:
     if conditions.status_of(case.pod, SET_UP) == "False" or container.ended_ago > case.uptime + 1:
         return False  # It has not ended since its node was stopped.
     if reason == "OOMKilled":
-        return not container.is_running or container.running_for < RECENT
+        return not container.is_running or container.running_for < MEMORY_SECONDS
     if reason in _LOST or container.has_recovered or container.last_run > LONG_RUN:
         return False
     if reason in pod_summary.START_ERRORS:

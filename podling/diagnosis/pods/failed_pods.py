@@ -6,6 +6,7 @@ from typing import Final
 
 from podling.diagnosis import pod_summary
 from podling.diagnosis.findings import Finding
+from podling.diagnosis.pod_summary import ENDS_MIN
 from podling.diagnosis.pods import crashes
 from podling.diagnosis.pods.case import LIKELY, Case
 from podling.diagnosis.pods.containers import Container, containers
@@ -31,8 +32,8 @@ def of_job(case: Case, job: Object) -> Finding | None:
     """Explain an unfinished Job that replaces one failed pod after another."""
     pods = _pods(case, job)
     ended = sorted(filter(pod_state.is_finished, pods), key=pod_state.finished_at, reverse=True)
-    latest = [one for each in ended[: crashes.ENDS_MIN] if (one := _failed_container(case, each))]
-    if len(latest) < crashes.ENDS_MIN or case.facts.age(job) < LIKELY:
+    latest = [one for each in ended[:ENDS_MIN] if (one := _failed_container(case, each))]
+    if len(latest) < ENDS_MIN or case.facts.age(job) < LIKELY:
         return None
     running = (each for each in pods if pod_state.phase(each) == "Running")
     if any(case.facts.age(each) > 1.5 * latest[0].last_run + 10 for each in running):

@@ -6,10 +6,10 @@ from dataclasses import replace
 from typing import Final
 
 from podling.diagnosis.findings import Finding, gravest
+from podling.diagnosis.pod_summary import LONG_RUN
 from podling.diagnosis.pods import closed_machine, excuses, refused_writes
 from podling.diagnosis.pods.case import LIKELY, Case, listing
 from podling.diagnosis.pods.containers import LACKS_SERVER, Container, containers
-from podling.diagnosis.pods.crashes import LONG_RUN
 from podling.kube.objects import conditions, first_request
 from podling.kube.objects.meta import Object
 

@@ -5,7 +5,7 @@ from typing import Final
 from podling.diagnosis import pod_summary
 from podling.diagnosis.findings import Finding
 from podling.diagnosis.pods import crashes, references
-from podling.diagnosis.pods.case import CERTAIN, LIKELY, SET_UP, Case
+from podling.diagnosis.pods.case import CERTAIN, LIKELY, Case
 from podling.diagnosis.pods.containers import Container, containers
 from podling.kube.objects import conditions
 
@@ -30,7 +30,7 @@ def find(case: Case) -> Finding | None:
 
 def _recorded(case: Case) -> str:
     """Return the reason that only an Event has, as with Kubernetes' own kubelet."""
-    ready = conditions.status_of(case.pod, SET_UP) == "True"
+    ready = conditions.status_of(case.pod, pod_summary.SET_UP) == "True"
     for each in () if ready else case.facts.warnings(case.pod):
         if each.get("reason") in _STUCK and case.seconds_since(each) < _EVENT_SECONDS:
             return str(each.get("message", ""))

@@ -6,7 +6,7 @@ from typing import Final
 
 from podling.diagnosis.facts import Facts
 from podling.diagnosis.findings import Finding
-from podling.diagnosis.pods import crashes
+from podling.diagnosis.pod_summary import MEMORY_SECONDS
 from podling.diagnosis.pods.case import Case
 from podling.diagnosis.pods.containers import Container, containers
 from podling.diagnosis.workloads import Workload
@@ -34,7 +34,7 @@ def _examine(container: Container) -> Finding | None:
     ago = case.seconds_since(event)
     if ago > min(failing_requests.RECENT_SECONDS, container.running_for):
         return None
-    if container.last_end.get("reason") == "OOMKilled" and container.running_for < crashes.RECENT:
+    if container.last_end.get("reason") == "OOMKilled" and container.running_for < MEMORY_SECONDS:
         return None  # The cause `memory` says so.
     raised = str(max(quantity.parse(limit) * 2, quantity.parse("128Mi")))
     advice = f"Run fewer workers, or raise the limit, for example to {raised}"

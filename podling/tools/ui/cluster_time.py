@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from email.utils import parsedate_to_datetime
 from typing import Final
 
@@ -11,8 +11,10 @@ import orjson
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster.layout import Layout
 from podling.cluster.state import clock_file
+from podling.diagnosis import pod_summary
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
+from podling.kube.control.informer import Informer
 from podling.kube.objects import timestamps
 from podling.kube.objects.errors import ApiError
 
@@ -46,15 +48,28 @@ class ClusterTime:
         self._offset = now - self._measured
         return now
 
-    async def keep_refreshing(self, keys: Collection[str], refresh: Callable[[str], None]) -> None:
-        """Call `refresh` every second for the `keys` of the pods whose state changes with time."""
+    async def keep_refreshing(self, pods: Informer, refresh: Callable[[str], None]) -> None:
+        """Call `refresh` with the key of each pod that has crashed lately, once that is past."""
+        crashed: set[str] = set()
+
+        def note(key: str) -> None:
+            if (pod := pods.view(key)) and pod_summary.recent_crash(pod, self.now()):
+                crashed.add(key)
+            else:
+                crashed.discard(key)
+
+        pods.subscribe(note)
+        with contextlib.suppress(ApiError, TransportError):
+            await self.measure()
         while True:
-            if _elapsed() - self._measured >= MEASURE_SECONDS:
+            await asyncio.sleep(TICK_SECONDS)
+            if crashed and _elapsed() - self._measured >= MEASURE_SECONDS:
                 with contextlib.suppress(ApiError, TransportError):
                     await self.measure()
-            for key in list(keys):
-                refresh(key)
-            await asyncio.sleep(TICK_SECONDS)
+            for key in list(crashed):
+                note(key)
+                if key not in crashed:
+                    refresh(key)
 
 
 def _elapsed() -> float:

@@ -2,13 +2,12 @@
 
 import pytest
 
-from podling.diagnosis import local_volumes, standbys, volume_safety
+from podling.diagnosis import local_volumes, standbys, volume_picture, volume_safety
 from podling.diagnosis.findings import Diagnosis
 from podling.diagnosis.volume_safety import Situation
 from podling.kube.objects.database_roles import Cause, Phase, Standby, Takeover
 from podling.kube.objects.volume_state import State
 from podling.operate.alerts import check_results
-from podling.tools.ui.views.projects import volume_picture
 from tests.podling.diagnosis.placed_volumes import NOW, behind, database, volume
 
 MEMBERS = {"node-a", "node-b", "node-c"}

@@ -96,6 +96,8 @@ def test_a_remote_project_can_be_deployed_listed_and_taken_down_without_a_local_
     assert not all(each.exists() for each in blobs), "the cache keeps only the last deploy"
 
     assert "1 of 1 services ready" in run("project list --kubeconfig prod.yaml")
+    assert json.loads(run("project status shop -o json --kubeconfig prod.yaml"))["problems"] == []
+    assert "nothing is deployed" in run("project status blog --kubeconfig prod.yaml", fails=True)
     assert "shop is down" in run("deploy --down --kubeconfig prod.yaml")
     assert len(stored(cluster, "shop")) == 2
     run("deploy --down --volumes --kubeconfig prod.yaml")

@@ -10,6 +10,7 @@ from typing import Final
 
 import orjson
 
+from podling.aiokit.concurrency.tasks import TaskSet
 from podling.cluster.errors import LauncherError
 from podling.cluster.state import cluster_file
 from podling.diagnosis.facts import LISTED, Facts
@@ -20,7 +21,7 @@ from podling.kube.kinds import Kind
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.launcher.checks import applications, questions
-from podling.tools.ui import failover
+from podling.tools.ui import failover, health
 from podling.tools.ui.endpoints import Parameters
 from podling.tools.ui.session import LIST_SECONDS, Session
 from podling.tools.ui.views.cluster import findings_picture, vitals
@@ -33,6 +34,7 @@ REST: Final = 5
 """A big cluster is diagnosed less often: the pause grows by this many times the computing time."""
 FAILURES: Final = 3
 """Consecutive failures after which the last result is withdrawn. One or two may hit an election."""
+NO_QUORUM: Final = "the cluster is down or has no quorum"
 
 
 class _NotChecked(Exception):
@@ -71,7 +73,7 @@ class FindingsFeed:
     def _diagnosed(self) -> Iterator[None]:
         if not self._pages:
             self._picture = None
-            self._task = self._session.tasks.keep(self._keep_diagnosing, name="diagnosis")
+            self._task = self._session.tasks.keep(self._diagnose_with_quorum, name="diagnosis")
         self._pages += 1
         try:
             yield
@@ -80,6 +82,19 @@ class FindingsFeed:
             if self._task and not self._pages:
                 self._task.cancel()
                 self._decoded = {}
+
+    async def _diagnose_with_quorum(self) -> None:
+        """Withdraw the result as soon as the quorum is lost, since a diagnosis then waits long."""
+        checks = health.checks(self._session)
+        async with TaskSet("diagnosis") as tasks, contextlib.aclosing(checks):
+            running: asyncio.Task[None] | None = tasks.keep(self._keep_diagnosing, name="rounds")
+            async for has_quorum in checks:
+                if has_quorum:
+                    running = running or tasks.keep(self._keep_diagnosing, name="rounds")
+                elif running:
+                    running.cancel()
+                    running, why = None, applications.not_checked(NO_QUORUM)
+                    self._picture = findings_picture.unknown(why, is_forbidden=False)
 
     async def _keep_diagnosing(self) -> None:
         failures = 0
@@ -110,7 +125,7 @@ class FindingsFeed:
     async def _gather(self) -> Facts:
         # Without a quorum, caches still answer, but with objects that may be out of date.
         if not await failover.reaches_quorum(self._client, self._session.replicas.values()):
-            raise _NotChecked("the cluster is down or has no quorum")
+            raise _NotChecked(NO_QUORUM)
         # A rule would take a kind that cannot be read for one without objects.
         if forbidden := await self._forbidden():
             names = ", ".join(kind.plural for kind in forbidden)

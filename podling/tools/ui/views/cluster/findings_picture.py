@@ -3,6 +3,7 @@
 from typing import Final
 
 from podling.diagnosis.findings import Diagnosis, Finding
+from podling.diagnosis.pods.case import listing
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
 from podling.tools.ui.views.cluster.vitals import Vitals
@@ -29,7 +30,8 @@ def of(diagnosis: Diagnosis, vitals: Vitals = _WELL) -> Object:
     elif vitals.lost_nodes:
         tone, headline = "warning", f"{_counted(vitals.lost_nodes, 'node')} down"
     elif vitals.failing_pods:
-        tone, headline = "warning", f"{_counted(vitals.failing_pods, 'pod')} failing"
+        count, where = _counted(len(vitals.failing_pods), "pod"), listing(vitals.failing_pods, 1)
+        tone, headline = "warning", f"{count} failing in {where}"
     elif vitals.starting:
         tone, headline = "busy", f"{vitals.starting} not ready yet"
     elif diagnosis.not_checked:

@@ -50,10 +50,10 @@ class NodeBoard:
             self.nodes[name] = after
         self._touch(name)
 
-    def set_pod(self, key: str, pod: Object | None) -> None:
-        summary = (
-            None if pod is None or pod_summary.is_control_plane(pod) else pod_summary.summary(pod)
-        )
+    def set_pod(self, key: str, pod: Object | None, now: float | None = None) -> None:
+        summary = None
+        if pod is not None and not pod_summary.is_control_plane(pod):
+            summary = pod_summary.summary(pod, now=now)
         if (old := self._places.pop(key, None)) is not None:
             self.tones[self._pods[old].pop(key).tone] -= 1
             if not self._pods[old]:

@@ -35,7 +35,12 @@ class NodeFeed:
         self._nodes = nodes = session.informers.informer(NODE)
         self._pods = pods = session.informers.informer(POD)
         nodes.subscribe(lambda name: board.set_node(name, nodes.view(name)))
-        pods.subscribe(lambda key: board.set_pod(key, pods.view(key)))
+
+        def refresh(key: str) -> None:
+            board.set_pod(key, pods.view(key), session.time.now())
+
+        pods.subscribe(refresh)
+        session.tasks.keep(partial(session.time.keep_refreshing, pods, refresh), name="crashes")
 
     async def follow(self, parameters: Parameters) -> AsyncGenerator[object]:
         """The cards are those of the first nodes whose names contain the parameter `node`."""

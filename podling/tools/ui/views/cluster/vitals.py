@@ -1,7 +1,7 @@
 """Counts what is down at this moment, which a diagnosis reports only once it has lasted. Pure."""
 
 from collections.abc import Collection
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from podling.diagnosis import pod_summary, workloads
 from podling.diagnosis.facts import Facts
@@ -10,16 +10,14 @@ from podling.kube import kinds
 from podling.kube.objects import conditions, meta, pod_state
 from podling.kube.objects.meta import Object
 
-CRASH_SECONDS: Final = 30.0
-"""A container counts as failing for this long after a crash, although it runs again."""
-
 
 class Vitals(NamedTuple):
     down: int = 0
     """The workloads that lack a ready pod because something has failed."""
     starting: int = 0
     """The other workloads that lack a ready pod."""
-    failing_pods: int = 0
+    failing_pods: tuple[str, ...] = ()
+    """For each pod that is failing, its workload."""
     lost_nodes: int = 0
 
 
@@ -27,11 +25,12 @@ def of(facts: Facts, silent: Collection[str] = ()) -> Vitals:
     """The nodes in `silent` do not respond, so their pods do not count as ready."""
     unready = (each for each in facts.all(kinds.NODE) if not _is_true(each, "Ready"))
     lost = {*silent, *map(meta.name, unready)}
-    down = starting = failing_pods = 0
+    down = starting = 0
+    failing_pods: list[str] = []
     for workload in workloads.group(facts):
         pods = [*filter(pod_state.is_active, workload.pods)]
-        failing = sum(_is_failing(facts, each) for each in pods)
-        failing_pods += failing
+        failing = sum(pod_summary.summary(each, now=facts.now).tone == "bad" for each in pods)
+        failing_pods += [str(workload.subject)] * failing
         serving = (each for each in pods if pod_state.node_name(each) not in lost)
         if _wants_pods(workload) and not any(map(pod_state.is_ready, serving)):
             is_stranded = any(pod_state.node_name(each) in (*lost, "") for each in pods)
@@ -39,7 +38,7 @@ def of(facts: Facts, silent: Collection[str] = ()) -> Vitals:
                 down += 1
             else:
                 starting += 1
-    return Vitals(down, starting, failing_pods, len(lost))
+    return Vitals(down, starting, tuple(failing_pods), len(lost))
 
 
 def _is_true(obj: Object, condition: str) -> bool:
@@ -54,16 +53,6 @@ def _wants_pods(workload: Workload) -> bool:
         return bool((obj.get("status") or {}).get("desiredNumberScheduled"))
     is_lasting = kind in (kinds.DEPLOYMENT.kind, kinds.STATEFUL_SET.kind, kinds.REPLICA_SET.kind)
     return is_lasting and bool(obj["spec"].get("replicas"))
-
-
-def _is_failing(facts: Facts, pod: Object) -> bool:
-    statuses = (pod.get("status") or {}).get("containerStatuses") or ()
-    endings = ((each.get("lastState") or {}).get("terminated") or {} for each in statuses)
-    return pod_summary.summary(pod).tone == "bad" or any(
-        each.get("exitCode") and facts.seconds_since(each["finishedAt"]) < CRASH_SECONDS
-        for each in endings
-        if each.get("finishedAt")
-    )
 
 
 def _was_ready(workload: Workload) -> bool:

@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import hashlib
+import itertools
 import re
 from pathlib import Path
 from typing import Final
@@ -21,6 +22,7 @@ STYLES: Final = (
     "views/timeline/view.css",
     "views/timeline/drills.css",
 )
+WRITES_AT_ONCE: Final = 200
 _IMPORT: Final = re.compile(r'^import (\{[^}]*\}) from "([^"]+)";$', re.MULTILINE)
 _EXPORT: Final = re.compile(r"^export ((?:async )?(?:function|const|class) (\w+))", re.MULTILINE)
 
@@ -29,10 +31,12 @@ async def content(follower: Follower, title: str) -> Object:
     """Return all writes that the follower has at this moment: see `Content` in `exported.js`."""
     history, state = follower.history, follower.state() | {"problem": ""}
     writes, left_out = list(history.newest_first()), history.left_out()
-    differences = {}
-    for each in writes:
-        differences[each.row["id"]] = each.difference()
-        await asyncio.sleep(0)  # A long history must not hold up the views.
+    differences: dict[str, list[str]] = {}
+    # A long history must not hold up the views. But each turn of the event loop is slow while the
+    # history is being read, so there must be few.
+    for batch in itertools.batched(writes, WRITES_AT_ONCE, strict=False):
+        differences |= {each.row["id"]: each.difference() for each in batch}
+        await asyncio.sleep(0)
     return {
         "title": title,
         "rows": [each.row for each in writes],

@@ -13,7 +13,7 @@ def endpoints(session: Session) -> Endpoints:
     return Endpoints(
         feeds={
             "workloads": partial(overview.feed, session, watchers),
-            "object": partial(details.feed, session.client),
+            "object": partial(details.feed, session.client, session.time),
             "logs": partial(logs.feed, session.client, watchers),
         }
     )

@@ -10,16 +10,17 @@ from http import HTTPStatus
 from typing import Final, NamedTuple, NoReturn
 
 from podling.aiokit.concurrency.tasks import TaskSet
-from podling.diagnosis import owner_summary
+from podling.diagnosis import owner_summary, pod_summary
 from podling.kube import kinds
 from podling.kube.client import discovery
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
 from podling.kube.encoding import yaml_writer
 from podling.kube.kinds import Kind
-from podling.kube.objects import field_selectors, meta, pod_state
+from podling.kube.objects import field_selectors, meta, pod_state, project_labels
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
+from podling.tools.ui.cluster_time import ClusterTime
 from podling.tools.ui.endpoints import Parameters
 from podling.tools.ui.redaction import redacted
 from podling.tools.ui.views.workloads import watching
@@ -67,7 +68,7 @@ async def read(client: Client, target: Target) -> Object | None:
     return redacted(obj)
 
 
-async def feed(client: Client, parameters: Parameters) -> AsyncGenerator[object]:
+async def feed(client: Client, time: ClusterTime, parameters: Parameters) -> AsyncGenerator[object]:
     target = await target_of(client, parameters)
     name = field_selectors.escape(target.name)
     about = f"involvedObject.kind={target.kind.kind},involvedObject.name={name}"
@@ -83,10 +84,14 @@ async def feed(client: Client, parameters: Parameters) -> AsyncGenerator[object]
                 events = listed.items
             except ApiError as error:
                 problem = str(error)
-            if (latest := panel_content(target, obj, events) | {"eventsProblem": problem}) != sent:
+            now = time.now()
+            latest = panel_content(target, obj, events, now) | {"eventsProblem": problem}
+            if latest != sent:
                 yield (sent := latest)
             await asyncio.sleep(FRAME_SECONDS)
-            await changed.wait()
+            may_recover = obj and target.kind == kinds.POD and pod_summary.recent_crash(obj, now)
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(changed.wait(), RETRY_SECONDS if may_recover else None)
 
 
 async def _notice(
@@ -103,7 +108,9 @@ async def _notice(
         changed.set()
 
 
-def panel_content(target: Target, obj: Object | None, events: list[Object]) -> Object:
+def panel_content(
+    target: Target, obj: Object | None, events: list[Object], now: float | None = None
+) -> Object:
     """Return what the panel shows. `events` may include those of earlier objects of that name."""
     if obj is not None:
         own = (None, "", meta.uid(obj), target.name)  # Kubelets give a Node's name as its UID.
@@ -114,7 +121,8 @@ def panel_content(target: Target, obj: Object | None, events: list[Object]) -> O
     found: Object = {"events": [_event(each) for each in events], "object": None}
     if obj is None:
         return found
-    summary, progress = owner_summary.state(obj, next(filter(owner_summary.explains, events), None))
+    warning = next(filter(owner_summary.explains, events), None)
+    summary, progress = owner_summary.state(obj, warning, now)
     related = [
         {"role": "Owner", "api": each["apiVersion"], "kind": each["kind"], "name": each["name"]}
         for each in meta.owner_references(obj)[:10]
@@ -128,11 +136,18 @@ def panel_content(target: Target, obj: Object | None, events: list[Object]) -> O
         "created": meta.metadata(obj).get("creationTimestamp", ""),
         "progress": progress and progress._asdict(),
         "related": related,
+        "service": _service(obj),
         "hasLogs": is_custom or target.kind in watching.WORKLOADS,
         "isWorkload": target.kind in watching.WORKLOADS,
         **summary._asdict(),
     }
     return found
+
+
+def _service(obj: Object) -> str:
+    """Return the service of a project whose workload this is, or ""."""
+    is_own = obj["kind"] in ("Deployment", "Job", "CronJob") and not meta.controller_of(obj)
+    return meta.name(obj) if is_own and project_labels.is_own(obj, meta.namespace(obj)) else ""
 
 
 def _event(event: Object) -> Object:

@@ -1,12 +1,12 @@
 """Filters, collapses and pages the tree into the few rows that the page shows. Pure."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final, Self
 
 from podling.diagnosis.owner_summary import UNKNOWN, State
-from podling.diagnosis.pod_summary import Summary
+from podling.diagnosis.pod_summary import CRASHING, OUT_OF_MEMORY, Summary
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
 from podling.tools.ui.views.workloads.tree import Item, Tree
@@ -21,6 +21,8 @@ FEW: Final = 6
 """Up to this many top-level owners are expanded from the start."""
 DEPTH_MAX: Final = 16
 _TROUBLE: Final = ("bad", "warning")
+_TOTALS: Final = {"good": "running", "busy": "changing", "warning": "held up", "bad": "failing"}
+"""What the page calls the pods of each tone."""
 _URGENCY: Final = {"bad": 0, "warning": 1, "busy": 2, "idle": 3, "good": 3}
 
 
@@ -60,14 +62,15 @@ class _Branch:
 
 def picture(tree: Tree, selection: Selection) -> Object:
     """Return one page of rows, with the totals of the chosen namespace."""
+    found = _found(tree, selection)
     roots = sorted(
-        (root for root in _BranchBuilder(tree, selection).roots() if root.is_kept),
+        (root for root in _BranchBuilder(tree, selection, found).roots() if root.is_kept),
         key=lambda root: (root.item.namespace, root.item.name, root.item.kind),
     )
     page = min(selection.page, max(0, len(roots) - 1) // PAGE)
     rows: list[Object] = []
     for root in roots[page * PAGE :][:PAGE]:
-        is_open = len(roots) <= FEW or not _matches(root.item, selection)
+        is_open = len(roots) <= FEW or (found is not None and root.item.uid not in found)
         _add_rows(rows, root, 1, selection, is_open=is_open)
     items, wanted = tree.items.values(), selection.namespace
     # Without the control plane, the total is that of the view Cluster.
@@ -89,7 +92,10 @@ def picture(tree: Tree, selection: Selection) -> Object:
 class _BranchBuilder:
     """Builds the tree's branches. It visits each item once, even if ownership has a cycle."""
 
-    def __init__(self, tree: Tree, selection: Selection) -> None:
+    def __init__(self, tree: Tree, selection: Selection, found: Container[str] | None) -> None:
+        """`found` has the UIDs that match the search, if there is one."""
+        self.branches: list[_Branch] = []
+        self._found = found
         self._tree = tree
         self._selection = selection
         wanted = ("", selection.namespace)
@@ -112,7 +118,7 @@ class _BranchBuilder:
 
     def _grow(self, item: Item, depth: int, *, is_found: bool = False) -> _Branch:
         self._left.pop(item.uid, None)
-        is_found = is_found or _matches(item, self._selection)
+        is_found = is_found or self._found is None or item.uid in self._found
         summary = item.state.summary
         branch = _Branch(item, [], item if summary.sentence else None)
         is_needed = item.is_pod or kinds.find_kind(item.api, item.kind) is not None
@@ -132,6 +138,7 @@ class _BranchBuilder:
         is_noise = is_noise or (depth > 1 and _is_retired(item) and not self._selection.search)
         is_wanted = summary.tone in _TROUBLE or not is_noise
         branch.is_kept = bool(branch.children) or (is_needed and is_found and is_wanted)
+        self.branches.append(branch)
         return branch
 
 
@@ -149,8 +156,20 @@ def _placeholder(child: Item) -> Item:
     return Item(uid, api, kind, namespace, name, State(UNKNOWN), words=f"{kind}/{name}".lower())
 
 
-def _matches(item: Item, selection: Selection) -> bool:
-    return not selection.search or all(word in item.words for word in selection.search)
+def _found(tree: Tree, selection: Selection) -> set[str] | None:
+    """Search what the rows show. The state of an owner depends on its pods."""
+    if not selection.search:
+        return None
+    builder, found = _BranchBuilder(tree, Selection(selection.namespace), None), set()
+    for _root in builder.roots():
+        while builder.branches:
+            branch = builder.branches.pop()
+            item, (tone, label, _) = branch.item, _shown(branch)[0]
+            total = _TOTALS.get(tone, tone) if item.is_pod else ""
+            text = f"{item.words} {item.namespace} {label.lower()} {total}"
+            if all(word in text for word in selection.search):
+                found.add(item.uid)
+    return found
 
 
 def _rank(cause: Item) -> tuple[int, bool, str]:
@@ -185,19 +204,27 @@ def _ordered(children: list[_Branch]) -> list[_Branch]:
     return owners[::-1] + pods
 
 
+def _shown(branch: _Branch) -> tuple[Summary, str]:
+    """Return the state of a row, and the name of the item below it that its sentence is about."""
+    (summary, progress), cause = branch.item.state, branch.cause
+    if cause is None or cause is branch.item:
+        return summary, ""
+    worst = cause.state.summary
+    if worst.tone in _TROUBLE and (summary.tone == "busy" or not summary.label):
+        is_scaling = summary.label in ("", "Scaling")
+        summary = Summary("warning", "Degraded" if is_scaling else summary.label)
+        if is_scaling and progress and not progress.done:
+            summary = Summary("bad", "None ready")
+    elif summary.tone == "good" and worst.label in (CRASHING, OUT_OF_MEMORY):
+        summary = Summary("warning", "Degraded")  # Its pod is ready between two crashes.
+    if worst.tone == "busy" and summary.tone == "good":
+        return summary, ""
+    return summary._replace(sentence=worst.sentence), cause.name
+
+
 def _row(branch: _Branch, level: int, shown: int) -> Object:
-    item, cause = branch.item, branch.cause
-    summary, progress = item.state
-    about = ""
-    if cause is not None and cause is not item:
-        worst = cause.state.summary
-        if worst.tone in _TROUBLE and (summary.tone == "busy" or not summary.label):
-            is_scaling = summary.label in ("", "Scaling")
-            summary = Summary("warning", "Degraded" if is_scaling else summary.label)
-            if is_scaling and progress and not progress.done:
-                summary = Summary("bad", "None ready")
-        if worst.tone != "busy" or summary.tone != "good":
-            summary, about = summary._replace(sentence=worst.sentence), cause.name
+    item, progress = branch.item, branch.item.state.progress
+    summary, about = _shown(branch)
     return {
         "uid": item.uid,
         "api": item.api,

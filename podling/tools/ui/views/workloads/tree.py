@@ -39,10 +39,10 @@ class Item:
     is_control_plane: bool = False
 
 
-def item_of(obj: Object, warning: Object | None = None) -> Item:
-    """Return the tree's item for an object. `warning` is as for `owner_summary.state`."""
+def item_of(obj: Object, warning: Object | None = None, now: float | None = None) -> Item:
+    """Return an object's item. The other arguments are as for `owner_summary.state`."""
     api, kind, name = obj["apiVersion"], obj["kind"], meta.name(obj)
-    state, is_pod = owner_summary.state(obj, warning), (api, kind) == ("v1", "Pod")
+    state, is_pod = owner_summary.state(obj, warning, now), (api, kind) == ("v1", "Pod")
     revision = meta.annotations(obj).get(owner_summary.REVISION, "")[:10]
     detail = revision and f"revision {revision}"
     if is_pod:

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 from collections.abc import Callable
+from functools import partial
 from http import HTTPStatus
 from typing import Final
 
@@ -57,6 +58,10 @@ class Watcher:
             self._follow(session.informers.informer(kind, namespace=namespace))
         self._warnings.subscribe(self._on_warning, existing=False)
         session.tasks.keep(self._follow_custom_kinds, name="custom owners")
+        refresh = self._refreshers[kinds.POD.api_version, kinds.POD.kind]
+        session.tasks.keep(
+            partial(session.time.keep_refreshing, self.pods, refresh), name="crashes"
+        )
 
     @property
     def has_pods(self) -> bool:
@@ -77,7 +82,7 @@ class Watcher:
             if obj is None:
                 self.tree.remove(before)
                 return
-            item = item_of(obj, self._warning(obj["metadata"]["uid"]))
+            item = item_of(obj, self._warning(obj["metadata"]["uid"]), self._session.time.now())
             if before != item.uid:
                 self.tree.remove(before)
             if item.owner and (item.owner.api, item.owner.kind) not in self.tree.owner_kinds:

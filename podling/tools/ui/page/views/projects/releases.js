@@ -1,8 +1,8 @@
-// A row for each project, with its current release.
+// A row for each project, with the history of its releases.
 
 import { h } from "../../shell/dom.js";
 import { link } from "../../shell/router.js";
-import { badge, emptyState } from "../../shell/states.js";
+import { badge, emptyState, notice } from "../../shell/states.js";
 import { age } from "../workloads/parts.js";
 
 /**
@@ -10,9 +10,14 @@ import { age } from "../workloads/parts.js";
  *   author: string, commit: string, isModified: boolean}} Release
  */
 /**
- * `attempt` is a newer release that has failed or is unfinished.
- * @typedef {{name: string, state: string, release: Release, attempt: Release | null}} Project
+ * `release` is the number of the current one, and `history` has the newest first.
+ * @typedef {{name: string, state: string, tone: Tone, release: number, differences: string[],
+ *   services: string[], history: Release[]}} Project
  */
+/** @typedef {import("../../shell/states.js").Tone} Tone */
+
+/** @type {Record<string, Tone>} */
+const TONES = { succeeded: "idle", failed: "bad", unfinished: "busy" };
 
 /** @param {Project[]} projects */
 export function releases(projects) {
@@ -23,31 +28,49 @@ export function releases(projects) {
 }
 
 /** @param {Project} project */
-function row({ name, state, release, attempt }) {
-  const { number, action, time, author, commit, isModified } = release;
+function row(project) {
+  const { name, state, tone, release, differences, history } = project;
+  const differs = `What runs is not release ${release}: ${differences.join("; ")}.`;
+  const logs = { href: link("projects", { project: name }), "aria-label": `Logs of ${name}` };
+  return h(
+    "li",
+    { "data-key": name },
+    h("a", { href: link("workloads", { namespace: name }) }, name),
+    h("span", {}, badge(tone, state)),
+    h("span", {}, h("strong", {}, `Release ${release}`), " · ", h("a", logs, "Logs")),
+    differences.length > 0 && notice("warning", differs),
+    h(
+      "ol",
+      { class: "history small", "aria-label": `History of ${name}` },
+      history.map((each) => entry(project, each)),
+    ),
+  );
+}
+
+/**
+ * @param {Project} project
+ * @param {Release} release
+ */
+function entry(project, { number, outcome, reason, action, time, author, commit, isModified }) {
   const origin = [
     action,
     time && `${age(time)} ago`,
     author && `by ${author}`,
     commit && `commit ${commit.slice(0, 8)}${isModified ? " (modified)" : ""}`,
   ];
+  const isCurrent = number === project.release && outcome === "succeeded";
+  const href = link("projects", { project: project.name, release: number });
+  const label = `Logs of release ${number} of ${project.name}`;
   return h(
     "li",
-    { "data-key": name },
-    h("a", { href: link("workloads", { namespace: name }) }, name),
-    h("span", {}, state),
+    { "data-key": number },
+    h("span", {}, `Release ${number} · `, h("a", { href, "aria-label": label }, "Logs")),
+    h("span", {}, isCurrent ? badge("good", "current") : badge(TONES[outcome] ?? "idle", outcome)),
     h(
       "span",
       {},
-      h("strong", {}, `Release ${number} `),
       h("span", { class: "muted", title: time }, origin.filter(Boolean).join(" · ")),
+      Boolean(reason) && h("span", { class: "error" }, reason),
     ),
-    [release, attempt].map((each) => each && each.outcome !== "succeeded" && trouble(each)),
   );
-}
-
-/** @param {Release} release */
-function trouble({ number, outcome, reason }) {
-  const tone = outcome === "failed" ? "bad" : "busy";
-  return h("p", { class: "small" }, badge(tone, `Release ${number}: ${outcome}`), " ", reason);
 }

@@ -1,20 +1,30 @@
-// The view Projects: the release that each project runs, and the copy of each volume.
+// The view Projects: the releases and the logs of each project, and the copy of each volume.
 
 import { h, update } from "../../shell/dom.js";
 import { subscribe } from "../../shell/server.js";
 import { heading, notice } from "../../shell/states.js";
+import { logPanel } from "./logs.js";
 import { releases } from "./releases.js";
 import { volumes } from "./volumes.js";
 
-const EXPLANATION = "The release that each project runs, and whether its data has a copy.";
+const EXPLANATION = "The releases and logs of each project, and whether its data has a copy.";
 
 /** @type {import("../../shell/router.js").Mount} */
-export function mount(root, _, signal) {
+export function mount(root, parameters, signal) {
+  const logs = logPanel(signal);
+  /** @param {import("./releases.js").Project[]} projects */
+  const draw = (projects) => {
+    logs.offer(projects);
+    return releases(projects);
+  };
   root.append(
     heading("Projects", EXPLANATION),
-    section("Releases", releases, signal),
+    logs.element,
+    section("Releases", draw, signal),
     section("Volumes", volumes, signal),
   );
+  logs.show(parameters);
+  return logs.show;
 }
 
 /**

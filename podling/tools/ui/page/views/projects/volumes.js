@@ -3,12 +3,12 @@
 import { h } from "../../shell/dom.js";
 import { link } from "../../shell/router.js";
 import { badge, emptyState, notice, withCode } from "../../shell/states.js";
-import { counted } from "../workloads/parts.js";
+import { age, counted } from "../workloads/parts.js";
 
 /** @typedef {import("../../shell/states.js").Tone} Tone */
 /**
  * @typedef {{name: string, claim: string, place: string, tone: Tone, copy: string,
- *   notes: string[]}} Volume
+ *   notes: string[], lastBackup: string, lastProjectBackup: string}} Volume
  */
 /** @typedef {{tone: Tone, verdict: string, notes: string[], volumes: Volume[], total: number}} Picture */
 
@@ -25,14 +25,18 @@ export function volumes({ tone, verdict, notes, volumes: shown, total }) {
 }
 
 /** @param {Volume} volume */
-function row({ name, claim, place, tone, copy, notes }) {
+function row({ name, claim, place, tone, copy, notes, lastBackup, lastProjectBackup }) {
   const address = link("workloads", { api: "v1", kind: "PersistentVolume", name });
+  const backups = [
+    lastBackup && ` · cluster backup ${age(lastBackup)} ago`,
+    lastProjectBackup && ` · project backup ${age(lastProjectBackup)} ago`,
+  ];
   return h(
     "li",
     { "data-key": name },
     h("a", { href: address }, claim || name),
     h("span", {}, place),
-    h("span", {}, badge(tone, `Copy: ${copy}`)),
+    h("span", {}, badge(tone, `Copy: ${copy}`), h("span", { class: "muted small" }, backups)),
     notes.map(note),
   );
 }

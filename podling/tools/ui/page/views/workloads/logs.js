@@ -1,14 +1,15 @@
 // The merged logs of a pod, or of all pods below an owner.
 
 import { h, update } from "../../shell/dom.js";
+import { link } from "../../shell/router.js";
 import { subscribe } from "../../shell/server.js";
 import { emptyState, notice } from "../../shell/states.js";
 import { counted } from "./parts.js";
 
-/** @typedef {{pod: string, container: string, time: string, text: string, isNote: boolean}} Line */
+/** @typedef {{pod: string, container?: string, time: string, text: string, isNote: boolean}} Line */
 /**
- * @typedef {{lines: Line[], dropped: number, isFirst: boolean, pods: number, streams: number,
- *   containers: number, isLimited: boolean, problem: string}} Batch
+ * @typedef {{lines: Line[], dropped: number, isFirst: boolean, containers?: number}} Batch
+ * @typedef {Batch & {pods: number, streams: number, isLimited: boolean, problem: string}} Followed
  */
 
 const LINES_MAX = 2000;
@@ -16,38 +17,73 @@ const TRIMMED = `Earlier lines are left out. The page keeps ${counted(LINES_MAX,
 const CLOCK = new Intl.DateTimeFormat("en-US", { timeStyle: "medium", hourCycle: "h23" });
 
 /**
- * Returns an element that follows the logs until `signal` is aborted.
- * @param {{uid: string, ns: string, name: string}} owner
+ * Returns an element that follows the logs until `signal` is aborted. The current ones are followed
+ * also while the earlier ones are shown, because those of a replaced pod cannot be read again.
+ * @param {{uid: string, ns: string, name: string, service: string}} owner
  * @param {AbortSignal} signal
  */
-export function logs({ uid, ns, name }, signal) {
-  const lines = h("div", { class: "lines", role: "log", "aria-live": "off", tabindex: 0 });
-  const [status, problem] = [h("span", { class: "muted small" }), h("div", { class: "problem" })];
+export function logs(owner, signal) {
   const button = h("button", { type: "button", "aria-pressed": "false" }, "Before last restart");
+  const address = link("projects", { project: owner.ns, service: owner.service });
+  const kept = Boolean(owner.service) && h("a", { class: "small", href: address }, "Older logs");
+  const tools = h("div", { class: "tools" }, h("span"), kept, button);
+  const element = h("div", { class: "logs" });
+  const current = following(owner, false, signal);
   let stop = new AbortController();
-  lines.ariaLabel = "Log lines";
 
   /** @param {boolean} isPrevious */
-  const follow = (isPrevious) => {
+  const show = (isPrevious) => {
     stop.abort();
     stop = new AbortController();
     button.ariaPressed = String(isPrevious);
-    const parameters = { uid, ns, previous: isPrevious ? "1" : "" };
-    subscribe("logs", parameters, {
-      signal: AbortSignal.any([signal, stop.signal]),
-      onError: (message) => update(problem, notice("bad", message)),
-      /** @param {Batch} batch */
-      onData: (batch) => {
-        append(lines, batch, name);
-        update(status, followed(batch, isPrevious));
-        const absent = !lines.firstChild && absence(batch, isPrevious);
-        update(problem, batch.problem ? notice("warning", batch.problem) : absent);
-      },
-    });
+    const until = AbortSignal.any([signal, stop.signal]);
+    const [status, ...rest] = isPrevious ? following(owner, true, until) : current;
+    tools.firstChild?.replaceWith(status);
+    while (tools.nextSibling) tools.nextSibling.remove();
+    element.append(...rest);
+    scrollToEnd(element);
   };
-  button.onclick = () => follow(button.ariaPressed !== "true");
-  follow(false);
-  return h("div", { class: "logs" }, h("div", { class: "tools" }, status, button), problem, lines);
+  button.onclick = () => show(button.ariaPressed !== "true");
+  element.append(tools);
+  show(false);
+  return element;
+}
+
+/**
+ * The browser forgets how far an element was scrolled when it leaves the page.
+ * @param {HTMLElement} parent
+ */
+export function scrollToEnd(parent) {
+  const lines = parent.querySelector(".log-lines");
+  if (lines) lines.scrollTop = lines.scrollHeight;
+}
+
+export function emptyLines() {
+  const attributes = { role: "log", "aria-live": "off", "aria-label": "Log lines", tabindex: 0 };
+  return h("div", { class: "log-lines", ...attributes });
+}
+
+/**
+ * Returns the elements for the status, for a problem, and for the lines.
+ * @param {{uid: string, ns: string, name: string}} owner
+ * @param {boolean} isPrevious
+ * @param {AbortSignal} signal
+ */
+function following({ uid, ns, name }, isPrevious, signal) {
+  const [status, problem] = [h("span", { class: "muted small" }), h("div", { class: "problem" })];
+  const [lines, parameters] = [emptyLines(), { uid, ns, previous: isPrevious ? "1" : "" }];
+  subscribe("logs", parameters, {
+    signal,
+    onError: (message) => update(problem, notice("bad", message)),
+    /** @param {Followed} batch */
+    onData: (batch) => {
+      append(lines, batch, name);
+      update(status, followed(batch, isPrevious));
+      const absent = !lines.firstChild && absence(batch, isPrevious);
+      update(problem, batch.problem ? notice("warning", batch.problem) : absent);
+    },
+  });
+  return [status, problem, lines];
 }
 
 /**
@@ -56,7 +92,7 @@ export function logs({ uid, ns, name }, signal) {
  * @param {Batch} batch
  * @param {string} owner
  */
-function append(lines, batch, owner) {
+export function append(lines, batch, owner) {
   if (batch.isFirst) lines.replaceChildren();
   const isAtEnd = lines.scrollHeight - lines.scrollTop - lines.clientHeight < 40;
   if (batch.dropped) {
@@ -64,7 +100,7 @@ function append(lines, batch, owner) {
   }
   for (const line of batch.lines) {
     const pod = line.pod === owner ? "" : line.pod;
-    const source = [pod, batch.containers > 1 && line.container].filter(Boolean).join("/");
+    const source = [pod, (batch.containers ?? 1) > 1 && line.container].filter(Boolean).join("/");
     lines.append(
       h(
         "div",
@@ -83,7 +119,7 @@ function append(lines, batch, owner) {
 }
 
 /**
- * @param {Batch} batch
+ * @param {Followed} batch
  * @param {boolean} isPrevious
  */
 function followed({ streams, pods, isLimited }, isPrevious) {
@@ -93,7 +129,7 @@ function followed({ streams, pods, isLimited }, isPrevious) {
 }
 
 /**
- * @param {Batch} batch
+ * @param {Followed} batch
  * @param {boolean} isPrevious
  */
 function absence({ pods, streams }, isPrevious) {

@@ -4,14 +4,14 @@ import { h, update } from "../../shell/dom.js";
 import { link } from "../../shell/router.js";
 import { subscribe } from "../../shell/server.js";
 import { badge, emptyState, notice } from "../../shell/states.js";
-import { logs } from "./logs.js";
+import { logs, scrollToEnd } from "./logs.js";
 import { age, progressBar } from "./parts.js";
 
 /** @typedef {import("./parts.js").Target} Target */
 /** @typedef {import("./parts.js").State} State */
 /**
  * @typedef {State & {uid: string, ns: string, yaml: string, created: string, hasLogs: boolean,
- *   isWorkload: boolean, related: (Target & {role: string})[]}} Described
+ *   service: string, isWorkload: boolean, related: (Target & {role: string})[]}} Described
  * @typedef {{uid: string, isWarning: boolean, reason: string, message: string, source: string,
  *   count: number, time: string}} ClusterEvent
  * @typedef {{object: Described | null, events: ClusterEvent[], eventsProblem: string}} Details
@@ -35,15 +35,26 @@ export function panel(target, navigation, signal) {
   let object;
   /** @type {import("./tree.js").Row[]} */
   let rows = [];
-  let [problem, chosen, content, stopContent] = ["", "", "", new AbortController()];
+  let [problem, chosen, content] = ["", "", ""];
+  /** @type {{uid: string, element: HTMLElement, stop: AbortController} | undefined} */
+  let followed;
 
+  // The logs are followed behind the other tabs too, so that no line of a replaced pod is lost.
+  const logsOf = (/** @type {Described} */ owner) => {
+    if (followed?.uid !== owner.uid) {
+      followed?.stop.abort();
+      const stop = new AbortController();
+      const element = logs({ ...target, ...owner }, AbortSignal.any([signal, stop.signal]));
+      followed = { uid: owner.uid, element, stop };
+    }
+    return followed.element;
+  };
   const drawBody = (/** @type {string} */ tab) => {
     const wanted = `${tab} ${object?.uid}`;
     if (content !== wanted) {
-      stopContent.abort();
-      [content, stopContent] = [wanted, new AbortController()];
-      const until = AbortSignal.any([signal, stopContent.signal]);
-      body.replaceChildren(tab === "logs" && object ? logs({ ...target, ...object }, until) : "");
+      content = wanted;
+      body.replaceChildren(tab === "logs" && object ? logsOf(object) : "");
+      scrollToEnd(body);
       body.role = "tabpanel";
       body.ariaLabel = tab;
     }
