@@ -8,7 +8,6 @@ from podling.cluster import project_logs
 from podling.cluster.project_logs import Line, Query
 from podling.deploy import model
 from podling.kube.client.client import Client
-from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
 from podling.tools.ui.endpoints import Parameters
@@ -36,9 +35,8 @@ async def feed(client: Client, parameters: Parameters) -> AsyncGenerator[object]
                 shown = [*map(_shown, lines[-TAIL_LINES:])]
                 yield {"lines": shown, "dropped": len(lines) - len(shown), "isFirst": is_first}
                 is_first = False
-    except NotFound as error:
-        raise ValueError(f"{error}. If the cluster is older, it needs `podling upgrade`.") from None
-    raise TransportError("The cluster has ended the logs, so they are read again.")
+    except NotFound:
+        raise ValueError("This cluster keeps no logs yet; it needs `podling upgrade`.") from None
 
 
 def _shown(line: Line) -> Object:
