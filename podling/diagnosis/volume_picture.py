@@ -26,12 +26,12 @@ def judged(situation: Situation) -> Object:
     rows.sort(key=lambda row: _URGENCY.index(row["tone"]))
     others = [each.text for own in by_subject.values() for each in own]
     verdict = volume_safety.verdict(situation, concerns)
-    return _picture(rows, rows[0]["tone"] if rows else "idle", verdict, others)
+    return of_rows(rows, verdict, others)
 
 
 def unjudged(volumes: Sequence[Volume], why: str, copy: str) -> Object:
     """Return the picture of volumes whose copies are all described by the words `copy`."""
-    return _picture([_row(each, each.owner, "idle", copy) for each in volumes], "idle", why)
+    return of_rows([_row(each, each.owner, "idle", copy) for each in volumes], why)
 
 
 def not_checked(volumes: Sequence[Volume], why: str) -> Object:
@@ -39,7 +39,9 @@ def not_checked(volumes: Sequence[Volume], why: str) -> Object:
     return picture | {"isChecked": False}
 
 
-def _picture(rows: list[Object], tone: str, verdict: str, notes: Sequence[str] = ()) -> Object:
+def of_rows(rows: list[Object], verdict: str, notes: Sequence[str] = ()) -> Object:
+    """The most urgent row comes first."""
+    tone = rows[0]["tone"] if rows else "idle"
     shown = {"volumes": rows[:VOLUMES_MAX], "total": len(rows)}
     return {"tone": tone, "verdict": verdict, "notes": notes, "isChecked": True, **shown}
 

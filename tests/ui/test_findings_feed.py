@@ -83,5 +83,6 @@ async def test_the_headline_is_not_checked_within_seconds_of_losing_the_quorum(p
         began = loop.time()
         await anext(each async for each in pictures if "not checked" in each["headline"])
         assert loop.time() - began < 12
-        podling_cluster.chaos.heal()
+        podling_cluster.chaos.resume("replica-1")
+        podling_cluster.chaos.resume("replica-2")
         await anext(each async for each in pictures if each["tone"] == "good")

@@ -62,6 +62,7 @@ def test_the_history_the_difference_and_the_log_of_a_failed_release(browser, pod
         expect(history).to_have_count(3)
         expect(history.first).to_contain_text("worker does not start")
         expect(page.get_by_label("Releases")).to_contain_text("What runs is not release 2")
+        expect(page.get_by_label("Volumes")).to_contain_text("No volumes")
         page.get_by_label("Logs of release 3").click()
         lines = page.get_by_role("log")
         expect(lines).to_contain_text(SCRIPT)

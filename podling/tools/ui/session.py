@@ -32,6 +32,8 @@ class Session:
     config: Kubeconfig
     client: Client
     """Fails over between the replicas."""
+    patient_client: Client
+    """The same, for the requests that may take long."""
     replicas: Mapping[str, Client]
     """One client per replica, by name. If the replicas are unknown, it holds only `client`."""
     informers: InformerFactory
@@ -84,4 +86,4 @@ async def opened(config: Kubeconfig, layout: Layout | None) -> AsyncIterator[Ses
         stack.push_async_callback(informers.stop)
         tasks = await stack.enter_async_context(TaskSet("ui"))
         time = ClusterTime(any_one, layout)
-        yield Session(config, any_one, each_alone, informers, tasks, rng, layout, time)
+        yield Session(config, any_one, lister, each_alone, informers, tasks, rng, layout, time)

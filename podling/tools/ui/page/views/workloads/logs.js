@@ -15,6 +15,13 @@ import { counted } from "./parts.js";
 const LINES_MAX = 2000;
 const TRIMMED = `Earlier lines are left out. The page keeps ${counted(LINES_MAX, "line")}.`;
 const CLOCK = new Intl.DateTimeFormat("en-US", { timeStyle: "medium", hourCycle: "h23" });
+const DAY = new Intl.DateTimeFormat("en-US", { month: "short", day: "numeric" });
+
+/** @param {Date} time */
+function clock(time) {
+  const isToday = time.toDateString() === new Date().toDateString();
+  return isToday ? CLOCK.format(time) : `${DAY.format(time)} ${CLOCK.format(time)}`;
+}
 
 /**
  * Returns an element that follows the logs until `signal` is aborted. The current ones are followed
@@ -105,7 +112,7 @@ export function append(lines, batch, owner) {
       h(
         "div",
         { class: line.isNote && "note" },
-        line.time && h("time", { title: line.time }, `${CLOCK.format(new Date(line.time))} `),
+        line.time && h("time", { title: line.time }, `${clock(new Date(line.time))} `),
         source && h("span", { class: "source" }, `${source} `),
         line.text,
       ),
