@@ -44,9 +44,19 @@ def test_a_release_its_copy_and_the_loss_of_its_machine_are_shown(lan):
             expect(volumes).to_contain_text("cannot be mounted, because vm2 is down")
             expect(volumes.get_by_role("alert")).to_contain_text("Not all data would survive")
             expect(releases).to_contain_text("0 of 1 services ready")
+            page.get_by_label("Logs of shop").click()
+            expect(page.get_by_role("log").locator(".note")).to_contain_text("node-vm2")
             assert overflowing_on_a_phone(page) == []
             assert serious_violations(page) == []
 
+    first("podling kubeconfig --project shop --user ann --read-only >ann.yaml")
     with first.started("podling ui --no-browser") as ui:
         # The page is served only to its own machine, so the browser is started in that network.
         first.call(watch, ui.stdout.readline().split()[-1])
+
+    status = json.loads(first("podling project status shop --kubeconfig ann.yaml -o json"))
+    [volume] = status["volumes"]
+    assert (volume["place"], status["nodes_down"]) == ("vm2", ["node-vm2"])
+    assert volume["copy"].startswith("on vm1")
+    assert "vm2 is down" in volume["notes"][0]
+    assert "volumes need attention: data" in status["problems"]

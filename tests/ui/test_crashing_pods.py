@@ -1,12 +1,22 @@
 """All views agree on a pod that crashes now and then."""
 
+import asyncio
+import contextlib
+import json
+
 import pytest
 
+from podling.aiokit.timing.clock import system_wall_clock
 from podling.diagnosis import pod_summary
 from podling.diagnosis.findings import Diagnosis
+from podling.kube.client import kubeconfig
+from podling.kube.objects import timestamps
+from podling.tools.ui import session
+from podling.tools.ui.views import cluster, workloads
 from podling.tools.ui.views.cluster import findings_picture, vitals
 from podling.tools.ui.views.workloads.picture import Selection, picture
 from podling.tools.ui.views.workloads.tree import Tree, item_of
+from tests import manifests
 from tests.podling.diagnosis.cluster_picture import NOW, ago
 from tests.ui.test_vitals import facts, owner, pod
 
@@ -48,3 +58,26 @@ def test_a_pod_that_is_being_restarted_is_not_stuck():
     ended = {"terminated": {"exitCode": 1, "finishedAt": ago(300)}}
     between = pod(owner(), {"state": {"waiting": {}}, "lastState": ended})
     assert pod_summary.summary(between, "Back-off restarting failed container").label == "Crashing"
+
+
+@pytest.mark.e2e
+@pytest.mark.release
+async def test_the_tree_and_the_nodes_forget_a_crash_although_nothing_is_written(podling_api):
+    podling_api.apply(manifests.pod("web", nodeName="elsewhere"))
+    finished = timestamps.format_time(system_wall_clock() - pod_summary.CRASH_SECONDS + 10)
+    ended = {"terminated": {"exitCode": 1, "finishedAt": finished}}
+    status = {
+        "conditions": [{"type": "Ready", "status": "True"}],
+        "containerStatuses": [{"name": "app", "ready": True, "lastState": ended}],
+    }
+    patch = json.dumps({"status": status})
+    podling_api.kubectl("patch", "pod/web", "--subresource=status", "--type=merge", "-p", patch)
+    async with (
+        asyncio.timeout(60),
+        session.opened(kubeconfig.load(podling_api.kubeconfig), None) as opened,
+        contextlib.aclosing(workloads.endpoints(opened).feeds["workloads"]({})) as tree,
+        contextlib.aclosing(cluster.endpoints(opened).feeds["nodes"]({})) as nodes,
+    ):
+        for tone in ("bad", "good"):
+            for feed in (tree, nodes):
+                await anext(each async for each in feed if each["pods"].get(tone))

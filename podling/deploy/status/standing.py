@@ -121,7 +121,7 @@ def _service(live: Live, workload: Object, now: float, lost: Collection[str]) ->
         shown = min(troubled, key=lambda each: each.tone != "bad")
     elif kind == "Deployment" and release_labels.completed_at(workload):
         shown = pod_summary.COMPLETED
-    counts = (ready, workload["spec"]["replicas"]) if kind == "Deployment" else (0, 0)
+    ready, wanted = (ready, workload["spec"]["replicas"]) if kind == "Deployment" else (0, 0)
     nodes = sorted({*filter(None, map(pod_state.node_name, pods))})
     restarts = sum(map(pod_state.restarts, pods))
-    return Service(name, kind, shown.tone, shown.label, *counts, restarts, nodes)
+    return Service(name, kind, shown.tone, shown.label, ready, wanted, restarts, nodes)

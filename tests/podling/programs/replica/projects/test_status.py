@@ -15,8 +15,9 @@ from podling.deploy.settings import Recipe, Settings
 from podling.deploy.status import report
 from podling.deploy.users import accounts
 from podling.deploy.users.rights import ProjectUser
+from podling.diagnosis.local_volumes import LAST_BACKUP, LAST_PROJECT_BACKUP
 from podling.kube import kinds
-from podling.kube.objects import acme, project_code
+from podling.kube.objects import acme, own_volumes, project_code
 from podling.kube.objects.errors import Forbidden, TooManyRequests, Unauthorized
 from podling.programs.replica.projects.dispatch import ProjectRoutes
 from podling.programs.replica.projects.status import AT_ONCE
@@ -73,6 +74,27 @@ async def test_a_read_only_user_gets_no_value_and_no_other_project(cluster, is_r
     [listed] = await overview.projects(cluster.ci, "shop")
     assert (listed.name, listed.state) == ("shop", "0 of 1 services ready")
     assert await overview.releases(cluster.ci, "shop") == [listed.release]
+
+
+async def test_only_the_project_s_volumes_are_shown_with_their_last_backups(cluster):
+    await deploy(cluster)
+    size = {"storage": "1"}
+    for project in ("shop", "blog"):
+        spec = {"accessModes": ["ReadWriteOnce"], "capacity": size}
+        spec["claimRef"] = {"namespace": project, "name": "data"}
+        spec["csi"] = {"driver": own_volumes.SHARED, "volumeHandle": project}
+        notes = {LAST_BACKUP: "2027-01-01T00:00:00Z", LAST_PROJECT_BACKUP: "2027-01-02T00:00:00Z"}
+        made = {"metadata": {"name": f"of-{project}", "annotations": notes}, "spec": spec}
+        await cluster.admin.create(kinds.PERSISTENT_VOLUME, made)
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": size}}
+    claim = {"metadata": {"name": "data", "namespace": "shop"}, "spec": spec}
+    await cluster.admin.create(kinds.PERSISTENT_VOLUME_CLAIM, claim)
+
+    found = await report.read(cluster.ci, "shop")
+    [volume] = found.volumes
+    assert (volume.name, volume.copy) == ("data", "not checked")
+    assert [volume.last_backup, volume.last_project_backup] == [*notes.values()]
+    assert "the copies of volumes" in found.not_checked[-1], "there is no cluster to ask"
 
 
 async def test_the_user_of_another_project_and_a_revoked_one_are_refused(cluster):
