@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from typing import Final
 
 from podling.deploy import own_objects
 from podling.deploy.target import Target
@@ -16,8 +15,7 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import pod_state
 from podling.kube.objects.errors import ApiError, Forbidden
 from podling.kube.objects.meta import Object
-
-ANSWER_SECONDS: Final = 2.0
+from podling.launcher.checks.questions import answer
 
 
 class Diagnoser:
@@ -61,15 +59,5 @@ class Diagnoser:
         return (await self._client.list(kind, self._project, field_selector=fields)).items
 
     async def _answers(self, questions: Sequence[Question]) -> Mapping[Question, Answer]:
-        answers = await asyncio.gather(*map(self._answer, questions))
+        answers = await asyncio.gather(*(answer(self._client, each) for each in questions))
         return dict(zip(questions, answers, strict=True))
-
-    async def _answer(self, question: Question) -> Answer:
-        try:
-            async with asyncio.timeout(ANSWER_SECONDS):
-                response = await self._client.raw("GET", question.path, accept=question.accept)
-        except ApiError as error:
-            return Answer(error.code, error.message.encode())
-        except TransportError, TimeoutError:
-            return Answer(0, b"there was no response")
-        return Answer(response.status, response.body)

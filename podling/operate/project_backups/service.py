@@ -10,6 +10,7 @@ from podling.aiokit.system import ids
 from podling.aiokit.timing.clock import WallClock
 from podling.cluster.layout import Layout
 from podling.controlplane.controllers.storage.volume_provisioner import new_volume
+from podling.diagnosis import local_volumes
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import (
@@ -67,7 +68,9 @@ class ProjectBackups:
         return capture_stream.output_of(command, msgspec.json.encode((header, sources)))
 
     async def note_saved(self, header: Header) -> None:
-        patch = last_backups.patch(last_backups.OF_PROJECT, min(header.time, self._clock()))
+        patch = last_backups.patch(
+            local_volumes.LAST_PROJECT_BACKUP, min(header.time, self._clock())
+        )
         for name, each in (await self._claimed()).items():
             saved = header.volumes.get(name)
             if saved and each.volume and saved.volume == meta.name(each.volume):

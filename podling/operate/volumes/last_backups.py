@@ -14,13 +14,12 @@ from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
+from podling.diagnosis.local_volumes import LAST_BACKUP
 from podling.kube import kinds
 from podling.kube.objects import meta, own_volumes, timestamps
 from podling.kube.objects.errors import ApiError, NotFound
 from podling.kube.objects.meta import Object
 
-OF_CLUSTER: Final = "podling.io/last-backup"
-OF_PROJECT: Final = "podling.io/last-project-backup"
 SECONDS: Final = 5.0
 
 
@@ -40,7 +39,7 @@ def load(layout: Layout, volumes: Iterable[Object] = ()) -> dict[str, float]:
         found = msgspec.json.decode(layout.last_backups.read_bytes(), type=dict[str, float])
     for volume in volumes:
         with contextlib.suppress(KeyError, ValueError):
-            time = timestamps.parse_time(meta.annotations(volume)[OF_CLUSTER])
+            time = timestamps.parse_time(meta.annotations(volume)[LAST_BACKUP])
             name = _key_of(volume)
             found[name] = max(time, found.get(name, time))
     return found
@@ -59,7 +58,7 @@ def note(layout: Layout, folders: Iterable[str], began: float) -> None:
                 api.request(
                     "PATCH",
                     kind.path(name=meta.name(volume)),
-                    patch(OF_CLUSTER, saved[_key_of(volume)]),
+                    patch(LAST_BACKUP, saved[_key_of(volume)]),
                     content_type="application/merge-patch+json",
                     timeout=SECONDS,
                 )

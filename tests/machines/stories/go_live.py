@@ -123,6 +123,15 @@ class Story:
         printed = self.laptop(f"podling project run shop {AS_JANE} -- cat index.html </dev/null")
         assert FIRST_PAGE in printed
 
+    def the_log_of_the_bad_edit_is_still_there(self) -> None:
+        assert "a bad edit" in self.laptop(f"podling project logs shop {AS_JANE} --release 3")
+
+    def the_guide_s_backup_undoes_the_orders(self) -> None:
+        self.laptop(f"podling project restore shop shop.backup {AS_JANE}")
+        until(self.laptop, f"curl -fsS https://{DOMAIN}/orders")
+        assert not self._get("/orders").split()
+        assert DOMAIN in self.laptop(f"podling project status shop {AS_JANE}")
+
     def the_kubeconfig_is_good_for_nothing_else(self) -> None:
         self.laptop.refuses(f"{DEPLOY} --name blog")
         assert "blog" not in self.vm1("podling kubectl get namespaces")

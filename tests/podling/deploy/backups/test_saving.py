@@ -11,12 +11,13 @@ from podling.deploy.backups.upload import Backup, Upload
 from podling.deploy.model import ProjectError
 from podling.deploy.users import accounts
 from podling.deploy.users.rights import ProjectUser
+from podling.diagnosis import local_volumes
 from podling.kube import kinds
 from podling.kube.objects import meta, own_volumes, project_code, volume_retention
 from podling.kube.objects.errors import BadRequest, Forbidden, Unauthorized
 from podling.kube.objects.project_labels import SETS_PASSWORD
 from podling.operate.project_backups import messages
-from podling.operate.volumes import last_backups, restore_uploads
+from podling.operate.volumes import restore_uploads
 from podling.programs.replica.projects.dispatch import ProjectRoutes
 from tests.podling.cluster.served import CLUSTER
 from tests.podling.deploy.users.granted import CI, granted, signed_in
@@ -71,7 +72,7 @@ async def test_a_backup_has_only_its_project_and_becomes_a_retained_volume(
     header, size = await saving.save(cluster.ci, "shop", path)
     assert [*header.volumes] == ["data"] and size == path.stat().st_size < len(content)
     assert path.stat().st_mode & 0o777 == 0o600
-    assert [*await notes(cluster, "shop-data")] == [last_backups.OF_PROJECT]
+    assert [*await notes(cluster, "shop-data")] == [local_volumes.LAST_PROJECT_BACKUP]
 
     with path.open("rb") as file:
         saved, said = Backup.checked(path, file), []
