@@ -1,5 +1,6 @@
 """Recognizes a project's PostgreSQL, and has the scripts that log in to it from inside. Pure."""
 
+import re
 from collections.abc import Iterator
 from typing import Final
 
@@ -8,6 +9,7 @@ from podling.kube.objects.database_roles import WANTED
 from podling.kube.objects.meta import Object
 from podling.kube.objects.project_labels import WRITES
 
+IMAGE: Final = re.compile(r"postgres|postgis|pgvect|timescale|paradedb")
 LOGIN: Final = """
 export PGUSER="${POSTGRES_USER:-postgres}" PGPORT="$1" PGCONNECT_TIMEOUT=5
 [ -z "$POSTGRES_USER_FILE" ] || read -r PGUSER <"$POSTGRES_USER_FILE" || :
@@ -82,7 +84,7 @@ def candidates(pod: Object) -> Iterator[tuple[str, str]]:
     labels, claims = meta.labels(pod), dict(volumes.claims_of(pod))
     for container in pod["spec"].get("containers", ())[:1]:
         first = [*container.get("command", ()), *container.get("args", ()), "postgres"][0]
-        is_likely = "postg" in container.get("image", "") and first.startswith(("postgres", "-"))
+        is_likely = IMAGE.search(container.get("image", "")) and first.startswith(("postgres", "-"))
         for mount in container.get("volumeMounts", ()):
             claim = claims.get(mount["name"], "")
             sharing = labels.get(WRITES + claim)

@@ -9,8 +9,8 @@ from podling.deploy.model import Project, Service, is_within
 from podling.kube.objects import meta
 from podling.kube.objects.database_roles import WANTED
 from podling.kube.objects.meta import Object
+from podling.kube.objects.postgres_containers import IMAGE
 
-_IMAGE: Final = re.compile(r"postgres|postgis|pgvect|timescale|paradedb")
 _VARIABLES: Final = frozenset(
     {"PGDATA", "POSTGRES_PASSWORD", "POSTGRES_PASSWORD_FILE", "POSTGRES_HOST_AUTH_METHOD"}
 )
@@ -67,7 +67,7 @@ def _data_claim(project: Project, service: Service) -> str:
     if service.is_job or service.schedule or service.build or not service.written:
         return ""
     variables = project.settings.values(service.name)
-    if not (_IMAGE.search(service.image or service.base) or variables.keys() & _VARIABLES):
+    if not (IMAGE.search(service.image or service.base) or variables.keys() & _VARIABLES):
         return ""
     written = [each for each in service.claims if each.is_written]
     if directory := variables.get("PGDATA"):

@@ -29,7 +29,7 @@ def test_a_site_goes_live_and_is_looked_after_from_a_laptop(lan: Lan) -> None:
         story.a_bad_edit_fails_and_the_site_stays_up()
         story.a_rollback_brings_back_the_code_and_leaves_the_data()
         story.the_log_of_the_bad_edit_is_still_there()
-        story.the_guide_s_backup_undoes_the_orders()
+        story.a_restore_undoes_a_later_order()
         story.the_kubeconfig_is_good_for_nothing_else()
         story.a_revoked_user_is_locked_out_and_the_site_stays_up()
 

@@ -18,7 +18,7 @@ from podling.tools.ui.views.workloads.picture import Selection, picture
 from podling.tools.ui.views.workloads.tree import Tree, item_of
 from tests import manifests
 from tests.podling.diagnosis.cluster_picture import NOW, ago
-from tests.ui.test_vitals import facts, owner, pod
+from tests.ui.made_facts import facts, owner, pod
 
 
 def restarted(web, runs_for, ran=25, restarts=1, code=1):

@@ -13,8 +13,8 @@ from pathlib import Path, PurePath
 from typing import IO, Final
 
 from podling.kube.objects.database_roles import OWN_NAME
+from podling.kube.objects.postgres_containers import LOGIN
 from podling.operate.databases.data_directory import DataDirectory
-from podling.operate.databases.queries import LOGIN
 from podling.operate.volumes import unpacking
 from podling.operate.volumes.capture.blocks import CHUNK
 from podling.operate.volumes.changes import Data, Edit, Item, Put, Resize

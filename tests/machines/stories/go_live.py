@@ -126,10 +126,12 @@ class Story:
     def the_log_of_the_bad_edit_is_still_there(self) -> None:
         assert "a bad edit" in self.laptop(f"podling project logs shop {AS_JANE} --release 3")
 
-    def the_guide_s_backup_undoes_the_orders(self) -> None:
+    def a_restore_undoes_a_later_order(self) -> None:
+        self.laptop(f"podling project backup shop shop.backup {AS_JANE}")
+        self._order(3)
         self.laptop(f"podling project restore shop shop.backup {AS_JANE}")
         until(self.laptop, f"curl -fsS https://{DOMAIN}/orders")
-        assert not self._get("/orders").split()
+        assert self._get("/orders").split() == ["1", "2"]
         assert DOMAIN in self.laptop(f"podling project status shop {AS_JANE}")
 
     def the_kubeconfig_is_good_for_nothing_else(self) -> None:

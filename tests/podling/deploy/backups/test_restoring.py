@@ -12,7 +12,7 @@ from podling.kube import kinds
 from podling.kube.objects import own_volumes, volume_retention, volume_switch, volumes
 from podling.operate.project_backups import messages
 from tests.podling.deploy.simulated_projects import DATA, job, service
-from tests.podling.deploy.test_deleted_volumes import VOLUME, Site, with_disks
+from tests.podling.deploy.simulated_sites import VOLUME, Site, with_disks
 
 FILES = [Claim("files", "/files", is_written=True)]
 
