@@ -24,6 +24,8 @@ from typing import Final, NamedTuple, Self
 FOLDER: Final = ".leases.1"
 START_SECONDS: Final = 1.0
 """For how long a lease must still be valid when a container starts."""
+NEW_SECONDS: Final = 5.0
+"""For how long after its beginning no lease can have expired, because every one lasts longer."""
 _BLOCK: Final = 512
 _FENCE, _AGENT = 0, 1 << 50
 """The offsets at which the two locks begin."""
@@ -135,6 +137,11 @@ class LeaseFile:
     def lets_start(self) -> bool:
         stage = self.read().stage
         return stage is Stage.ALONE or (stage is Stage.HELD and self.remaining() >= START_SECONDS)
+
+    def is_new(self, wall_time: float) -> bool:
+        """Return whether the lease has just begun, so that its fence may still be starting."""
+        age = wall_time - os.fstat(self._descriptor).st_mtime
+        return self.read().stage is Stage.HELD and abs(age) < NEW_SECONDS
 
     def kill_fence(self) -> None:
         # A process of another PID namespace has the ID 0.

@@ -34,7 +34,11 @@ def replacing(path: Path, *, durable: bool = False) -> Iterator[BinaryIO]:
 
     With `durable`, it is then on disk.
     """
-    descriptor, beside = tempfile.mkstemp(UNFINISHED, f".{path.name}.", path.parent)
+    try:
+        descriptor, beside = tempfile.mkstemp(UNFINISHED, f".{path.name}.", path.parent)
+    except OSError as error:
+        error.filename = str(path)  # The reader of the error does not know the temporary name.
+        raise
     try:
         with os_errors.naming("write", path), open(descriptor, "w+b") as file:
             yield file

@@ -36,6 +36,11 @@ class Live:
     def service(self, name: str) -> Object:
         """Return the Deployment of the service that a user has named. Raises ProjectError."""
         found = self.own(kinds.DEPLOYMENT)
+        if model.service_name(name) in self.own(kinds.JOB) | self.own(kinds.CRON_JOB):
+            raise model.ProjectError(
+                f"{name} is a job, and keeps no pod running; to run its command now, use: "
+                f"podling project run {self.project} {name} -- COMMAND"
+            )
         if not found:
             raise model.ProjectError(f"{self.project} runs no service; see: podling project list")
         if model.service_name(name) not in found:

@@ -10,7 +10,7 @@ import aiohttp
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.aiokit.system import os_errors
-from podling.deploy import checks, own_objects
+from podling.deploy import addresses, checks, own_objects
 from podling.deploy.model import ProjectError
 from podling.deploy.rollouts.project_objects import look
 from podling.kube import kinds
@@ -18,12 +18,15 @@ from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
 from podling.kube.client.port_forwarding import PROTOCOL, relay
 from podling.kube.client.transport import TransportError
-from podling.kube.objects import meta, pod_state
+from podling.kube.objects import meta, pod_state, postgres_containers
 from podling.kube.objects.errors import ApiError, BadRequest
+from podling.kube.objects.meta import Object
+from podling.traffic.relay.tcp import reset_on_close
 
 ADDRESS: Final = "127.0.0.1"
 OPEN_SECONDS: Final = 15.0
 FIRST_FREE_PORT: Final = 1024
+_WORKLOADS: Final = kinds.DEPLOYMENT, kinds.JOB, kinds.CRON_JOB
 
 
 class PortForward:
@@ -41,13 +44,8 @@ class PortForward:
 
     async def choose(self, service: str, port: int) -> None:
         """Choose the service and its port, by default its main one, and check the user's rights."""
-        deployment = (await look(self._client, self._project, [kinds.DEPLOYMENT])).service(service)
-        listed = own_objects.container(deployment).get("ports", ())
-        first = next((it["containerPort"] for it in listed if it["protocol"] == "TCP"), 0)
-        self.service, self.port = (
-            meta.name(deployment),
-            port or checks.named_port(deployment) or first,
-        )
+        deployment = (await look(self._client, self._project, _WORKLOADS)).service(service)
+        self.service, self.port = meta.name(deployment), port or _main_port(deployment)
         if not self.port:
             raise ProjectError(f"{self.service} has no known port; name one after the service")
         # Only the refusal of a plain request has a reason. A permitted one lacks the handshake.
@@ -78,12 +76,17 @@ class PortForward:
         transport = self._client.transport
         assert isinstance(transport, HttpTransport)
         try:
-            with contextlib.closing(writer), contextlib.suppress(ConnectionError):
-                target = f"{await self._path()}?ports={self.port}"
-                async with transport.web_socket(target, PROTOCOL, timeout=OPEN_SECONDS) as pod:
-                    await relay(pod, reader, writer)
+            target = f"{await self._path()}?ports={self.port}"
+            async with transport.web_socket(target, PROTOCOL, timeout=OPEN_SECONDS) as pod:
+                await relay(pod, reader, writer)
+            writer.close()
         except (ProjectError, ApiError, TransportError, OSError, aiohttp.ClientError) as error:
-            self._say(f"a connection has failed: {os_errors.describe(error)}")
+            if not writer.is_closing():
+                self._say(f"a connection has failed: {os_errors.describe(error)}")
+        finally:
+            if not writer.is_closing():  # A cut stream must not look like a whole one.
+                reset_on_close(writer.get_extra_info("socket"))
+                writer.transport.abort()
 
     async def _path(self) -> str:
         """Return the path of a ready pod's `portforward`."""
@@ -92,3 +95,10 @@ class PortForward:
         for pod in filter(pod_state.is_ready, filter(pod_state.is_active, pods)):
             return kinds.POD.path(self._project, meta.name(pod), "portforward")
         raise ProjectError(f"{self.service} has no pod that is ready")
+
+
+def _main_port(deployment: Object) -> int:
+    container = own_objects.container(deployment)
+    listed = (it["containerPort"] for it in container.get("ports", ()) if it["protocol"] == "TCP")
+    usual = addresses.POSTGRES_PORT if postgres_containers.IMAGE.search(container["image"]) else 0
+    return checks.named_port(deployment) or next(listed, 0) or usual

@@ -19,6 +19,7 @@ from podling.deploy import (
 )
 from podling.deploy.live import CLAIM, Live
 from podling.deploy.model import Project, ProjectError, Tls
+from podling.deploy.one_off.database_clients import with_login
 from podling.deploy.overview import Overview
 from podling.deploy.packing.pod_logs import PodLogs
 from podling.deploy.project_code import Code
@@ -29,7 +30,7 @@ from podling.deploy.releases import origins
 from podling.deploy.releases.drafts import Draft, Drafts
 from podling.deploy.releases.history import History
 from podling.deploy.releases.release import Release, Summary
-from podling.deploy.rollouts import impersonation
+from podling.deploy.rollouts import databases, impersonation
 from podling.deploy.rollouts.project_objects import look
 from podling.deploy.rollouts.steps import Step
 from podling.deploy.target import Target
@@ -64,6 +65,7 @@ class Runner:
         self._target = target
         self._timeout = timeout
         self._say = say
+        self.command = target.command
         self._volumes_of = functools.cache(target.volumes_of)
 
     def connected[T](self, work: Callable[[Client], Awaitable[T]]) -> T:
@@ -179,8 +181,11 @@ class Runner:
 
     def one_off(self, name: str, service: str, command: Sequence[str]) -> int:
         """Run a command in a new pod of a service, and return its exit status."""
-        release = History(self.look(name)).need_current()
+        live = self.look(name)
+        release = History(live).need_current()
         workload, user = overview.service(release, service), self._target.username()
+        if (service := meta.name(workload)) in (it.name for it in databases.servers(release, live)):
+            command = with_login(service, release.settings.values(service), command)
 
         def run(client: Client) -> Awaitable[int]:
             creator = impersonation.client_for(release.writer, client, user)

@@ -283,14 +283,15 @@ class Call:
             self._waiting = forwarding.tasks.spawn(self._dial(destination), name="dial")
 
     def _hold_or_fail(self, otherwise: Reply) -> None:
-        is_empty = not self._balancer.endpoints.addresses
-        if not ((is_empty or self.attempts) and self._may_hold()):
+        if not self._may_hold():
             self._caller.failed(otherwise if self.attempts else self._why_no_endpoint(otherwise))
-        elif is_empty:
+        elif not self._balancer.endpoints.addresses:
             self._outdated = len(self.tried)
             self._hold(_NO_ENDPOINT)
-        else:
+        elif self.attempts:
             self._hold(otherwise)
+        else:  # The policies may learn of a pod's start or end at another time than the Service.
+            self._hold(otherwise, seconds=holds.NOTICE_SECONDS)
 
     def _may_hold(self) -> bool:
         forwarding = self._forwarding

@@ -73,7 +73,7 @@ class Site:
 
     @contextlib.contextmanager
     def forwarded(self):
-        command = PODLING, "project", "port-forward", "shop", "db", "0:5432", "-o", "json"
+        command = PODLING, "project", "port-forward", "shop", "db", "-o", "json"
         with subprocess.Popen(
             [*command, "--kubeconfig", self.kubeconfig], stdout=subprocess.PIPE
         ) as forwarder:
@@ -117,7 +117,8 @@ def test_the_password_follows_each_release_and_the_printed_steps_keep_the_data(p
         site.deploy(COMPOSE.replace("data:", "data-99:"))
         assert "does not exist" in site.sql("two")
         site.shell(load)
-        assert site.has_password("two", "one")
+        psql = f"podling project run shop db --kubeconfig {site.kubeconfig} -- psql -Atc"
+        assert site.shell(f"{psql} 'TABLE orders'").split()[-3:] == ["1", "2", "3"]
 
 
 @pytest.mark.release

@@ -56,7 +56,7 @@ def test_an_upload_goes_on_at_another_machine_when_its_own_is_lost(machines):
         output = deploy.communicate(timeout=400)[0]
     assert deploy.returncode == 0, output
     assert "the upload was interrupted, and continues" in output
-    assert "web: http://shop.localhost:8000, while you run: kubectl" in output
+    assert "web: http://shop.localhost:8000, while you run: podling project" in output
     served = vm2(f"{page(vm2, '/large')} | cksum")
     assert served == laptop("cksum <shop/large")
     assert "release 1 is serving" in laptop(f"podling deploy shop {REMOTE}")

@@ -251,7 +251,8 @@ class ContainerStart:
             await self._tools.runtime.start_container(container_id)
         except RuntimeCallError as error:
             raise self._failed("RunContainerError", str(error)) from None
-        if self._tools.volumes.why_fenced(meta.uid(self._pod)):  # The fence may not have seen it.
+        # The fence may not have seen it.
+        if await self._tools.volumes.why_fenced_after_start(meta.uid(self._pod)):
             await self._tools.runtime.stop_container(container_id, 0)
             self._check_leases()
         self._event(NORMAL, "Started", f"Started container {self._start.name}")

@@ -270,6 +270,10 @@ class Volumes:
         """Return why a lease lets no container of a pod start, or "". Raises OSError."""
         return lease_gate.why_closed(self._root / uid / "volumes", self._directories.own_volumes)
 
+    async def why_fenced_after_start(self, uid: str) -> str:
+        links = self._root / uid / "volumes"
+        return await lease_gate.why_closed_after_start(links, self._directories.own_volumes)
+
     def kept_files(self, uid: str) -> Path:
         """Return where a pod's containers may keep what they write. The number is its format."""
         return self._root / uid / "kept-files.1"

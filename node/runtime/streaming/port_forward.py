@@ -22,6 +22,8 @@ from podling.traffic.http_upgrade import LINGER_SECONDS, Connection
 
 SPDY_PROTOCOLS = ("portforward.k8s.io",)
 WEB_SOCKET_PROTOCOLS = ("v4.channel.k8s.io",)
+CLOSE = b"\xff"
+"""The signal of `v5.channel.k8s.io` that ends the input of the channel in its second byte."""
 PIECE = 32 << 10
 CLOSE_SECONDS = 1.0
 """Seconds for a pod to close a connection whose client has left, as in containerd."""
@@ -153,6 +155,8 @@ async def _send(data: SpdyStream, writer: asyncio.StreamWriter) -> None:
 
 async def _receive(socket: web.WebSocketResponse, writers: dict[int, asyncio.StreamWriter]) -> None:
     async for data in web_socket_input.messages(socket):
+        if data[:1] == CLOSE and len(data) == 2 and data[1] in writers:
+            http_upgrade.finish_sending(writers[data[1]])
         writer = writers.get(data[0]) if data else None
         if writer is None or writer.is_closing():
             continue

@@ -44,8 +44,9 @@ def backup(name: str, file: Path, output: str) -> None:
     "--volume",
     "chosen",
     multiple=True,
-    metavar="NAME",
-    help="Restore only this volume (default: all). Repeatable.",
+    metavar="[SAVED=]NAME",
+    help="Restore only this volume, from the one that the backup calls SAVED (default: all, by "
+    "their names). Repeatable.",
 )
 @releases.timeout
 @output_format
@@ -75,7 +76,7 @@ def restore(name: str, file: Path, chosen: Sequence[str], timeout: float, output
         click.echo(json.dumps(about, indent=2))
         return
     for claim, _, former in restored:
-        undo = f"podling volume undelete {name}/{claim} --volume {former}"
+        undo = runner.command("volume", "undelete", f"{name}/{claim}", "--volume", former)
         click.echo(f"restored {claim}" + f"; to undo that within a week: {undo}" * bool(former))
 
 

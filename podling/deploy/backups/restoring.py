@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence, Set
 from typing import Final, NamedTuple
 
 import msgspec
@@ -32,6 +32,7 @@ from podling.operate.project_backups.placement import claims_of
 
 RESTARTS_MAX: Final = 3
 """A service whose pod has been restarted so often on the new data is not awaited any longer."""
+_WORKLOADS: Final = kinds.DEPLOYMENT, kinds.JOB, kinds.CRON_JOB
 _CARRIES_ON: Final = "the cluster finishes the switch, and starts the services by itself"
 
 
@@ -60,13 +61,19 @@ class Restore:
             await self._is_switched()
         present = _volumes((await self._client.list(CLAIM, self._project)).items)
         saved = backup.header.volumes
-        claims = _choose(sorted(saved), present, chosen)
+        live = await look(self._client, self._project, _WORKLOADS)
+        used = {claim for kind in _WORKLOADS for it in live.all(kind) for claim in claims_of(it)}
+        sources = _choose(sorted(saved), present.keys(), used, chosen)
+        for claim in sorted(sources.keys() & present.keys() - used) if used else ():
+            self._say(f"note: no service of {self._project} uses the volume {claim}")
         # Any other volume, even an earlier one of this project, may have another password.
         sets_password = [
-            it for it in claims if saved[it].sets_password or saved[it].volume != present.get(it)
+            claim
+            for claim, it in sources.items()
+            if saved[it].sets_password or saved[it].volume != present.get(claim)
         ]
         upload = Upload(self._client, self._project, backup, self._say)
-        volumes = await upload.fill(claims, sets_password)
+        volumes = await upload.fill(sources, sets_password)
         try:
             async with contextlib.AsyncExitStack() as stack:
                 async with contextlib.AsyncExitStack() as undoing:
@@ -178,23 +185,42 @@ def _volumes(claims: Iterable[Object]) -> dict[str, str]:
     return {meta.name(it): name for it in claims if (name := it["spec"].get("volumeName"))}
 
 
-def _choose(saved: Sequence[str], present: Collection[str], chosen: Collection[str]) -> list[str]:
-    """Return the claims to restore. The server refuses those that the project lacks."""
-    if (lacking := sorted({*chosen} - {*saved})) or not saved:
+def _choose(
+    saved: Sequence[str], present: Set[str], used: Set[str], chosen: Collection[str]
+) -> dict[str, str]:
+    """Return the saved volume for each claim. The server refuses claims that the project lacks.
+
+    Each of `chosen` is a name, or `SAVED=CLAIM`.
+    """
+    pairs = [(it.partition("=")[0], it.split("=", 1)[-1]) for it in dict.fromkeys(chosen or saved)]
+    sources = {claim: source for source, claim in pairs}
+    if (lacking := sorted({*sources.values()} - {*saved})) or not saved:
         wanted = f" {', '.join(lacking)}; it has: {', '.join(saved)}" if saved else ""
         raise ProjectError(f"the backup has no volume{wanted}")
-    if not chosen and {*present} > {*saved}:
+    if len({*sources.values()}) < len(pairs):
+        raise ProjectError("--volume names a volume twice")
+    if chosen:
+        return sources
+    missed, spare = sorted(present & used - {*saved}), [it for it in saved if it not in used]
+    if len(missed) == len(spare) == 1:  # As after an upgrade of a database.
+        words = (f"--volume {it}" + f"={missed[0]}" * (it in spare) for it in saved)
         raise ProjectError(
-            f"the backup lacks the project's volume {', '.join(sorted({*present} - {*saved}))}; to "
+            f"the backup has the volume {spare[0]}, but the project uses {missed[0]}; to restore "
+            f"the one into the other, add: {' '.join(words)}"
+        )
+    if present > {*saved}:
+        raise ProjectError(
+            f"the backup lacks the project's volume {', '.join(sorted(present - {*saved}))}; to "
             f"keep that as it is, add: {' '.join(f'--volume {each}' for each in saved)}"
         )
-    return sorted({*(chosen or saved)})
+    return sources
 
 
 def affected(live: Live, claims: Collection[str]) -> tuple[set[str], set[str]]:
     """Return the running services that mount these claims, and those that may be their clients.
 
-    A client depends on one of them, or runs the project's own code.
+    A client depends on one of them, or runs the project's own code. A service that is both starts
+    with the clients.
     """
     running = {meta.name(it): it for it in live.all(kinds.DEPLOYMENT) if it["spec"]["replicas"]}
     users = {name for name, each in running.items() if claims_of(each) & {*claims}}
@@ -203,7 +229,8 @@ def affected(live: Live, claims: Collection[str]) -> tuple[set[str], set[str]]:
     found = users | {name for name, each in running.items() if _runs_own_code(each)}
     while more := {name for name, needed in needs.items() if found & {*needed}} - found:
         found |= more
-    return users, (found - users) & running.keys()
+    dependent = {name for name in users if users & {*needs.get(name, ())}}
+    return users, (found - users | dependent) & running.keys()
 
 
 def _runs_own_code(deployment: Object) -> bool:

@@ -61,16 +61,21 @@ class Upload:
         self._backup = backup
         self._say = say
 
-    async def fill(self, claims: Collection[str], sets_password: Collection[str]) -> dict[str, str]:
-        """Return the new PersistentVolume for each claim. The present ones are not touched."""
-        path, body = messages.path(self._project, "places"), msgspec.json.encode([*claims])
+    async def fill(self, sources: dict[str, str], sets_password: Collection[str]) -> dict[str, str]:
+        """Return the new PersistentVolume for each claim. The present ones are not touched.
+
+        `sources` has the name in the backup for each claim.
+        """
+        path, body = messages.path(self._project, "places"), msgspec.json.encode([*sources])
         answer = await self._client.raw("POST", path, body=body)
         nodes = ",".join({*msgspec.json.decode(answer.body, type=dict[str, str]).values()})
-        sizes = {claim: self._backup.sizes[claim] for claim in claims}
+        sizes = {claim: self._backup.sizes[source] for claim, source in sources.items()}
         try:
             await self._send(nodes)
             self._say(f"unpacking {sum(sizes.values()) / 1e6:.1f} MB")
-            return await self._unpack(Fill(self._backup.digest, sizes, frozenset(sets_password)))
+            return await self._unpack(
+                Fill(self._backup.digest, sizes, frozenset(sets_password), sources)
+            )
         except ProjectError, ApiError:  # After other errors, a repeated command can continue.
             with contextlib.suppress(ApiError, TransportError):
                 path = messages.path(self._project, "uploads")

@@ -45,12 +45,12 @@ def _too_many(deployment: Object, count: int) -> Iterator[str]:
     name = meta.name(deployment)
     if count > model.REPLICAS_MAX:
         yield f"{name}: a service can have at most {model.REPLICAS_MAX} replicas"
-    written = sorted(own_objects.written(deployment))
+    written, paths = sorted(own_objects.written(deployment)), own_objects.claim_paths(deployment)
     if count > 1 and written and deployment["spec"]["strategy"] == release_labels.RECREATE:
-        yield (
-            f"{name} writes to the volume {written[0]}, so it can have only one replica, unless "
-            "its compose file has `deploy: {update_config: {order: start-first}}`"
-        )
+        problem = f"{name} writes to the volume {written[0]}, so it can have only one replica"
+        if not any(map(model.is_database_path, paths.values())):
+            problem += ", unless it has `deploy: {update_config: {order: start-first}}`"
+        yield problem
 
 
 def _awaited(patches: Iterable[Patch]) -> list[Step]:

@@ -31,7 +31,7 @@ class DatabaseVersions:
         for server, pod in databases.new_images(history, live, release):
             old = await self._of_data(pod)
             if old and (new := await self._of_image(server, release)) and new != old:
-                command = self._target.project_command
+                command = self._target.command
                 for line in upgrade_recipe.lines(live, release, server, new, command):
                     self._say(line)
                 raise ProjectError(

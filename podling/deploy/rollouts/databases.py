@@ -1,13 +1,12 @@
 """Finds what a release changes about a project's PostgreSQL servers. Pure."""
 
-import base64
 import re
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from podling.deploy import own_objects
 from podling.deploy.live import CLAIM, Live
-from podling.deploy.releases.drafts import Draft
+from podling.deploy.model import ProjectError, is_within
 from podling.deploy.releases.history import History
 from podling.deploy.releases.release import Release
 from podling.deploy.rollouts.steps import Annotate, Say, Step
@@ -69,22 +68,25 @@ def version_in_name(image: str) -> str:
     return found[1] if found else ""
 
 
-def password_steps(history: History, live: Live, draft: Draft) -> Iterator[Step]:
+def password_steps(history: History, live: Live, release: Release) -> Iterator[Step]:
     """Yield the steps that have each server with a new password set that when it starts.
 
-    They are never undone, because the former pod must then set the former password.
+    They are never undone, because the former pod must then set the former password. Raises
+    ProjectError.
     """
-    secrets = live.own(kinds.SECRET) | {meta.name(each): each for each in draft.secrets}
-    for server in servers(draft.release, live):
-        if former := _former(history, live, server):
-            new = _password(draft.release, server, secrets)
-            if new and new != _password(*former, secrets):
-                claim = live.own(CLAIM)[server.claim]
-                notes = {"name": server.claim, "annotations": {SETS_PASSWORD: "true"}}
-                yield Annotate(claim | {"metadata": notes})
-                yield Say(
-                    f"{server.name}: the database gets its new POSTGRES_PASSWORD as it starts"
-                )
+    for server in servers(release, live):
+        former, new = _former(history, live, server), _password(release, server)
+        if former is None or new is None or new == _password(*former):
+            continue
+        if new:
+            notes = {"name": server.claim, "annotations": {SETS_PASSWORD: "true"}}
+            yield Annotate(live.own(CLAIM)[server.claim] | {"metadata": notes})
+            yield Say(f"{server.name}: the database gets its new POSTGRES_PASSWORD as it starts")
+        elif _password(*former):
+            raise ProjectError(
+                f"{server.name} would get an empty POSTGRES_PASSWORD, which PostgreSQL does not "
+                "accept as a password; give that variable a value"
+            )
 
 
 def _former(history: History, live: Live, server: Server) -> tuple[Release, Server] | None:
@@ -94,13 +96,13 @@ def _former(history: History, live: Live, server: Server) -> tuple[Release, Serv
     return next((each for each in found if each[1].claim == server.claim), None)
 
 
-def _password(release: Release, server: Server, secrets: dict[str, Object]) -> bytes:
+def _password(release: Release, server: Server) -> str | None:
+    """Return the password, or the name of the Secret with its file, which is a hash of that."""
     variables = release.settings.values(server.name)
     if not (file := variables.get("POSTGRES_PASSWORD_FILE")):
-        return variables.get("POSTGRES_PASSWORD", "").encode()
-    spec = server.workload["spec"]["template"]["spec"]
-    names = {it["name"]: it.get("secret", {}).get("secretName") for it in spec["volumes"]}
-    for mount in own_objects.container(server.workload)["volumeMounts"]:
-        if mount["mountPath"] == file and (secret := secrets.get(names[mount["name"]])):
-            return base64.b64decode(secret["data"].get(mount.get("subPath"), "")).rstrip(b"\n")
-    return b""
+        return variables.get("POSTGRES_PASSWORD")
+    volumes = server.workload["spec"]["template"]["spec"]["volumes"]
+    secrets = {it["name"]: it["secret"]["secretName"] for it in volumes if "secret" in it}
+    mounts = own_objects.container(server.workload)["volumeMounts"]
+    holding = (each for each in mounts if is_within(file, each["mountPath"]))
+    return secrets.get(max(holding, key=lambda it: len(it["mountPath"]), default={}).get("name"))

@@ -65,6 +65,7 @@ class Rollout:
         release, previous = draft.release, history.previous
         self._objects.act_for(release)
         planned = plan.forward(previous, live, draft)
+        new_passwords = [*databases.password_steps(history, live, release)]
         record = records.encode(live.project, release)
         await self._objects.validate([*draft.secrets, *map(manifests.as_applied, release.objects)])
         await self._catch_up(history)
@@ -79,7 +80,7 @@ class Rollout:
         self._before = live
         self._jobs = [name for name, each in release.workloads.items() if each["kind"] == "Job"]
         try:
-            await self._take([*databases.password_steps(history, live, draft), *planned.attempt])
+            await self._take([*new_passwords, *planned.attempt])
             if is_new:
                 await self._end(release, SUCCEEDED)
         except DeployFailed as failure:

@@ -2,7 +2,7 @@
 
 import re
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator
 from typing import Final
 
 from podling.deploy import model, own_objects
@@ -17,18 +17,17 @@ VERSIONED_FOLDERS: Final = 18
 
 
 def lines(
-    live: Live, release: Release, server: Server, version: str, command: Sequence[str]
+    live: Live, release: Release, server: Server, version: str, command: Callable[..., str]
 ) -> Iterator[str]:
-    """`command` is `podling project`, followed by the options that reach this cluster."""
-    at = command.index("project") + 1
+    """`command` is `Target.command`."""
 
     def project(verb: str, *words: str) -> str:
-        return shlex.join([*command[:at], verb, *command[at:], live.project, *words])
+        return command("project", verb, live.project, *words)
 
     variables, name = release.settings.values(server.name), server.name
 
     def run(program: str) -> str:
-        return project("run", name, "--", "sh", "-c", _as_superuser(variables, program, name))
+        return project("run", name, "--", *program.split())
 
     clients = {
         each: it["spec"]["replicas"]
@@ -57,15 +56,6 @@ def lines(
     if clients:
         yield f"  {project('scale', *(f'{each}={count}' for each, count in clients.items()))}"
     yield f"The volume {server.claim} stays as it is, until you delete its claim."
-
-
-def _as_superuser(variables: dict[str, str], program: str, host: str) -> str:
-    def setting(name: str) -> str:
-        return f'"$(cat "${name}_FILE")"' if f"{name}_FILE" in variables else f'"${name}"'
-
-    has_user = variables.get("POSTGRES_USER") or "POSTGRES_USER_FILE" in variables
-    user = setting("POSTGRES_USER") if has_user else "postgres"
-    return f"PGPASSWORD={setting('POSTGRES_PASSWORD')} {program} -h {host} -U {user}"
 
 
 def _existing_roles(variables: dict[str, str]) -> str:

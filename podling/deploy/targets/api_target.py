@@ -43,9 +43,8 @@ class ApiTarget:
     def description(self) -> str:
         return self._connection.description
 
-    @property
-    def project_command(self) -> Sequence[str]:
-        return self._connection.project_command
+    def command(self, group: str, verb: str, *words: str) -> str:
+        return self._connection.command(group, verb, *words)
 
     @property
     def namespace(self) -> str:

@@ -33,9 +33,8 @@ class Connection(Protocol):
     def description(self) -> str:
         """The cluster's name in messages, such as `the cluster in /home/me/.podling`."""
 
-    @property
-    def project_command(self) -> Sequence[str]:
-        """`podling project`, followed by the options with which it reaches this cluster."""
+    def command(self, group: str, verb: str, *words: str) -> str:
+        """Return a command such as `podling project run`, so that it reaches this cluster."""
 
     @property
     def config(self) -> Kubeconfig: ...

@@ -1,6 +1,7 @@
 """The `Connection` to the cluster whose directory is on this machine."""
 
 import contextlib
+import shlex
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
@@ -29,7 +30,6 @@ class LocalConnection:
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
         self.description = f"the cluster in {layout.root}"
-        self.project_command = [*layout.program(), "project"]
 
     @cached_property
     def _cluster(self) -> Cluster:
@@ -46,6 +46,9 @@ class LocalConnection:
             if self._layout.cluster_file.exists():
                 raise
             raise LauncherError(f"{error}, or name another with --kubeconfig") from None
+
+    def command(self, group: str, verb: str, *words: str) -> str:
+        return shlex.join([*self._layout.program(), group, verb, *words])
 
     async def check(self, client: Client) -> None:
         """Do nothing: TLS with the cluster's own certificate authority proves that the server is

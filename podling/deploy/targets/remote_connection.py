@@ -48,8 +48,10 @@ class RemoteConnection:
             self._kubectl += ["--kubeconfig", str(path)]
         if context:
             self._kubectl += ["--context", context]
-        self.project_command = ["podling", "project", *self._kubectl[1:]]
         self._is_checked = False
+
+    def command(self, group: str, verb: str, *words: str) -> str:
+        return shlex.join(["podling", group, verb, *self._kubectl[1:], *words])
 
     async def check(self, client: Client) -> None:
         if self._is_checked:
@@ -117,14 +119,13 @@ class RemoteConnection:
         """
 
     def site(self, site: LocalSite) -> str:
-        """Return a service's `*.localhost` URL, with the `kubectl port-forward` command that makes
-        it work.
+        """Return a service's `*.localhost` URL, with the command that makes it work.
 
         The Ingress serves such a name only on the cluster's own machines.
         """
         own = site.port if site.port >= 1024 else site.port + 10000
-        forward = "-n", site.project, "port-forward", f"service/{site.service}"
-        command = shlex.join([*self._kubectl, *forward, f"{own}:{site.port}"])
+        ports = f"{own}:{site.port}"
+        command = self.command("project", "port-forward", site.project, site.service, ports)
         return f"http://{site.host}:{own}, while you run: {command}"
 
 

@@ -65,6 +65,8 @@ class Fill(msgspec.Struct, frozen=True):
     sizes: Annotated[dict[Name, Bytes], msgspec.Meta(min_length=1, max_length=VOLUMES_MAX)]
     """The bytes of data that the file has for each wanted claim. No more are written."""
     sets_password: frozenset[str] = frozenset()
+    sources: dict[Name, Name] = {}
+    """The name that a claim's volume has in the file, by default the same."""
 
 
 class Filled(msgspec.Struct, frozen=True):
@@ -78,7 +80,7 @@ class Exchange(msgspec.Struct, frozen=True):
 
     volumes: Annotated[frozenset[str], msgspec.Meta(min_length=1, max_length=VOLUMES_MAX)]
     clients: frozenset[str] = frozenset()
-    """The Deployments to stop besides those that mount the claims."""
+    """The Deployments to stop, and to start after the others that mount the claims."""
 
 
 class Target(msgspec.Struct, frozen=True):
@@ -95,3 +97,4 @@ class Order(msgspec.Struct, frozen=True):
     namespace_uid: str
     digest: str
     targets: dict[str, Target]
+    """By the names in the file."""

@@ -85,9 +85,11 @@ class ProjectBackups:
         claimed, uid = await self._claimed(), meta.uid(self._namespace)
         made, targets = {}, {}
         for name, node in (await self._places(claimed, fill.sizes)).items():
-            made[name] = await self._new_volume(claimed[name], node, name in fill.sets_password)
-            folder = own_volumes.folder(made[name]["spec"]["csi"])
-            targets[name] = Target(folder, fill.sizes[name], claimed[name].folder)
+            if (source := fill.sources.get(name, name)) in made:
+                raise BadRequest(f"the saved volume {source} is named twice")
+            made[source] = await self._new_volume(claimed[name], node, name in fill.sets_password)
+            folder = own_volumes.folder(made[source]["spec"]["csi"])
+            targets[source] = Target(folder, fill.sizes[name], claimed[name].folder)
         machines = Machines(self._layout, uid)
         async with contextlib.AsyncExitStack() as undoing:
             for order in machines.by_machine(Order(uid, fill.digest, targets)):
@@ -97,7 +99,7 @@ class ProjectBackups:
                 for name in order.targets:  # From now on, the cluster erases what stays unused.
                     await asyncio.shield(self._client.create(VOLUME, made[name]))
             undoing.pop_all()
-        return {name: meta.name(volume) for name, volume in made.items()}
+        return {each["spec"]["claimRef"]["name"]: meta.name(each) for each in made.values()}
 
     async def _undo(self, machines: Machines, volume: Object, folder: str) -> None:
         discarded = volume_retention.Retention(format=volume_retention.FORMAT, is_discarded=True)
@@ -126,7 +128,7 @@ class ProjectBackups:
             raise BadRequest(
                 f"{self._project} has no volume {', '.join(lacking)}, and its volumes are: "
                 f"{', '.join(claimed) or 'none'}. Deploy it with the same volumes first, or choose "
-                "among those of the backup with --volume"
+                "among those of the backup with --volume, which also takes SAVED=NAME"
             )
         drivers = {name: (await self._class_of(claimed[name]))["provisioner"] for name in wanted}
         local = [name for name in wanted if drivers[name] == own_volumes.LOCAL]

@@ -37,10 +37,10 @@ class Switches:
         claims = [await self._successor(claim, volume) for claim, volume in sorted(wanted.items())]
         users, clients = {}, {}
         for each in (await self._client.list(kinds.DEPLOYMENT, self._project)).items:
-            if (replicas := each["spec"]["replicas"]) and claims_of(each) & wanted.keys():
-                users[meta.name(each)] = replicas
-            elif replicas and meta.name(each) in exchange.clients:
+            if (replicas := each["spec"]["replicas"]) and meta.name(each) in exchange.clients:
                 clients[meta.name(each)] = replicas
+            elif replicas and claims_of(each) & wanted.keys():
+                users[meta.name(each)] = replicas
         cron_jobs = (await self._client.list(kinds.CRON_JOB, self._project)).items
         switch = Switch(
             format=volume_switch.FORMAT,

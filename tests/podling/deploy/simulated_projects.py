@@ -34,11 +34,13 @@ class Shop:
     """Deploys and inspects the project `shop`. It also acts as the `Target` of its own deploys."""
 
     machine_count = 1
-    project_command = "podling", "project", "--context", "far"
 
     def __init__(self, user, client=None, name="admin"):
         self.user, self.client, self.said = user, client or user.client, []
         self.now, self.username = user.clock, lambda: name
+
+    def command(self, group, verb, *words):
+        return " ".join(("podling", group, verb, "--context", "far", *words))
 
     def salt(self):
         return b"salt"

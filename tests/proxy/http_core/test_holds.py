@@ -67,6 +67,17 @@ async def test_only_a_service_whose_pods_are_being_replaced_holds_requests(rig):
     assert (await rig.fetch()).status == 503
 
 
+async def test_a_request_waits_if_the_policies_have_already_forgotten_the_old_pod(rig):
+    old = rig.refusing()
+    rig.forwarding.allows = lambda _, endpoint: endpoint[1] != old
+    rig.serve()
+    tell(rig)
+    request = begin(rig.fetch())
+    await until(lambda: rig.forwarding.holds._waiting or request.done())
+    await successor(rig)
+    assert (await request).status == 200
+
+
 async def test_a_request_is_held_only_for_a_time_and_its_error_names_no_address(rig):
     rig.set_limits(hold=0.05)
     port = rig.refusing()

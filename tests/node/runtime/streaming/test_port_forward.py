@@ -58,6 +58,9 @@ async def test_web_socket(node: Node, protocol: str | None) -> None:
             await session.hear(0, struct.pack("<H", port) + b"HELLO\n")
             assert session.heard[1] == struct.pack("<H", port)
             await session.hear(3, b"cannot connect to port 1 ")
+            await session.say(0, b"without an end of line")
+            await session.say(255, b"\0")
+            await session.hear(0, b"WITHOUT AN END OF LINE")
 
 
 @shares_shim

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from podling.deploy.backups.restoring import Restore
+from podling.deploy.backups.restoring import Restore, affected
 from podling.deploy.live import CLAIM
 from podling.deploy.model import Claim, ProjectError
 from podling.deploy.rollouts.project_objects import look
@@ -21,7 +21,7 @@ async def deployed(user, folder):
     site = await Site.deployed(user, folder)
     await Site(user).deploy(  # A project's user may not say how simulated Jobs behave.
         service("db", claims=DATA),
-        service("store", claims=FILES),
+        service("store", claims=FILES, needs=["db"]),
         service("web", needs=["db"], replicas=2),
         service("cache"),
         job(schedule="0 0 1 1 *"),
@@ -61,6 +61,8 @@ async def test_a_switch_restarts_the_users_and_clients_and_can_be_undone(user, t
     site = await deployed(user, tmp_path)
     await site.client.patch(kinds.DEPLOYMENT, "web", {"spec": {"replicas": 3}}, "shop")
     former, cache, web = await bound(site), site.pods("cache"), site.pods("web")
+    live = await look(site.client, "shop")
+    assert affected(live, {*former}) == ({"db", "store"}, {"store", "web"})
     restored = await switch(site, wanted := await new_volumes(site))
     assert await bound(site) == wanted
     assert {each.claim: each.former_volume for each in restored} == former

@@ -19,6 +19,7 @@ from podling.kube.objects.project_labels import SETS_PASSWORD
 from podling.operate.project_backups import messages
 from podling.operate.volumes import restore_uploads
 from podling.programs.replica.projects.dispatch import ProjectRoutes
+from tests.controlplane.apiserver.admission.project_limits.made import deployment
 from tests.podling.cluster.served import CLUSTER
 from tests.podling.deploy.users.granted import CI, granted, signed_in
 from tests.podling.operate.project_backups.made_files import backup, volume
@@ -74,12 +75,13 @@ async def test_a_backup_has_only_its_project_and_becomes_a_retained_volume(
     assert path.stat().st_mode & 0o777 == 0o600
     assert [*await notes(cluster, "shop-data")] == [local_volumes.LAST_PROJECT_BACKUP]
 
+    await add_volume(cluster, "new")
     with path.open("rb") as file:
         saved, said = Backup.checked(path, file), []
         restore_uploads.write(layout, header.namespace_uid, saved.digest, 0, b"podling")
-        made = await Upload(cluster.ci, "shop", saved, said.append).fill(["data"], ["data"])
-    assert (folder.parent / made["data"] / "file").read_bytes() == content
-    retention = volume_retention.of(await cluster.admin.get(VOLUME, made["data"]))
+        made = await Upload(cluster.ci, "shop", saved, said.append).fill({"new": "data"}, ["new"])
+    assert (folder.parent / made["new"] / "file").read_bytes() == content
+    retention = volume_retention.of(await cluster.admin.get(VOLUME, made["new"]))
     assert retention.claim_annotations == {"podling.io/max-pause": "2s", SETS_PASSWORD: "true"}
 
 
@@ -97,6 +99,8 @@ async def test_a_backup_replaces_no_other_file_and_omits_no_volume(cluster, tmp_
     ("saved", "chosen", "why"),
     [
         (["data"], [], "the project's volume files; to keep that as it is, add: --volume data"),
+        (["data"], ["data", "data=files"], "names a volume twice"),
+        (["data", "logs"], ["data", "logs=data"], "names a volume twice"),
         (["data"], ["files"], "the backup has no volume files; it has: data"),
         (["data", "logs"], [], "shop has no volume logs, and its volumes are: data, files"),
     ],
@@ -110,6 +114,16 @@ async def test_volumes_that_differ_from_the_projects_are_refused(
     (path := tmp_path / "saved").write_bytes(backup(stream, saved))
     with path.open("rb") as file, pytest.raises((ProjectError, BadRequest), match=why):
         await Restore(cluster.ci, "shop", 1, print).run(Backup.checked(path, file), chosen)
+
+
+async def test_a_volume_that_an_upgrade_has_replaced_is_not_restored_in_silence(cluster, tmp_path):
+    for name in ("data", "data-17"):
+        await add_volume(cluster, name)
+    mounted = [{"name": "a", "persistentVolumeClaim": {"claimName": "data-17"}}]
+    await cluster.admin.create(kinds.DEPLOYMENT, deployment(volumes=mounted), "shop")
+    (path := tmp_path / "saved").write_bytes(backup(volume("data")))
+    with path.open("rb") as file, pytest.raises(ProjectError, match="add: --volume data=data-17"):
+        await Restore(cluster.ci, "shop", 1, print).run(Backup.checked(path, file), [])
 
 
 async def test_requests_cannot_name_what_is_not_the_projects(cluster):

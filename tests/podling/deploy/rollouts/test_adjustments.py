@@ -5,7 +5,7 @@ import pytest
 from podling.deploy.model import ProjectError
 from podling.deploy.rollouts import adjustments
 from tests.controlplane.controllers.simulated import simulated
-from tests.podling.deploy.simulated_projects import DATA, Shop, service
+from tests.podling.deploy.simulated_projects import DATA, Shop, job, service
 
 
 async def scale(shop, **counts):
@@ -34,12 +34,13 @@ async def test_scaling_and_restarting_make_no_release_and_outlast_the_next_deplo
 @simulated()
 async def test_a_refused_change_leaves_all_services_alone(user):
     shop = Shop(user)
-    await shop.deploy(service("web"), service("db", claims=DATA))
+    await shop.deploy(service("web"), service("db", claims=DATA), job(schedule="0 0 1 1 *"))
     await scale(shop, web=0)
     pods = shop.pods()
     for change, cause in [
         (scale(shop, web=1, db=2), "db writes to the volume data"),
         (scale(shop, web=1, wbe=1), "no service wbe; choose from: db, web"),
+        (restart(shop, "migrate"), "migrate is a job"),
         (scale(shop, web=10**6), "at most"),
         (restart(shop, "db", "web"), "scale shop web=1"),
     ]:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.deploy.model import Claim, ProjectError, Service
+from podling.deploy.model import Claim, File, Mount, ProjectError, Service
 from podling.deploy.rollouts import databases
 from podling.deploy.rollouts.watch import DeployFailed
 from podling.deploy.settings import Recipe
@@ -45,6 +45,7 @@ def test_the_major_version_in_a_tag(image, version):
     assert databases.version_in_name(image) == version
 
 
+@pytest.mark.ci
 @simulated()
 async def test_another_major_version_is_refused_before_anything_changes(user):
     shop = Shop(user)
@@ -65,6 +66,7 @@ async def test_another_major_version_is_refused_before_anything_changes(user):
     assert not await sets_password(shop)
 
 
+@pytest.mark.ci
 @simulated()
 async def test_a_database_sets_its_password_from_the_first_change_on_also_on_the_way_back(user):
     shop = Shop(user)
@@ -89,6 +91,32 @@ async def test_a_password_that_changed_while_the_project_was_down_is_set(user):
     await shop.down()
     await shop.deploy(db(password="two"))
     assert await sets_password(shop)
+
+
+@simulated()
+async def test_a_changed_password_file_counts_and_another_changed_file_does_not(user):
+    def with_files(password, other):
+        made = db()
+        made.recipe = Recipe(literals={f"{PASSWORD}_FILE": "/run/secrets/db"})
+        files = {"/run/secrets/db": password, "/run/secrets/other": other}
+        made.mounts = [Mount(path, {"": File(content)}) for path, content in files.items()]
+        return made
+
+    shop = Shop(user)
+    await shop.deploy(with_files(b"one", b"a"))
+    await shop.deploy(with_files(b"one", b"b"))
+    assert not await sets_password(shop)
+    await shop.deploy(with_files(b"two", b"b"))
+    assert await sets_password(shop)
+
+
+@simulated()
+async def test_an_emptied_password_is_refused(user):
+    shop = Shop(user)
+    await shop.deploy(db())
+    with pytest.raises(ProjectError, match="db would get an empty POSTGRES_PASSWORD"):
+        await shop.deploy(db(password=""))
+    assert await shop.outcomes() == {1: "succeeded"}
 
 
 @simulated()
