@@ -43,6 +43,7 @@ def test_a_project_s_data_survives_a_cluster_restart_and_the_deletion_of_its_cla
     assert "volume undelete shop/data" in podling("project", "env", "shop", "A=b", fails=True)
     podling("kubectl", "-n", "shop", "delete", "pods", "--all")
     eventually(lambda: "SET ASIDE UNTIL" in podling("volume", "list"), 60, lambda: "the listing")
+    assert "FORMER VOLUME OF" in podling("project", "status", "shop")
     podling("volume", "undelete", "shop/data")
     eventually(lambda: has_starts(1, 3), 60, lambda: "a new pod with the former volume")
 

@@ -105,6 +105,7 @@ def test_a_restored_database_gets_its_own_standby_and_a_lost_volume_another_mach
     def has_standby():
         return [each["stage"] for each in listed(first)["shop/data"]["standbys"]] == ["current"]
 
+    shop.podling("deploy shop --recover-after 10m")
     shop.write("saved")
     eventually(has_standby, 90, lambda: f"a standby: {listed(first)}")
     shop.podling("project backup shop saved")
@@ -114,6 +115,8 @@ def test_a_restored_database_gets_its_own_standby_and_a_lost_volume_another_mach
     former = shop.restore()["data"]["former_volume"]
     eventually(has_standby, 90, lambda: f"a new standby: {listed(first)}")
     assert shop.read() == ("saved", "saved") and listed(first)[former]["set_aside_until"]
+    restarts = first("podling kubectl -n shop get pods -o 'jsonpath={..restartCount}'")
+    assert set(restarts.split()) == {"0"}
 
     lost = machines.pop(listed(first)["shop/files"]["machine"])
     lost.power_off()

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.machines.lan import ROOTLESS, Lan, until
+from tests.machines.lan import ROOTLESS, Lan, join_line, until
 from tests.machines.stories import shop
 
 pytestmark = [pytest.mark.release, pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)]
@@ -14,14 +14,15 @@ services:
   web:
     build: .
     command: sh -c 'trap exit TERM; while echo $$((n += 1)); do sleep 0.1; done'
-    deploy: {replicas: 3}
+    deploy: {replicas: 4}
 """
 LOGS = "podling project logs shop --kubeconfig shop.kubeconfig"
 
 
 def test_following_outlasts_its_api_server_and_has_every_line_once(lan: Lan) -> None:
     vm1, vm2, _ = lan.cluster("both", "both")
-    laptop = lan[4]
+    lan[4](f"{join_line(vm1('podling token create'))} --role node")
+    laptop = lan[5]
     vm1("mkdir shop")
     shop.write(vm1, "compose.yaml", COMPOSE)
     vm1("podling deploy shop")
@@ -30,6 +31,7 @@ def test_following_outlasts_its_api_server_and_has_every_line_once(lan: Lan) -> 
 
     with laptop.started(f"{LOGS} --follow --since 1h -o json >followed 2>errors"):
         until(laptop, "cat followed", "node-vm1")
+        until(laptop, "cat followed", "node-vm4")
         vm1.power_off()
         until(laptop, "cat followed", "node-vm1 cannot be reached")
         assert "node-vm1 cannot be reached" in laptop(f"{LOGS} --tail 300")
@@ -48,5 +50,5 @@ def test_following_outlasts_its_api_server_and_has_every_line_once(lan: Lan) -> 
 
     followed = by_pod(laptop("cat followed"))
     everything = by_pod(vm2("podling project logs shop -o json"))
-    assert len(followed) >= 3
+    assert len(followed) >= 4
     assert followed == {pod: everything[pod][: len(times)] for pod, times in followed.items()}

@@ -77,6 +77,8 @@ def _lines(name: str, found: Report) -> Iterator[str]:
     yield from _table(("VOLUME", "PLACE", "COPY", "CLUSTER BACKUP", "PROJECT BACKUP"), volumes)
     yield from filter(None, [found.data_safety])
     yield from (note for each in found.volumes for note in each.notes)
+    set_aside = [(each.name, each.volume, each.until) for each in found.set_aside]
+    yield from _table(("FORMER VOLUME OF", "VOLUME", "SET ASIDE UNTIL"), set_aside)
     for finding in found.findings:
         yield from ("", *findings.paragraph(finding))
     yield from ("", *found.not_checked, *found.problems)

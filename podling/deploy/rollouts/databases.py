@@ -104,5 +104,5 @@ def _password(release: Release, server: Server) -> str | None:
     volumes = server.workload["spec"]["template"]["spec"]["volumes"]
     secrets = {it["name"]: it["secret"]["secretName"] for it in volumes if "secret" in it}
     mounts = own_objects.container(server.workload)["volumeMounts"]
-    holding = (each for each in mounts if is_within(file, each["mountPath"]))
-    return secrets.get(max(holding, key=lambda it: len(it["mountPath"]), default={}).get("name"))
+    holding = [(it["mountPath"], it["name"]) for it in mounts if is_within(file, it["mountPath"])]
+    return secrets.get(max(holding)[1]) if holding else None

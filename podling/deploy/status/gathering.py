@@ -20,9 +20,11 @@ from podling.diagnosis.pods import nodes
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.kinds import Kind
-from podling.kube.objects import meta, volumes
+from podling.kube.objects import meta, timestamps, volumes
 from podling.kube.objects.meta import Object
 from podling.launcher.checks import applications, questions
+from podling.operate.project_backups.switches import Switches
+from podling.operate.uploads.retained_volumes import RetainedVolumes
 
 COPIES_SECONDS: Final = 15.0
 _OF_THE_PROJECT: Final = [*{*standing.NEEDED, *(each for each in LISTED if each.namespaced)}]
@@ -67,7 +69,21 @@ class Gathering:
             verdict if is_checked else "",
             down,
             [*diagnosis.not_checked, *([] if is_checked else [verdict])],
+            await self._set_aside(),
+            await self._is_restoring(),
         )
+
+    async def _set_aside(self) -> list[report.SetAside]:
+        found = await RetainedVolumes(self._client, self._project, sees_all=False).listed()
+        return [
+            report.SetAside(each.claim, each.name, timestamps.format_time(each.until))
+            for each in found
+            if each.until
+        ]
+
+    async def _is_restoring(self) -> bool:
+        namespace = await self._client.get(kinds.NAMESPACE, self._project)
+        return await Switches(self._client, namespace).is_under_way()
 
     async def _objects(self, live: Live) -> Mapping[Kind, Sequence[Object]]:
         """Return the objects for the diagnosis, of which none belongs to another project."""

@@ -84,6 +84,14 @@ class Volume(msgspec.Struct, frozen=True):
     last_project_backup: str
 
 
+class SetAside(msgspec.Struct, frozen=True):
+    """A former volume of a claim, which `podling volume undelete` can bring back."""
+
+    name: str
+    volume: str
+    until: str
+
+
 class Finding(msgspec.Struct, frozen=True):
     """It has the fields of a finding of `podling status`."""
 
@@ -106,6 +114,8 @@ class Report(msgspec.Struct, frozen=True):
     """Whether the volumes would survive the loss of a machine."""
     nodes_down: list[str]
     not_checked: list[str]
+    set_aside: list[SetAside] = []
+    is_restoring: bool = False
 
     @property
     def problems(self) -> list[str]:
@@ -121,6 +131,7 @@ class Report(msgspec.Struct, frozen=True):
             "nodes are down, which an administrator must start": self.nodes_down,
         }
         found = [f"what runs is not release {number}"] if self.standing.differences else []
+        found += ["a restore is switching the volumes, and ends by itself"] * self.is_restoring
         named = {text: ", ".join(dict.fromkeys(names)) for text, names in parts.items() if names}
         return found + [f"{text}: {names}" for text, names in named.items()]
 

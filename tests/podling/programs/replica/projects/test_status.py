@@ -17,8 +17,9 @@ from podling.deploy.users import accounts
 from podling.deploy.users.rights import ProjectUser
 from podling.diagnosis.local_volumes import LAST_BACKUP, LAST_PROJECT_BACKUP
 from podling.kube import kinds
-from podling.kube.objects import acme, own_volumes, project_code
+from podling.kube.objects import acme, own_volumes, project_code, volume_switch
 from podling.kube.objects.errors import Forbidden, TooManyRequests, Unauthorized
+from podling.kube.objects.volume_switch import Switch
 from podling.programs.replica.projects.dispatch import ProjectRoutes
 from podling.programs.replica.projects.status import AT_ONCE
 from tests.podling.deploy import made_projects
@@ -95,6 +96,12 @@ async def test_only_the_project_s_volumes_are_shown_with_their_last_backups(clus
     assert (volume.name, volume.copy) == ("data", "not checked")
     assert [volume.last_backup, volume.last_project_backup] == [*notes.values()]
     assert "the copies of volumes" in found.not_checked[-1], "there is no cluster to ask"
+    assert not found.is_restoring
+
+    uid = (await cluster.admin.get(kinds.NAMESPACE, "shop"))["metadata"]["uid"]
+    switch = Switch(format=1, namespace_uid=uid, claims=[], users={}, clients={}, cron_jobs=[])
+    await cluster.admin.patch(kinds.PERSISTENT_VOLUME, "of-shop", volume_switch.patch(switch))
+    assert "a restore is switching" in (await report.read(cluster.ci, "shop")).problems[0]
 
 
 async def test_the_user_of_another_project_and_a_revoked_one_are_refused(cluster):
