@@ -23,7 +23,7 @@ SHORTEST = 5
 """Shorter names are too near to each other to tell a misspelling."""
 
 OTHER_NAMES = {
-    "architectures", "auths", "cause", "certificates", "cgroup", "components", "condition",
+    "architectures", "auths", "cause", "certificates", "cgroup", "claim", "components", "condition",
     "endpoint", "errno", "errors", "fired", "height", "label", "levels", "messages", "objects",
     "parentRefs", "passed", "patch", "persistentvolumeclaim", "persistentvolumeclaims", "read",
     "replica", "result", "scheduler", "schemas", "score", "serviceaccount", "serviceaccounts",

@@ -13,7 +13,7 @@ from podling.cluster.state import cluster_file
 from podling.deploy.live import CLAIM, Live
 from podling.deploy.rollouts.project_objects import look
 from podling.deploy.status import certificates, copies, findings, report, standing
-from podling.deploy.status.report import Report, Standing
+from podling.deploy.status.report import Report, SetAside, Standing
 from podling.diagnosis import local_volumes, volume_picture
 from podling.diagnosis.facts import LISTED, Answer, Facts, Question
 from podling.diagnosis.pods import nodes
@@ -73,10 +73,10 @@ class Gathering:
             await self._is_restoring(),
         )
 
-    async def _set_aside(self) -> list[report.SetAside]:
+    async def _set_aside(self) -> list[SetAside]:
         found = await RetainedVolumes(self._client, self._project, sees_all=False).listed()
         return [
-            report.SetAside(each.claim, each.name, timestamps.format_time(each.until))
+            SetAside(each.claim, each.name, timestamps.format_time(each.until))
             for each in found
             if each.until
         ]
