@@ -27,7 +27,7 @@ OPTIONAL = OFF_BY_DEFAULT | {
 REQUIRED = frozenset({
     "CertificateApproval", "CertificateSigning", "CertificateSubjectRestriction",
     "ClusterTrustBundleAttest", "DeviceAdminAccess", "EscalationPrevention", "ParameterAccess",
-    "ProjectConnections", "ProjectPods", "ProjectWrites", "UnenforcedPolicies",
+    "ProjectConnections", "ProjectPods", "DatabasePasswords", "ProjectWrites", "UnenforcedPolicies",
 })  # fmt: skip
 """The plugins that cannot be disabled: authorization relies on them, or they only warn."""
 LACKING = frozenset({
