@@ -1,10 +1,12 @@
 """Lists projects and their releases for `podling project`, also for a read-only user."""
 
+import contextlib
 from typing import NamedTuple
 
 from podling.aiokit.timing.clock import system_wall_clock
 from podling.deploy import model, own_objects
 from podling.deploy.model import ProjectError
+from podling.deploy.releases import history
 from podling.deploy.releases.release import Entry, Release
 from podling.deploy.rollouts.project_objects import look
 from podling.deploy.status import report, standing
@@ -49,6 +51,9 @@ async def projects(client: Client, own: str, now: float | None = None) -> list[O
 
 async def releases(client: Client, name: str) -> list[Entry]:
     """Return a project's releases, oldest first. Raises ProjectError."""
+    with contextlib.suppress(Forbidden):
+        if recorded := history.entries(await look(client, name, [kinds.CONFIG_MAP])):
+            return recorded
     if found := await _standing(client, name):
         return found.history
     raise report.not_deployed(name)

@@ -118,11 +118,12 @@ def test_a_compose_project_keeps_its_service_names_ports_and_data_as_with_docker
     assert "finding" not in (status := podling("status")), status
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     "check",
     [
         pytest.param("", id="no-healthcheck"),
-        pytest.param("healthcheck: {test: 'true'},", id="early-check", marks=pytest.mark.release),
+        pytest.param("healthcheck: {test: 'true'},", id="early-check"),
     ],
 )
 def test_the_suggested_commands_move_a_database_s_rows_to_its_new_volume(

@@ -124,6 +124,7 @@ def test_bad_edits_exit_with_1_while_the_old_version_serves(podling: Shell, shop
     assert "failed: the deploy was interrupted" in podling("project", "history", "shop")
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not glob.glob("/usr/lib/postgresql/*/bin"), reason="needs PostgreSQL")
 def test_a_database_whose_init_script_has_failed_is_not_deployed(
     podling: Shell, tmp_path, monkeypatch

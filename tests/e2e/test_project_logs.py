@@ -10,7 +10,7 @@ from tests.e2e.shell import PODLING, SMALL, Shell
 from tests.podling.deploy.packing.made_projects import write
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.ci]
+pytestmark = [pytest.mark.e2e, pytest.mark.release]
 
 COMPOSE = """
 services:

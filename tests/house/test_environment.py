@@ -144,6 +144,7 @@ def files_in(folder):
     return {path: path.lstat().st_mtime_ns for path in folder.rglob("*")}
 
 
+@pytest.mark.release
 def test_a_machine_with_only_another_python_gets_the_right_one_once(
     newcomer, other_python, silent_host
 ):
@@ -166,6 +167,7 @@ def test_a_machine_with_only_another_python_gets_the_right_one_once(
     assert "cannot reach the package index" in newcomer.fail()
 
 
+@pytest.mark.release
 def test_uv_is_enough_and_only_an_unfinished_environment_is_made_again(newcomer):
     newcomer.use_uv()
     newcomer.pin("library==2")

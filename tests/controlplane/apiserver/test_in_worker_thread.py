@@ -26,7 +26,7 @@ async def test_small_work_goes_to_the_thread_only_in_the_second_run(api: Api) ->
     assert bool(api.core.heavy.done) == bool(os.environ.get(ALL_WORK_IS_HEAVY))
 
 
-@pytest.mark.ci
+@pytest.mark.release
 @pytest.mark.timeout(600)
 def test_the_thread_gives_the_same_answers(tmp_path: Path) -> None:
     paths = [HERE, *(HERE.parent / name for name in REPEATED.split())]

@@ -31,7 +31,7 @@ async def test_each_field_takes_an_unusual_value_and_refuses_a_plausible_one(spe
     await check(specimen, telling_cases()[specimen])
 
 
-@pytest.mark.ci
+@pytest.mark.ci(only=["Pod/containers", "PodD*", "P[!o]*", "[!P]*"])
 @pytest.mark.parametrize("specimen", SPECIMENS)
 async def test_every_boundary_value_gets_the_real_answer(specimen):
     await check(specimen, recording.load().cases[specimen])

@@ -66,10 +66,11 @@ def serving(user):
     return {meta.name(each): own_objects.container(each)["envFrom"] for each in running}
 
 
+@pytest.mark.parametrize("step", [3, pytest.param(1, marks=pytest.mark.release)])
 @pytest.mark.parametrize("is_good", [False, True])
 @simulated()
 async def test_a_minute_after_a_deploy_is_killed_all_services_run_the_last_successful_release(
-    user, is_good
+    user, is_good, step
 ):
     shop = Shop(user)
     first = service("db", claims=DATA), service("web", needs=["db"], replicas=2)
@@ -79,7 +80,7 @@ async def test_a_minute_after_a_deploy_is_killed_all_services_run_the_last_succe
         else broken("web", needs=["migrate"])
     )
     second = service("db", "2", claims=DATA), job(needs=["db"]), web, service("new")
-    for changes in itertools.count():
+    for changes in itertools.count(0, step):
         await shop.deploy(*first)
         was_killed, at = await is_killed_after(user, changes, second), user.clock()
         await user.until(f"an end after {changes} changes", lambda: serving(user))

@@ -32,7 +32,7 @@ def client_of(ports, door):
     return ports.client(certificate="admin", port=ports.grpc.port)
 
 
-@pytest.mark.ci(only=["certificate"])
+@pytest.mark.release
 @pytest.mark.parametrize("door", ["certificate", "token"])
 async def test_5000_concurrent_calls_on_one_channel_succeed(door):
     async with both_ports() as ports, client_of(ports, door) as client:

@@ -116,6 +116,7 @@ def test_a_workspace_is_installed_built_and_started_with_its_own_tool(tmp_path, 
         Staged(root)
 
 
+@pytest.mark.ci(only=["yarn-1"])
 def test_a_member_runs_alone_and_gets_the_same_image_from_each_installation(tmp_path, shop, cache):
     staged = Staged(shop[0] / "parts/api")
     assert "serving" in run(staged, tmp_path / "pod", "node index.js")

@@ -39,6 +39,7 @@ FILES = {
 
 
 @pytest.mark.skipif(not WHEELS.is_dir(), reason=f"needs the tools in {WHEELS}")
+@pytest.mark.ci(only=["poetry"])
 @pytest.mark.parametrize("tool", FILES)
 def test_what_a_tool_has_locked_is_installed_from_its_private_index(
     tmp_path, index, monkeypatch, tool
