@@ -91,7 +91,7 @@ def drill_grpc(cluster, channel, **options):
     return cluster.chaos.drill(url="http://front:8080/", rate="8/s", **options)
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_a_grpc_client_without_keepalive_fails_the_death_of_a_node(podling_cluster, tmp_path):
     only = "deployment/backend:kill-node"
     report = drill_grpc(podling_cluster, {}, only=only, recovery=15, timelines=tmp_path)

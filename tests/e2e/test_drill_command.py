@@ -185,7 +185,7 @@ def test_one_node_is_enough_for_the_other_drills(shop):
     assert "deployment/web:kill-node  skipped  it needs two schedulable nodes" in str(report)
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_values_that_never_reach_a_pod_are_not_judged_beside_a_url_that_does(shop, tmp_path):
     file = tmp_path / "values"
     check = "curl -fsS $WEB_SERVICE_HOST:8080"

@@ -66,6 +66,7 @@ def test_neither_a_cut_nor_a_dead_node_process_is_proof(lan: Lan) -> None:
     until(machine, "cat data/log", "start\nstop\nstart\nstart\n")
 
 
+@pytest.mark.release
 def test_the_agent_of_another_machine_gives_the_proof(lan: Lan) -> None:
     first, second = lan.cluster("node", options="--timings local")
     (node,) = second.status()["nodes"]

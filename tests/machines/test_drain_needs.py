@@ -9,7 +9,7 @@ MAP = "podling image map shop -- sh -c 'echo run >>/data/runs; exec sleep 999'"
 DRAIN = "podling kubectl drain node-vm2 --timeout 120s"
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_a_volume_moves_only_once_the_other_machine_has_the_mapping(lan):
     first, second = lan.cluster("node", options="--timings local")
     second(MAP)

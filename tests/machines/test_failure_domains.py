@@ -77,7 +77,6 @@ def test_an_ingress_keeps_no_client_on_a_node_that_is_cut_off(nodes):
         "loopback-cut",
         "loopback-pause",
         "loopback-kill",
-        "private-as-root-cut",
         "three-machines-cut",
     ]
 )

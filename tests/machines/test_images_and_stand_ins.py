@@ -73,7 +73,7 @@ def test_with_one_id_only_images_that_switch_users_get_a_stand_in(lan: Lan) -> N
     shows(machine, "events --types=Warning --for pod/shop", "apt install uidmap")
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
 def test_an_existing_cluster_keeps_its_stand_ins_until_it_is_switched(lan: Lan) -> None:
     machine = lan[1]

@@ -25,7 +25,7 @@ def image(last):
     return made_images.image([programs("sh", "rm"), *above], Cmd=["/bin/sh", "-ec", SCRIPT])
 
 
-@pytest.mark.ci_root(only=["subordinate"])
+@pytest.mark.release
 @pytest.mark.parametrize(
     "lan", [0, USER, ROOTLESS], ids=["root", "one-id", "subordinate"], indirect=True
 )

@@ -111,7 +111,7 @@ def test_a_rolling_upgrade_cuts_no_request_that_calls_a_further_service(lan: Lan
     customers.check_all_orders_are_stored()
 
 
-@pytest.mark.ci_root(only=["0"])
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [0, USER], indirect=True)
 def test_a_node_serves_in_an_upgrade_and_without_the_api(lan: Lan) -> None:
     one, two = lan.cluster("node")

@@ -39,7 +39,7 @@ for host in sys.argv[1:]:
 """
 
 
-@pytest.mark.ci_root(only=["0"])
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [0, ROOTLESS], indirect=True)
 def test_traffic_and_policies_work_in_the_subnets(lan: Lan) -> None:
     if lan.user and not (shutil.which("pasta") and Path("/dev/net/tun").exists()):

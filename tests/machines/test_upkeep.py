@@ -80,7 +80,7 @@ def test_a_volume_is_on_the_machine_of_its_pod(lan: Lan) -> None:
     eventually(lambda: not file.parent.exists(), 60, lambda: "the volume to be removed")
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_a_backup_is_restored_on_new_machines(lan: Lan) -> None:
     (old,) = lan.cluster()
     address = "-o jsonpath={.spec.clusterIP}"

@@ -39,7 +39,7 @@ class Shop:
         until(self.first, f"{PSQL} 'select count(*) from orders'", str(self.orders))
 
 
-@pytest.mark.ci_root(only=[str(USER)])
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [USER, 0], indirect=True)
 def test_a_database_outlives_a_drain_and_then_the_loss_of_its_machine(lan):
     shop = Shop(lan, "node", "node")

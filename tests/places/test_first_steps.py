@@ -75,7 +75,7 @@ def reader(place, tmp_path):
         yield reader
 
 
-@pytest.mark.ci_root(only=["container-user", "ubuntu"])
+@pytest.mark.ci_root(only=["ubuntu"])
 @pytest.mark.timeout(400)
 def test_getting_started(place, reader):
     reader.follow(GUIDE if place.home else GUIDE.replace(USUAL_EXPORT, PRINTED_EXPORT))

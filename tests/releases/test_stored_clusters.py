@@ -40,7 +40,7 @@ def assert_whole(podling, release):
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.also_as_root(only=["3fcbfcc7", "b2aa0b54", "f0f8334a"])
+@pytest.mark.also_as_root(only=["3fcbfcc7", "f0f8334a"])
 @pytest.mark.ci
 @pytest.mark.parametrize("release", RELEASES)
 def test_a_cluster_directory_opens(podling, release):

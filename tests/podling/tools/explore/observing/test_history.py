@@ -99,7 +99,7 @@ BY_HOST = """
     """
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_an_old_view_has_a_cached_operator_delete_the_new_claim(explore):
     program = BY_HOST.replace("QUERY", "&resourceVersion=0")
     only = ["*:old-view:*", "2:outage:two-steps"]

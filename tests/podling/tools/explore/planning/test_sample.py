@@ -127,7 +127,7 @@ def test_an_operator_that_follows_changes_passes_them_and_faults_in_the_made_ste
     assert [each[:26] for each in report.skipped.values()] == ["the API refuses the change"]
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_what_stays_after_changing_back_is_found(explore):
     data = 'site.spec | ({"moved": "yes"} if "changed" in site.spec["host"] else {})'
     text = failure_of(explore, UPDATING.replace("DATA", data), [], **SAMPLE)

@@ -104,7 +104,7 @@ def test_one_cause_is_one_finding(judge, flaws, only, headline):
     assert [each[: len(headline)] for each in headlines(text)] == [headline], text
 
 
-@pytest.mark.ci_root(only=["-new-password-*"])
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("old", "new", "headline"),
     [

@@ -29,7 +29,7 @@ def test_a_scenario_ends_as_it_does_without_faults(name: str) -> None:
     assert outcome.killed
 
 
-@pytest.mark.ci_root(only=["1-volumes", "1-jobs"])
+@pytest.mark.release
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", SCENARIOS)
 @pytest.mark.parametrize("seed", (1, 2))
