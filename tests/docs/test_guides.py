@@ -143,7 +143,7 @@ def test_the_readme_s_service_survives_the_loss_of_a_node_and_the_leader(reader,
     podling("up")
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 @needs("redis-server", "Redis")
 def test_the_readme_s_redis_loses_data_unless_it_is_recreated(newcomer, tmp_path):
     (tmp_path / "examples").mkdir()
@@ -162,11 +162,11 @@ def test_the_readme_s_redis_loses_data_unless_it_is_recreated(newcomer, tmp_path
     newcomer.follow(f"{commands} --ignore recreate\nNo findings. ... Lost values: 0 of ...\n```")
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_fault_injection(reader):
     reader.follow(guide("../reference/faults"))
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_learning(reader):
     reader.follow(guide("learning"))

@@ -23,7 +23,7 @@ from tests.ports import free_ports
 from tests.proxy.policy.objects import named, policy
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e, pytest.mark.ci]
+pytestmark = [pytest.mark.e2e, pytest.mark.ci]
 
 
 @pytest.fixture(scope="module", params=["auto", "loopback"])

@@ -10,7 +10,7 @@ from podling.cluster.state import cluster_file
 from tests.e2e.shell import Shell
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e]
+pytestmark = [pytest.mark.e2e]
 VERSION = ("-o", "jsonpath={.metadata.resourceVersion}")
 
 

@@ -50,7 +50,7 @@ def assert_patch_helps(cluster, finding, **options):
     assert report, str(report)
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_a_correct_application_passes_all_drills(podling_cluster):
     install(podling_cluster, "correct")
     report = podling_cluster.chaos.drill(url=URL)

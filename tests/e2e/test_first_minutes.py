@@ -16,7 +16,7 @@ from tests.e2e.shell import PODLING
 from tests.node.images import made_images
 from tests.node.images.registry import serving
 
-pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e]
+pytestmark = [pytest.mark.e2e]
 
 
 def on_a_terminal(shell, *arguments):

@@ -242,7 +242,7 @@ kubeadmConfigPatches:
 """
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_the_settings_of_the_file_are_in_force(sh, tmp_path: Path) -> None:
     (tmp_path / "files").mkdir()
     (tmp_path / "files/policy.yaml").write_text(

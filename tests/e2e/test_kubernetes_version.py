@@ -28,6 +28,7 @@ def test_without_a_cluster(request):
 """
 
 
+@pytest.mark.release
 def test_pytest_runs_each_test_on_each_version_unless_its_mark_chooses_one(tmp_path):
     with inner_pytest(tmp_path, SUITE, "--podling-versions=1.31,1.37", "-v") as (inner, _):
         output = inner.communicate()[0]

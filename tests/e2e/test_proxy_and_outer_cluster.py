@@ -132,7 +132,7 @@ def test_no_client_calls_the_proxy(proxy, tmp_path):
     assert_passes(tmp_path, SUITE)
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 @abilities.needs(abilities.CONTAINERS)
 def test_no_client_or_pod_uses_the_outer_cluster(wrong_port, tmp_path, monkeypatch):
     in_a_pod = ["unshare", "--mount", "sh", "-c", MOUNT_AN_ACCOUNT, "sh"]

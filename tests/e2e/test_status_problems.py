@@ -62,6 +62,7 @@ def wait_for(podling: Shell, *texts: str):
     )
 
 
+@pytest.mark.release
 def test_a_stuck_namespace_an_ingress_without_a_class_and_a_damaged_image(podling: Shell, tmp_path):
     podling("up", *SMALL)
     made = image([layer({"shop": b"sells"})])
@@ -89,6 +90,7 @@ def test_a_stuck_namespace_an_ingress_without_a_class_and_a_damaged_image(podlin
     eventually(lambda: not problems(podling), 90, lambda: problems(podling))
 
 
+@pytest.mark.release
 def test_a_restore_names_the_volumes_that_it_did_not_bring_back(podling: Shell, tmp_path):
     podling("up", *SMALL)
     create(podling, CLAIM)

@@ -14,7 +14,7 @@ from tests.manifests import pod
 from tests.podling.deploy.packing.made_projects import write
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.also_as_root, pytest.mark.e2e, pytest.mark.ci]
+pytestmark = [pytest.mark.e2e, pytest.mark.ci]
 # At any moment, `a` has as many lines as `b`, or one more.
 COUNTING = "cd /data; while :; do echo >> a; echo >> b; done"
 

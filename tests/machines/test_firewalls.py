@@ -30,7 +30,7 @@ def doctor(machine: Machine, prefix: str = "") -> dict[str, dict]:
     return {each["check"]: each for each in json.loads(printed)["checks"]}
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_status_and_doctor_notice_a_later_firewall(lan: Lan) -> None:
     machine = lan[1]
     machine(UP)

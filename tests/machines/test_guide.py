@@ -19,7 +19,7 @@ GUIDE = (Path(__file__).parents[2] / "docs/guide/machines.md").read_text()
     [
         pytest.param("Three machines", 0, marks=pytest.mark.release),
         ("Two machines", USER),
-        pytest.param("Three machines", USER, marks=pytest.mark.ci_root),
+        pytest.param("Three machines", USER, marks=pytest.mark.release),
         pytest.param("Two machines", 0, marks=pytest.mark.release),
     ],
     indirect=["lan"],

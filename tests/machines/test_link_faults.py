@@ -110,7 +110,7 @@ def scene(shared_scene: Scene) -> Iterator[Scene]:
     shared_scene.chaos("heal")
 
 
-@pytest.mark.ci_root(only=["rootless"])
+@pytest.mark.release
 def test_a_cut_silences_every_way_between_two_nodes_and_no_other(scene: Scene) -> None:
     assert scene.chaos("cut node-1 node-2") == "cut between node-1 and node-2\n"
     for prober, ways in scene.across.items():

@@ -80,7 +80,7 @@ def check_project(machine, name, project, venv):
     assert inside(f"touch file {venv}/file").count("Read-only file system") == 2
 
 
-@pytest.mark.ci_root(only=["1234"])
+@pytest.mark.release
 @every_user
 def test_a_writable_project_keeps_a_pod_s_files_private_and_shows_every_edit(machine):
     machine("mkdir -p shop/src shop/.venv/bin; cd shop; echo old | tee edited src/saved gone own")

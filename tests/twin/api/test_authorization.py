@@ -175,6 +175,7 @@ async def decisions(side: Server, seed: int) -> list[tuple[Question, tuple[bool,
     return list(zip(asked, await asyncio.gather(*map(side.decide, asked)), strict=True))
 
 
+@pytest.mark.release
 async def test_decisions_agree_with_kube_apiserver() -> None:
     counts: Counter[tuple[str, bool]] = Counter()
     differences = []

@@ -62,7 +62,7 @@ def test_a_correct_operator_passes_every_trial(judge):
     assert len({each.trial.partition(":")[0] for each in report.passed}) == 12
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_each_of_many_flaws_gets_one_finding(judge):
     flaws = "leak last-words overwrite one-name long-label no-sidecars waits"
     trials = "delete delete-namespace labels second long-name sidecar bad-change"

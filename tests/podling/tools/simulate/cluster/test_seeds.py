@@ -18,7 +18,10 @@ from podling.tools.simulate.cluster.world import World, WorldConfig
 
 ROUGH = 5
 """A seed with the highest rates of losses and lags."""
-SLOW = [pytest.param(name, marks=pytest.mark.ci_root) for name in ("clock-jumps", "node-failure")]
+SLOW = [
+    pytest.param("clock-jumps", marks=pytest.mark.ci_root),
+    pytest.param("node-failure", marks=pytest.mark.release),
+]
 
 
 @pytest.mark.ci
