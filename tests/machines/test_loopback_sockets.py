@@ -65,6 +65,7 @@ def start(machine: Machine, name: str, node: str, *program: str) -> str:
     return machine(f"podling kubectl get pod {name} -o jsonpath={{.status.podIP}}")
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [USER], indirect=True)
 def test_replies_come_from_low_ports_and_a_cut_is_silence(lan: Lan) -> None:
     machine = lan[1]

@@ -29,7 +29,7 @@ def address_of(machine, name):
     return until(machine, f"podling kubectl get {name} -o jsonpath={paths}", ".")
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [USER], indirect=True)
 def test_machines_with_different_servers_reach_each_other_s_pods(lan):
     one, two = lan.cluster("node")

@@ -59,6 +59,7 @@ def assert_a_moved_port_and_its_substitute_are_apart(machine):
     expect(machine, "pod/both", ports[1:], "both")
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("lan", [LONE_USER], indirect=True)
 def test_pods_get_the_ports_that_they_need_but_not_the_last_processes(lan):
     machine = lan[1]

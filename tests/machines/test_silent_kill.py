@@ -88,7 +88,7 @@ def sees(machine: Machine, wanted: dict[str, str]) -> None:
     eventually(lambda: wanted.items() <= seen().items(), 130, lambda: f"{wanted}, not {seen()}")
 
 
-@pytest.mark.ci_root(only=["loopback"])
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("lan", "failover", "ending"),
     [(USER, "true", "up"), (0, "true", "chaos heal node-2"), (0, "false", "chaos restart node-2")],

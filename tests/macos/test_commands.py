@@ -173,7 +173,7 @@ def test_the_store_serves_and_syncs_its_log_fully(mac):
         assert logs & set(syncs.read_text().split())
 
 
-@pytest.mark.ci_root
+@pytest.mark.release
 def test_simulations_the_help_and_the_doctor_run(mac):
     mac.podling("simulate store --seeds 1 --steps 50")
     mac.podling("simulate cluster --scenario jobs --seeds 1")
