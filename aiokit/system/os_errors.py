@@ -4,10 +4,8 @@ Python never names the operation. It names no file for a write, a descriptor or 
 """
 
 import contextlib
-import linecache
 import os
 import re
-import traceback
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -34,6 +32,9 @@ def describe(error: BaseException) -> str:
 
     If the file of a system call is unknown, the text has the statement that made the call.
     """
+    import linecache
+    import traceback  # It would be a fiftieth of each command's CPU time.
+
     frames = traceback.extract_tb(error.__traceback__, -1)
     if not (isinstance(error, OSError) and is_plain(error) and frames):
         return str(error)

@@ -116,27 +116,65 @@ def _components(name: str) -> click.Command:
     return command
 
 
-def _section(load: Load, names: str) -> dict[str, Load]:
-    return dict.fromkeys(names.split(), load)
-
-
 SECTIONS = {
-    "Run a cluster": _section(
-        _running,
-        "up deploy project kubectl status ui logs down image kubeconfig network doctor completion",
-    ),
-    "Test and inject faults": _section(
-        _testing, "explore preview chaos clock snapshot rbac envtest kind conformance simulate"
-    ),
-    "Operate machines": _section(
-        _operating,
-        "join token machine install uninstall supervise upgrade backup after-restore alert "
-        "volume encryption unshare",
-    ),
-    "Run one component in the foreground": _section(
-        _components, "server node store apiserver kubelet runtime"
-    ),
+    "Run a cluster": {
+        "up": "Create or start a cluster, and wait until it is Ready.",
+        "deploy": "Run a folder's compose file, Procfile or COMMAND on the cluster.",
+        "project": "Inspect and operate deployed projects.",
+        "kubectl": "Run the real kubectl against this cluster.",
+        "status": "Show what is wrong with the cluster or an application.",
+        "ui": "Show the cluster live in the browser.",
+        "logs": "Print the cluster's own logs in time order.",
+        "down": "Stop every process of the cluster.",
+        "image": "Manage the images that pods run.",
+        "kubeconfig": "Print a kubeconfig for an administrator, or for one project.",
+        "network": "Find out what NetworkPolicies allow.",
+        "doctor": "Show what works on this machine, and how to enable the rest.",
+        "completion": "Print the script that enables shell completion.",
+    },
+    "Test and inject faults": {
+        "explore": "Find an operator's bugs by trying a fault at each of its writes.",
+        "preview": "Show what a command would change, and which pods it would replace.",
+        "chaos": "Inject faults into the cluster, or run drills on your application.",
+        "clock": "Show or advance the cluster's own time.",
+        "snapshot": "Save the objects of a test cluster, and return to them.",
+        "rbac": "Derive minimal RBAC roles from what a client has done.",
+        "envtest": "Run controller-runtime and kubebuilder test suites on Podling, unchanged.",
+        "kind": "Run scripts and test suites that call kind on Podling.",
+        "conformance": "Run Podling's port of the Kubernetes conformance tests against a cluster.",
+        "simulate": "Run deterministic simulations with injected faults, on virtual time.",
+    },
+    "Operate machines": {
+        "join": "Add this machine to the cluster that has a replica at ADDRESS.",
+        "token": "Manage the tokens with which machines join.",
+        "machine": "Manage the machines of a cluster.",
+        "install": "Install a systemd service that starts the cluster at boot and restarts "
+        "its processes.",
+        "uninstall": "Stop and remove the systemd service of `podling install`, and keep all data.",
+        "supervise": "Run in the foreground and restart any process that exits, until "
+        "`podling down`.",
+        "upgrade": "Restart this machine's processes with the installed version of Podling.",
+        "backup": "Back up the cluster's objects, keys, volumes and images to the file or "
+        "directory PATH.",
+        "after-restore": "Resume or drop the backup schedule and the heartbeat.",
+        "alert": "Tell webhooks when something is wrong.",
+        "volume": "Manage the data of Podling's own volumes.",
+        "encryption": "Show and change how Secrets are encrypted at rest.",
+        "unshare": "Run COMMAND (default: your shell) with access to the files and addresses "
+        "of pods.",
+    },
+    "Run one component in the foreground": {
+        "server": "Run replica NAME, such as replica-1, of an existing cluster in the foreground.",
+        "node": "Run the node process NAME, such as node-1, of an existing cluster in the "
+        "foreground.",
+        "store": "Run one member of the store, which has the API and the flags of etcd.",
+        "apiserver": "Run an API server in the foreground, on a real etcd or on `podling store`.",
+        "kubelet": "Run a kubelet in the foreground, on containerd or any other CRI runtime.",
+        "runtime": "Run the container runtime without a cluster, serving CRI to crictl or a "
+        "kubelet.",
+    },
 }
+"""The first sentence of each command's help, so that `podling --help` need not import them."""
 INSTEAD = {
     "create": "podling up",
     "apply": "podling deploy or podling kubectl apply",
@@ -157,4 +195,7 @@ INSTEAD = {
 }
 """What to suggest for the commands of kind and similar tools."""
 KIND_COMMANDS = {"create", "delete", "load", "get", "export"}
-COMMANDS = {name: load for section in SECTIONS.values() for name, load in section.items()}
+_LOADS = _running, _testing, _operating, _components
+COMMANDS: dict[str, Load] = {
+    name: load for load, names in zip(_LOADS, SECTIONS.values(), strict=True) for name in names
+}

@@ -1,5 +1,6 @@
 """The `podling` program. It avoids waiting for imports in `podling up`, where they take longest."""
 
+import atexit
 import os
 import sys
 from collections.abc import Sequence
@@ -32,11 +33,27 @@ def require_platform() -> None:
 
 
 def _run_here() -> None:
-    from podling.launcher.forking.preloading import fast_imports
+    codes: list[int] = []
+    atexit.register(_leave, codes)  # The first handler runs last, after threads have been joined.
+    from podling.cli.main import main as command_line
 
-    with fast_imports("main"):
-        from podling.cli.main import main as command_line
-    command_line()
+    try:
+        command_line()
+    except SystemExit as ended:
+        if isinstance(ended.code, int):
+            codes.append(ended.code)
+        raise
+
+
+def _leave(codes: Sequence[int]) -> None:
+    """Exit without unloading the modules, which takes a tenth of a short command's CPU time."""
+    for code in codes:
+        try:
+            sys.stdout.flush()
+            sys.stderr.flush()
+        except (OSError, ValueError, AttributeError):
+            return  # The interpreter reports a stream that is closed or cannot be written.
+        os._exit(code)
 
 
 def _command(arguments: Sequence[str]) -> str:

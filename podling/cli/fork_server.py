@@ -29,8 +29,8 @@ def main(root: str, *descriptors: str) -> int:
 
 def _load_command_line() -> Callable[[Sequence[str]], object]:
     """Import `podling up`, which a warm fork server runs for its clients."""
-    with fast_imports("main"):
-        from podling.cli.main import main as command_line
+    from podling.cli.main import main as command_line
+
     command_line.load("up")
     return partial(command_line, prog_name="podling")
 

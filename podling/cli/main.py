@@ -1,4 +1,4 @@
-"""The entry point of the `podling` command."""
+"""The entry point of the `podling` command. For `podling --help`, it imports little but click."""
 
 from pathlib import Path
 from typing import Any
@@ -6,14 +6,10 @@ from typing import Any
 import click
 
 import podling
-from podling.aiokit.system import os_errors
-from podling.aiokit.text.similar_names import nearest
 from podling.cli.commands import COMMANDS, INSTEAD, KIND_COMMANDS, SECTIONS
 from podling.cli.shared.lazy_group import LazyGroup
 from podling.cli.shared.value_types import UserPath
-from podling.cluster.errors import LauncherError
-from podling.cluster.layout import Layout
-from podling.kube.objects.errors import ApiError
+from podling.launcher.forking.preloading import fast_imports
 
 LINUX_ONLY = [
     "image",
@@ -33,14 +29,17 @@ class MainGroup(LazyGroup):
     """The top-level command, which lists its subcommands in sections."""
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        command = super().get_command(ctx, cmd_name)
+        if command := super().get_command(ctx, cmd_name):
+            return command
+        from podling.aiokit.text.similar_names import nearest
+
         meant = INSTEAD.get(cmd_name) or nearest(cmd_name, COMMANDS)
-        if command is None and meant and not ctx.resilient_parsing:
+        if meant and not ctx.resilient_parsing:
             message = f"No such command '{cmd_name}'. Did you mean: {meant}"
             if cmd_name in KIND_COMMANDS:
                 message += '\nFor kind\'s own commands, run: eval "$(podling kind)"'
             ctx.fail(message)
-        return command
+        return None
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """List the commands before the options, so that the first screen has the common ones."""
@@ -48,13 +47,16 @@ class MainGroup(LazyGroup):
         click.Command.format_options(self, ctx, formatter)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        for section, names in SECTIONS.items():
-            rows = [(name, self.load(name).get_short_help_str(200)) for name in names]
+        for section, summaries in SECTIONS.items():
             with formatter.section(section):
-                formatter.write_dl(rows)
+                formatter.write_dl(list(summaries.items()))
 
     def invoke(self, ctx: click.Context) -> Any:
         """Run the subcommand, and report expected errors in one line instead of a traceback."""
+        with fast_imports("main"):
+            from podling.aiokit.system import os_errors
+            from podling.cluster.errors import LauncherError
+            from podling.kube.objects.errors import ApiError
         try:
             return super().invoke(ctx)
         except BrokenPipeError:
@@ -99,9 +101,12 @@ def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> N
 def main(context: click.Context, directory: Path | None) -> None:
     """Podling runs a highly available Kubernetes cluster as ordinary processes.
 
-    Begin with `podling up`, and then run your application with `podling deploy`. To see whether it
-    survives failures, run `podling chaos drill`.
+    Begin with `podling up`. Use the cluster with `podling deploy`, kubectl, gRPC or pytest. Kill a
+    node or the Raft leader with `podling chaos kill`, or test your application with `podling chaos
+    drill`.
     """
+    from podling.cluster.layout import Layout
+
     if context.invoked_subcommand in LINUX_ONLY:
         from podling.cluster import real_nodes
 

@@ -2,7 +2,6 @@
 
 import asyncio
 import functools
-import signal
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -20,7 +19,6 @@ from podling.deploy import (
 from podling.deploy.live import CLAIM, Live
 from podling.deploy.model import Project, ProjectError, Tls
 from podling.deploy.one_off.database_clients import with_login
-from podling.deploy.overview import Overview
 from podling.deploy.packing.pod_logs import PodLogs
 from podling.deploy.project_code import Code
 from podling.deploy.reading.checkout import Checkout
@@ -34,6 +32,7 @@ from podling.deploy.rollouts import databases, impersonation
 from podling.deploy.rollouts.project_objects import look
 from podling.deploy.rollouts.steps import Step
 from podling.deploy.target import Target
+from podling.deploy.targets import api_session
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
@@ -69,25 +68,10 @@ class Runner:
         self._volumes_of = functools.cache(target.volumes_of)
 
     def connected[T](self, work: Callable[[Client], Awaitable[T]]) -> T:
-        """Run `work` with a client for the cluster. SIGTERM and SIGHUP cancel it,
-        as Ctrl-C does.
-        """
-
-        async def run() -> T:
-            task = asyncio.current_task()
-            for number in (signal.SIGTERM, signal.SIGHUP):
-                if task and signal.getsignal(number) != signal.SIG_IGN:  # That is `nohup`.
-                    task.get_loop().add_signal_handler(number, task.cancel)
-            async with self._target.connect() as client:
-                return await work(client)
-
-        return asyncio.run(run())
+        return api_session.run(self._target.connect(), work)
 
     def look(self, name: str) -> Live:
         return self.connected(lambda client: look(client, name))
-
-    def projects(self) -> list[Overview]:
-        return self.connected(lambda client: overview.projects(client, self._target.namespace))
 
     def release(
         self, name: str, choose: Callable[[Drafts], Draft], *, accepts_new_answers: bool

@@ -46,7 +46,7 @@ def undelete(claim: tuple[str, str], volume: str, timeout: float) -> None:
     from podling.deploy.deleted_volumes import DeletedVolumes
 
     project, name = claim
-    releases.runner(project).connected(
+    releases.session(project).connected(
         lambda client: DeletedVolumes(client, project, releases.say).undelete(name, volume, timeout)
     )
     click.echo(f"{project}/{name} has its data again")
@@ -62,7 +62,7 @@ def discard(claim: tuple[str, str], volume: str) -> None:
     from podling.deploy.deleted_volumes import DeletedVolumes
 
     project, name = claim
-    releases.runner(project).connected(
+    releases.session(project).connected(
         lambda client: DeletedVolumes(client, project, releases.say).discard(name, volume)
     )
     click.echo(f"the deleted volume of {project}/{name} is discarded")

@@ -30,7 +30,10 @@ def project() -> None:
 @releases.reported()
 def list_projects(output: str) -> None:
     """List the projects, each with its current release."""
-    found = releases.runner("").projects()
+    from podling.deploy import overview
+
+    session = releases.session("")
+    found = session.connected(lambda client: overview.projects(client, session.namespace))
     if output == "json":
         rows = [{"project": it.name, "state": it.state, **_fields(it.release)} for it in found]
         click.echo(json.dumps(rows, indent=2))
@@ -50,7 +53,7 @@ def history(name: str, output: str) -> None:
     """List a project's last ten releases, and how each has ended."""
     from podling.deploy import overview
 
-    found = releases.runner(name).connected(lambda client: overview.releases(client, name))
+    found = releases.session(name).connected(lambda client: overview.releases(client, name))
     current = overview.current(found)
     if output == "json":
         click.echo(json.dumps([_fields(it) | {"current": it is current} for it in found], indent=2))

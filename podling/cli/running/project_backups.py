@@ -28,7 +28,7 @@ def backup(name: str, file: Path, output: str) -> None:
     from podling.kube.objects.timestamps import format_time
 
     is_data = output_files.is_standard_output(file)
-    header, size = releases.runner(name).connected(lambda client: saving.save(client, name, file))
+    header, size = releases.session(name).connected(lambda client: saving.save(client, name, file))
     text = f"saved {', '.join(header.volumes)} of {name} in {file} ({tables.size(size)})"
     if output == "json":
         about = {"project": name, "file": str(file), "time": format_time(header.time)}
@@ -62,12 +62,12 @@ def restore(name: str, file: Path, chosen: Sequence[str], timeout: float, output
     from podling.deploy.backups.upload import Backup
     from podling.kube.objects.timestamps import format_time
 
-    runner = releases.runner(name)
+    session = releases.session(name)
     with file.open("rb") as opened:
         saved = Backup.checked(file, opened)
         source, time = saved.header.project, format_time(saved.header.time)
         releases.say(f"restoring the data that {source} had at {time} into {name}")
-        restored = runner.connected(
+        restored = session.connected(
             lambda client: Restore(client, name, timeout, releases.say).run(saved, chosen)
         )
     if output == "json":
@@ -76,7 +76,7 @@ def restore(name: str, file: Path, chosen: Sequence[str], timeout: float, output
         click.echo(json.dumps(about, indent=2))
         return
     for claim, _, former in restored:
-        undo = runner.command("volume", "undelete", f"{name}/{claim}", "--volume", former)
+        undo = session.command("volume", "undelete", f"{name}/{claim}", "--volume", former)
         click.echo(f"restored {claim}" + f"; to undo that within a week: {undo}" * bool(former))
 
 

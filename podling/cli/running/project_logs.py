@@ -110,7 +110,7 @@ def logs(name: str, service: str, output: str, **options: Any) -> None:
         except BrokenPipeError:
             return
 
-    releases.runner(name).connected(show)
+    releases.session(name).connected(show)
 
 
 def _write(data: bytes) -> None:

@@ -99,7 +99,7 @@ def port_forward(name: str, service: str, ports: tuple[int | None, int], output:
             click.echo(json.dumps(fields) if output == "json" else text)
             await forwarder.serve(listener)
 
-    releases.runner(name).connected(forward)
+    releases.session(name).connected(forward)
 
 
 COMMANDS = scale, restart, port_forward

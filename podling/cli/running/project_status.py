@@ -33,7 +33,7 @@ def status(name: str, output: str, check: bool) -> None:
     """
     from podling.deploy.status import report
 
-    found = releases.runner(name).connected(lambda client: report.read(client, name))
+    found = releases.session(name).connected(lambda client: report.read(client, name))
     if found is None:
         raise report.not_deployed(name)
     if output == "json":

@@ -2,7 +2,7 @@
 
 import dataclasses
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 import click
@@ -10,6 +10,7 @@ import click
 import podling
 from podling.aiokit.timing import durations
 from podling.aiokit.timing.clock import system_wall_clock
+from podling.cli.running.status_whole import Whole, of_one_machine
 from podling.cli.shared import findings
 from podling.cli.shared.launching import local_cluster
 from podling.cli.shared.options import directory, output_format
@@ -21,11 +22,9 @@ from podling.cluster.config import optional_parts
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity import secret_keys, shared_keys
 from podling.cluster.layout import Layout
-from podling.cluster.machines import membership, roster
 from podling.cluster.network import pod_paths
 from podling.cluster.state import clock_file, cluster_file
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
-from podling.diagnosis import standbys, volume_safety
 from podling.diagnosis.problems import NOT_CHECKED as UNCHECKED
 from podling.diagnosis.problems import Problem, Trouble
 from podling.kube.objects import meta
@@ -34,7 +33,6 @@ from podling.launcher import other_hosts, strays
 from podling.launcher.chaos import api_rules
 from podling.launcher.checks import (
     applications,
-    early_warnings,
     expiring_certificates,
     health,
     machine_limits,
@@ -45,9 +43,9 @@ from podling.launcher.checks import (
     stuck_objects,
     troubled_pods,
 )
-from podling.launcher.checks.stores import Stores
 from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking import host_status
+from podling.launcher.forking.preloading import fast_imports
 from podling.launcher.status import (
     ASK_SECONDS,
     ClusterStatus,
@@ -57,11 +55,7 @@ from podling.launcher.status import (
     without_pids,
 )
 from podling.operate.alerts import check_results
-from podling.operate.backups import hold, schedule
-from podling.operate.leases import alone
-from podling.operate.machines import diagnosis
-from podling.operate.machines.diagnosis import MachineState
-from podling.operate.volumes.commands import survey
+from podling.operate.backups import schedule
 from podling.traffic.ports.full_ports import FullPorts
 
 ALL_AS_TEXT = "all"
@@ -69,24 +63,6 @@ ALL_AS_TEXT = "all"
 NOT_CHECKED = (
     "most checks were not made, because the cluster's fork server cannot be reached from here"
 )
-
-
-@dataclasses.dataclass(frozen=True, slots=True)
-class _Whole:
-    """What is known about the whole cluster, which is found differently on several machines."""
-
-    problems: Sequence[str]
-    stores: Stores
-    fields: dict[str, Any] = dataclasses.field(default_factory=dict)
-    lines: Sequence[str] = ()
-    notes: Sequence[str] = ()
-    full_ports: Sequence[str] = ()
-    resilience: str = ""
-    concerns: Sequence[volume_safety.Concern] = ()
-    warnings: Sequence[str] = ()
-    """What alerts must know, although the text has it in another place or leaves it out."""
-    without_cel: Sequence[str] = ()
-    """The replicas or machines on which CEL is missing."""
 
 
 class Examined(NamedTuple):
@@ -192,7 +168,7 @@ def examine(layout: Layout, output: str = "json", *, shows_pids: bool = True) ->
     content |= _strictness(cluster) | {"runs_elsewhere": ""}
     content["clock_offset_seconds"] = offset = _clock_offset(layout, cluster)
     lines += _modes(cluster, offset)
-    whole = (_several if cluster.machine else _one)(layout, cluster, seen, host)
+    whole = _whole(layout, cluster, seen, host)
     direct = through_serving_replica(cluster, seen.replicas)
     problems += (*whole.problems, *missing_cel.problems(layout, direct, whole.without_cel))
     lines += whole.lines
@@ -283,116 +259,13 @@ def _of_this_machine(
     yield from stored_images.problems(layout)
 
 
-def _one(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health.Host) -> _Whole:
-    """Find what the agents would report if there were several machines."""
-    replicas = seen.replicas if cluster.stores else ()
-    found = {each.name: stores.observe(layout, each.name, each.store) for each in replicas}
-    problems = [
-        *health.cluster_problems(seen, host, has_stores=bool(cluster.stores)),
-        *stores.problems(found, [each.name for each in replicas if each.serves]),
-        *port_status.problems(layout, cluster),
-        *_of_backups(layout),
-    ]
-    notes = list(early_warnings.low_disks({"": host.disk_free}))
-    without_cel = [each.name for each in seen.replicas if each.lacks_cel]
-    return _Whole(problems, found, notes=notes, without_cel=without_cel)
+def _whole(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health.Host) -> Whole:
+    if not cluster.machine:
+        return of_one_machine(layout, cluster, seen, host)
+    with fast_imports("status-machines"):
+        from podling.cli.running import status_machines
 
-
-def _of_backups(layout: Layout) -> Iterator[Problem]:
-    if schedule.is_overdue(layout, system_wall_clock()):
-        why = f": {error}" if (error := schedule.last_error(layout)) else ""
-        text = f"scheduled backups are overdue{why}; see the log of the first replica's store"
-        yield Problem.of_machine("late-backup", "", text)
-    for failure in schedule.failures(layout):
-        yield Problem.of_machine("incomplete-backup", "", failure)
-    if text := hold.problem(layout):
-        yield Problem.of_machine("held-after-restore", "", text)
-
-
-def _several(layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health.Host) -> _Whole:
-    machines = diagnosis.observe(layout, cluster)
-    version = diagnosis.cluster_version(machines)
-    verdict, concerns, databases = _volumes(layout, cluster, seen, machines)
-    unusable = stuck_objects.first((e.sentence for e in concerns if e.is_problem), "volumes")
-    remarks = [each.text for each in concerns if not each.is_problem]
-    if len(remarks) > (shown := stuck_objects.LISTED_MAX):
-        remarks[shown:] = ["there are more notes about volumes; see: podling status -o json"]
-    if not any(replica.serves for replica in seen.replicas):
-        unusable = [*unusable, *alone.problems(layout)]
-    return _Whole(
-        # A lost address explains all that the others seem to have.
-        problems=[] if host.lost_address else [*_of_machines(layout, cluster, machines), *unusable],
-        stores=diagnosis.store_healths(machines) if not cluster.etcd_servers else {},
-        fields={
-            "machines": list(map(dataclasses.asdict, machines)),
-            "cluster_version": version,
-            "volume_concerns": [each._asdict() for each in concerns],
-        },
-        lines=[
-            *_machines(machines),
-            "",
-            *([f"the cluster version is {version}"] if version else []),
-            *filter(None, [verdict]),
-            *databases[: stuck_objects.LISTED_MAX],
-        ],
-        notes=[*diagnosis.slow_links(machines), *_early_warnings(cluster, machines), *remarks],
-        concerns=concerns,
-        warnings=[verdict, *(each.sentence for each in concerns)],
-        full_ports=[port for each in machines if each.report for port in each.report.full_ports],
-        resilience=_resilience(cluster, machines),
-        without_cel=[
-            each.machine.name for each in machines if each.report and each.report.lacks_cel
-        ],
-    )
-
-
-def _early_warnings(cluster: Cluster, machines: list[MachineState]) -> Iterator[str]:
-    reports = {each.machine.name: each.report for each in machines if each.report}
-    yield from early_warnings.low_disks({name: each.disk_free for name, each in reports.items()})
-    if optional_parts.INGRESS not in optional_parts.parse(cluster.disable):
-        yield from early_warnings.different_ports({n: r.has_low_ports for n, r in reports.items()})
-
-
-def _volumes(
-    layout: Layout, cluster: Cluster, seen: ClusterStatus, machines: list[MachineState]
-) -> tuple[str, list[volume_safety.Concern], list[str]]:
-    """Return whether the data would survive the loss of a machine, the details, and the roles of
-    the databases.
-    """
-    if cluster.strict or not any(replica.serves for replica in seen.replicas):
-        return "", [], []
-    try:
-        direct = through_serving_replica(cluster, seen.replicas)
-        situation = survey.situation(layout, direct, machines, system_wall_clock())
-    except ProbeError as error:
-        return Problem.of(UNCHECKED, f"not checked: the copies of volumes: {error}"), [], []
-    concerns = volume_safety.concerns(situation)
-    return (
-        volume_safety.verdict(situation, concerns),
-        concerns,
-        [*standbys.lines(situation.volumes)],
-    )
-
-
-def _of_machines(layout: Layout, cluster: Cluster, states: list[MachineState]) -> Iterator[str]:
-    me = membership.entry(cluster)
-    if any(each.time is not None for each in states):  # A machine that runs refuses this one.
-        try:
-            membership.check_not_removed(layout, me)
-        except roster.MachineError as error:
-            yield str(error)
-            return
-        if restored := next(membership.restored_replicas(layout), None):
-            yield (
-                f"two clusters are running: {restored.name} has a restored one, and this machine "
-                "is in the old one. To keep the restored one, save the old one with `podling "
-                "backup FILE`, run `podling down --purge --keep-volumes` on its machines, and join "
-                f"them again. To keep the old one, run: podling machine remove {restored.name}"
-            )
-            return
-    makers = roster.load(layout).backup_makers
-    yield from diagnosis.problems(states, system_wall_clock(), makers, me.name)
-    yield from diagnosis.stray_nodes(layout, cluster, states)
+    return status_machines.examine(layout, cluster, seen, host)
 
 
 def _faults_in_api(layout: Layout, seen: ClusterStatus) -> Iterator[str]:
@@ -440,30 +313,6 @@ def _clock_offset(layout: Layout, cluster: Cluster) -> float:
         return float(AdminClient.of(layout).control("GET", "clock", timeout=2.0)["offsetSeconds"])
     except Unreachable, ApiError:  # The status says that it does not respond.
         return 0.0
-
-
-def _resilience(cluster: Cluster, machines: list[MachineState]) -> str:
-    replicas = sum(each.machine.has_replica for each in machines)
-    spare = (
-        replicas - 1 if cluster.etcd_servers else stores.spare(diagnosis.store_healths(machines))
-    )
-    return f"; the API survives the loss of {spare} of its {replicas} machine(s)"
-
-
-def _machines(states: list[MachineState]) -> list[str]:
-    rows = [("MACHINE", "ADDRESS", "VERSION", "REPLICA", "NODE READY", "LINKS")]
-    for state in states:
-        machine, report = state.machine, state.report
-        version = role = links = "?"
-        if report is not None:
-            version, role = report.version, report.store or "on etcd"
-            links = ", ".join(
-                f"{name} " + ("down" if link.error else f"{link.round_trip * 1000:.1f} ms")
-                for name, link in report.links.items()
-            )
-        parts = role if machine.has_replica else "-", state.ready if machine.has_node else "-"
-        rows.append((machine.name, machine.address, version, *parts, links))
-    return aligned(rows)
 
 
 def _text(seen: ClusterStatus) -> str:

@@ -19,8 +19,10 @@ from podling.cli.shared.value_types import Timeout, UserPath
 from podling.launcher.forking.preloading import fast_imports
 
 if TYPE_CHECKING:
-    from podling.deploy.rollouts.watch import DeployFailed
+    from podling.deploy.rollouts.failure import DeployFailed
     from podling.deploy.runner import Runner
+    from podling.deploy.targets.api_session import ApiSession
+    from podling.deploy.targets.connection import Connection
 
 COMMAND = "podling.deploy.command"
 
@@ -69,7 +71,7 @@ class WithCommand(click.Command):
 
 def cluster[Function: Callable[..., Any]](function: Function) -> Function:
     """Add the options `--dir`, `--kubeconfig` and `--context` to a command, for
-    `runner` to read.
+    `runner` and `session` to read.
     """
 
     @functools.wraps(function)
@@ -116,30 +118,46 @@ def is_remote() -> bool:
     return bool(options["kubeconfig"] or options["kube_context"])
 
 
-def runner(project: str, seconds: float = 0.0) -> Runner:
-    """Return a `Runner` for the cluster that the command's options name, or else the local one.
+def session(project: str) -> ApiSession:
+    """Return a session with the cluster, for a command that makes no release."""
+    with fast_imports("deploy-session"):
+        from podling.deploy.targets.api_session import ApiSession
 
-    $KUBECONFIG alone does not select a remote cluster.
-    """
+    return ApiSession(_connection(), project)
+
+
+def runner(project: str, seconds: float = 0.0) -> Runner:
     with fast_imports("deploy-targets"):
         from podling.deploy.runner import Runner
         from podling.deploy.targets.api_target import ApiTarget
-        from podling.deploy.targets.local_connection import LocalConnection
-        from podling.deploy.targets.remote_connection import RemoteConnection
 
+    return Runner(ApiTarget(_connection(), project, say), seconds, say)
+
+
+def _connection() -> Connection:
+    """Return the connection to the cluster that the command's options name, or else the local one.
+
+    $KUBECONFIG alone does not select a remote cluster.
+    """
     context = click.get_current_context()
-    file, name = context.params["kubeconfig"], context.params["kube_context"] or ""
-    connection = (
-        RemoteConnection(file, name, os.environ) if is_remote() else LocalConnection(context.obj)
-    )
-    return Runner(ApiTarget(connection, project, say), seconds, say)
+    if is_remote():
+        with fast_imports("deploy-remote"):
+            from podling.deploy.targets.remote_connection import RemoteConnection
+
+        name = context.params["kube_context"] or ""
+        return RemoteConnection(context.params["kubeconfig"], name, os.environ)
+    with fast_imports("deploy-local"):
+        from podling.deploy.targets.local_connection import LocalConnection
+
+    return LocalConnection(context.obj)
 
 
 @contextlib.contextmanager
 def reported() -> Iterator[None]:
     """Turn the errors of a project's commands into messages."""
-    from podling.deploy.model import ProjectError
-    from podling.deploy.rollouts.watch import DeployFailed
+    with fast_imports("deploy-errors"):
+        from podling.deploy.model import ProjectError
+        from podling.deploy.rollouts.failure import DeployFailed
 
     try:
         yield

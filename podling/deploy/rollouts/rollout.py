@@ -13,9 +13,10 @@ from podling.deploy.releases.drafts import Draft
 from podling.deploy.releases.history import History
 from podling.deploy.releases.release import FAILED, SUCCEEDED, UNFINISHED, Release
 from podling.deploy.rollouts import advice, databases, plan, steps
+from podling.deploy.rollouts.failure import DeployFailed
 from podling.deploy.rollouts.front_pages import FrontPages
 from podling.deploy.rollouts.project_objects import WATCHED, ProjectObjects
-from podling.deploy.rollouts.watch import POLL_SECONDS, DeployFailed, Watch
+from podling.deploy.rollouts.watch import POLL_SECONDS, Watch
 from podling.kube import kinds
 from podling.kube.client.transport import TransportError
 from podling.kube.deployments import release_labels

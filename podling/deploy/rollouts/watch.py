@@ -12,6 +12,7 @@ from podling.deploy import checks, own_objects
 from podling.deploy.live import CLAIM, Live
 from podling.deploy.rollouts import front_pages, init_scripts, verdict
 from podling.deploy.rollouts.diagnoser import Diagnoser
+from podling.deploy.rollouts.failure import DeployFailed
 from podling.deploy.rollouts.front_pages import FrontPages
 from podling.deploy.rollouts.project_objects import WATCHED, ProjectObjects
 from podling.deploy.rollouts.steps import Await
@@ -30,20 +31,6 @@ POLL_SECONDS: Final = 0.2
 DIAGNOSE_SECONDS: Final = 3.0
 HANG_SECONDS: Final = 5.0
 _END: Final = {"tailLines": "200", "limitBytes": "262144"}
-
-
-class DeployFailed(Exception):
-    def __init__(self, reason: str, services: Sequence[str] = (), remedy: str = "") -> None:
-        super().__init__(reason)
-        self.services = services
-        self.remedy = remedy
-        self.findings: Sequence[Finding] = ()
-        self.log: Sequence[str] = ()
-        """The last log lines of one of the failed services."""
-        self.notes: Sequence[str] = ()
-        """Further notes for the user, which are printed after the log."""
-        self.outcome = ""
-        """A sentence for the user about which version is running after the failure."""
 
 
 class Watch:

@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property
 
@@ -12,43 +12,27 @@ from podling.aiokit.timing.clock import system_wall_clock
 from podling.cluster import project_api
 from podling.cluster.errors import LauncherError
 from podling.cluster.project_api import About, KnownImage, Offer
-from podling.deploy import own_objects
 from podling.deploy.model import Project
 from podling.deploy.packing.packing import Destination
+from podling.deploy.targets.api_session import ApiSession
 from podling.deploy.targets.connection import Connection
 from podling.deploy.targets.domain_urls import DomainUrls
 from podling.deploy.targets.service_urls import ServiceUrls
 from podling.deploy.targets.uploads import Upload
 from podling.diagnosis.findings import Diagnosis
-from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
-from podling.kube.client.transport import TransportError
-from podling.kube.objects.errors import ApiError, NotFound
+from podling.kube.objects.errors import NotFound
 from podling.launcher import image_volumes
 from podling.node import real_images, user_home
 from podling.node.images import packed_names
 from podling.node.images.image_store import ImageStore
 
 
-class ApiTarget:
+class ApiTarget(ApiSession):
     def __init__(self, connection: Connection, project: str, say: Callable[[str], None]) -> None:
-        """`project` is the project's name, or "" for a command such as `podling project list`."""
-        self._connection = connection
-        self._project = project
+        super().__init__(connection, project)
         self._say = say
-        self._answered_last = ""
         self._ahead = 0.0
-
-    @property
-    def description(self) -> str:
-        return self._connection.description
-
-    def command(self, group: str, verb: str, *words: str) -> str:
-        return self._connection.command(group, verb, *words)
-
-    @property
-    def namespace(self) -> str:
-        return self._connection.config.namespace
 
     @property
     def private_paths(self) -> Sequence[str]:
@@ -57,24 +41,6 @@ class ApiTarget:
         Some CI systems put the cache directory inside the checkout.
         """
         return [*self._connection.credential_files, str(user_home.cache())]
-
-    @contextlib.asynccontextmanager
-    async def connect(self) -> AsyncIterator[Client]:
-        config = self._connection.config
-        servers = sorted((config.server, *config.other_servers), key=self._answered_last.__ne__)
-        try:
-            transport = kubeconfig.transport(config, servers)
-        except kubeconfig.KubeconfigError as error:
-            raise LauncherError(str(error)) from None
-        try:
-            client = Client(transport, user_agent=own_objects.MANAGER)
-            await self._connection.check(client)
-            yield client
-        except (ApiError, TransportError) as error:
-            raise LauncherError(self._connection.explain(error, self._project)) from None
-        finally:
-            self._answered_last = transport.endpoint
-            await transport.close()
 
     def volumes_of(self, image: str) -> list[str] | None:
         return image_volumes.declared(self._image(image), image)

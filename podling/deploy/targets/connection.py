@@ -2,15 +2,17 @@
 
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
-from typing import NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from podling.cluster.platforms import Platform
-from podling.deploy.packing.packing import Destination
 from podling.diagnosis.findings import Diagnosis
 from podling.kube.client.client import Client
 from podling.kube.client.kubeconfig import Kubeconfig
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
+
+if TYPE_CHECKING:
+    from podling.deploy.packing.packing import Destination
 
 
 class LocalSite(NamedTuple):

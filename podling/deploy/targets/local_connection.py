@@ -1,26 +1,28 @@
-"""The `Connection` to the cluster whose directory is on this machine."""
+"""The `Connection` to the cluster whose directory is on this machine.
+
+What only a deploy needs is imported on use, so that the commands which only read start quickly.
+"""
 
 import contextlib
 import shlex
 from collections.abc import Iterator, Sequence
 from functools import cached_property
+from typing import TYPE_CHECKING
 
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.platforms import Platform
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import Cluster
-from podling.deploy.packing.packing import Destination
 from podling.deploy.targets.connection import LocalSite
 from podling.diagnosis.findings import Diagnosis
 from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
-from podling.launcher import image_loading
-from podling.launcher.checks import applications
-from podling.launcher.machine_ports import MachinePorts
-from podling.node.images.image_store import ImageStore
+
+if TYPE_CHECKING:
+    from podling.deploy.packing.packing import Destination
 
 
 class LocalConnection:
@@ -64,6 +66,10 @@ class LocalConnection:
     @contextlib.contextmanager
     def destination(self, project: str, platform: Platform) -> Iterator[Destination]:
         """Yield the cluster's own image store, so that packing into it leaves nothing to upload."""
+        from podling.deploy.packing.packing import Destination
+        from podling.launcher import image_loading
+        from podling.node.images.image_store import ImageStore
+
         image_loading.prepare_store(self._layout)
         with ImageStore(self._layout.image_store).importing():
             yield Destination(self._layout.image_store, platform, self._layout)
@@ -72,9 +78,13 @@ class LocalConnection:
         """Do nothing, because the cluster removes unused blobs from its own store."""
 
     def aimed(self, diagnosis: Diagnosis) -> Diagnosis:
+        from podling.launcher.checks import applications
+
         return applications.aimed_at(self._layout, diagnosis)
 
     def from_shell(self, address: str, port: int, protocol: str) -> tuple[str, int]:
+        from podling.launcher.machine_ports import MachinePorts
+
         return MachinePorts(self._layout, self._cluster).from_shell(address, port, protocol)
 
     def site(self, site: LocalSite) -> str:

@@ -9,13 +9,12 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import orjson
 
 from podling.cluster.errors import LauncherError
 from podling.cluster.platforms import Platform
-from podling.deploy.packing.packing import Destination
 from podling.deploy.targets.connection import LocalSite
 from podling.deploy.users.rights import READ_ONLY_SUFFIX
 from podling.diagnosis.findings import Diagnosis
@@ -25,7 +24,9 @@ from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError, Forbidden, NotFound, Unauthorized
 from podling.node import user_home
 from podling.node.images import descriptors
-from podling.node.images.shared_store import SharedStore
+
+if TYPE_CHECKING:
+    from podling.deploy.packing.packing import Destination
 
 _KUBECTL: Final = re.compile(r"(?<=[:&|] )podling kubectl\b")
 
@@ -91,6 +92,8 @@ class RemoteConnection:
 
         It still has the blobs of the last deploy, so unchanged files need not be packed again.
         """
+        from podling.deploy.packing.packing import Destination  # Only a deploy waits for this.
+
         folder = user_home.cache() / "uploads" / project
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         with (folder / ".deploying").open("w") as lock:
@@ -98,6 +101,8 @@ class RemoteConnection:
             yield Destination(folder, platform)
 
     def uploaded(self, to: Destination, images: Sequence[str]) -> None:
+        from podling.node.images.shared_store import SharedStore
+
         store, needed = SharedStore(to.store), set[Path]()
         for file in (store.blob(each.partition("@")[2]) for each in images):
             manifest = descriptors.describe(file.read_bytes())

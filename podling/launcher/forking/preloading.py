@@ -11,8 +11,6 @@ from pathlib import Path
 from types import CodeType
 from typing import Any
 
-from podling.cluster.private_files import write_private
-
 AUTHORITIES = "SSL_CERT_FILE"
 """The environment variable that tells OpenSSL where the system's CA bundle is."""
 
@@ -78,5 +76,7 @@ def cached_dataclasses(path: Path) -> Iterator[None]:
     finally:
         del vars(dataclasses)["exec"]
     if len(compiled) > known:
+        from podling.cluster.private_files import write_private
+
         with contextlib.suppress(OSError):  # the installation may be read-only
             write_private(path, marshal.dumps(compiled), durable=True)

@@ -10,6 +10,7 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from podling.cli.commands import SECTIONS
 from podling.cli.main import main
 from podling.cli.testing.kind.program import kind
 
@@ -44,8 +45,32 @@ def test_no_summary_is_cut_off_on_a_terminal_of_80_columns(monkeypatch):
     assert not cut_off
 
 
-def test_the_top_help_leads_to_the_drills():
-    assert "podling chaos drill" in " ".join(CliRunner().invoke(main, ["--help"]).output.split())
+def test_the_top_help_begins_with_what_a_cluster_is_for():
+    opening = " ".join(CliRunner().invoke(main, ["--help"]).output.partition(":\n")[0].split())
+    for words in ("podling chaos drill", "podling chaos kill", "Raft leader", "gRPC", "pytest"):
+        assert words in opening
+
+
+def test_the_top_help_has_the_first_sentence_of_each_command():
+    listed = {name: text for section in SECTIONS.values() for name, text in section.items()}
+    assert listed == {name: main.load(name).get_short_help_str(200) for name in listed}
+
+
+@pytest.mark.parametrize(
+    ("words", "unused"),
+    [
+        ("--help", ["podling.cli.running", "podling.kube", "podling.cluster"]),
+        ("project list", ["podling.deploy.packing", "podling.diagnosis.diagnose"]),
+        ("status", ["podling.operate.machines.diagnosis", "aiohttp"]),
+    ],
+)
+def test_a_quick_command_does_not_import_what_it_does_not_use(words, unused, tmp_path):
+    command = [sys.executable, "-X", "importtime", "-m", "podling", "--dir", tmp_path]
+    done = subprocess.run([*command, *words.split()], capture_output=True, text=True, check=False)
+    assert done.returncode == (words != "--help"), done.stderr  # There is no cluster.
+    imported = re.findall(r"^import time:.*\| +(\S+)$", done.stderr, re.MULTILINE)
+    assert "click" in imported
+    assert not {*unused} & {*imported}
 
 
 def test_the_first_screen_has_the_everyday_commands_and_components_come_later():

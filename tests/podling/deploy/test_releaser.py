@@ -5,7 +5,7 @@ import pytest
 from podling.deploy import own_objects
 from podling.deploy.live import CLAIM
 from podling.deploy.model import ProjectError
-from podling.deploy.rollouts.watch import DeployFailed
+from podling.deploy.rollouts.failure import DeployFailed
 from podling.kube import kinds
 from podling.kube.objects import meta
 from tests.controlplane.controllers.simulated import simulated

@@ -4,7 +4,7 @@ import click
 import pytest
 
 from podling.cli.shared import releases
-from podling.deploy.rollouts.watch import DeployFailed
+from podling.deploy.rollouts.failure import DeployFailed
 
 
 def test_the_log_of_a_failed_pod_is_printed_before_the_notes(capsys):

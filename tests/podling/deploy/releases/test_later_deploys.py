@@ -7,7 +7,7 @@ import pytest
 
 from podling.deploy import overview
 from podling.deploy.model import Claim, ProjectError
-from podling.deploy.rollouts.watch import DeployFailed
+from podling.deploy.rollouts.failure import DeployFailed
 from podling.kube import kinds
 from podling.node.images import packed_names
 from tests.controlplane.controllers.simulated import simulated

@@ -4,7 +4,7 @@ import pytest
 
 from podling.deploy.live import CLAIM
 from podling.deploy.model import ProjectError
-from podling.deploy.rollouts.watch import DeployFailed
+from podling.deploy.rollouts.failure import DeployFailed
 from podling.deploy.users import accounts
 from podling.deploy.users.rights import Terms
 from podling.kube.objects import meta

@@ -4,7 +4,7 @@ import pytest
 
 from podling.deploy.model import Claim, File, Mount, ProjectError, Service
 from podling.deploy.rollouts import databases
-from podling.deploy.rollouts.watch import DeployFailed
+from podling.deploy.rollouts.failure import DeployFailed
 from podling.deploy.settings import Recipe
 from podling.kube import kinds
 from podling.kube.objects import meta

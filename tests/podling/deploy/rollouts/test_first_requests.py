@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.deploy.rollouts.watch import DeployFailed
+from podling.deploy.rollouts.failure import DeployFailed
 from podling.kube.objects.first_request import FirstRequest
 from tests.podling.deploy.rollouts.running_services import running, served_shop
 from tests.podling.deploy.simulated_projects import service

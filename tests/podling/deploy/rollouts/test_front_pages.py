@@ -9,10 +9,11 @@ from podling.deploy.model import Domain
 from podling.deploy.rollouts import front_pages
 from podling.deploy.rollouts.deploy_lock import DeployLock
 from podling.deploy.rollouts.diagnoser import Diagnoser
+from podling.deploy.rollouts.failure import DeployFailed
 from podling.deploy.rollouts.front_pages import FrontPages, Site, Visit
 from podling.deploy.rollouts.project_objects import ProjectObjects
 from podling.deploy.rollouts.steps import Await
-from podling.deploy.rollouts.watch import DeployFailed, Watch
+from podling.deploy.rollouts.watch import Watch
 from podling.kube.objects import pod_proxy
 from tests.podling.deploy import made_projects
 from tests.podling.deploy.rollouts.running_services import EmptyAnswer, running, served_shop

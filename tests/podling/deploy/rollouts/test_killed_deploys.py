@@ -8,7 +8,7 @@ import pytest
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.deploy import own_objects
-from podling.deploy.rollouts.watch import DeployFailed
+from podling.deploy.rollouts.failure import DeployFailed
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.deployments import release_labels

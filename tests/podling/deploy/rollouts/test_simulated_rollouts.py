@@ -7,7 +7,7 @@ from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.deploy import overview, own_objects
 from podling.deploy.live import CLAIM
 from podling.deploy.model import Claim, ProjectError
-from podling.deploy.rollouts.watch import DeployFailed
+from podling.deploy.rollouts.failure import DeployFailed
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.deployments import release_labels

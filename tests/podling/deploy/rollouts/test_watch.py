@@ -9,9 +9,10 @@ from podling.deploy.live import CLAIM, Live
 from podling.deploy.rollouts import init_scripts
 from podling.deploy.rollouts.deploy_lock import DeployLock
 from podling.deploy.rollouts.diagnoser import Diagnoser
+from podling.deploy.rollouts.failure import DeployFailed
 from podling.deploy.rollouts.project_objects import ProjectObjects
 from podling.deploy.rollouts.steps import Await
-from podling.deploy.rollouts.watch import HANG_SECONDS, DeployFailed, Watch
+from podling.deploy.rollouts.watch import HANG_SECONDS, Watch
 from podling.kube import kinds
 from podling.kube.objects import meta, project_labels
 from podling.kube.objects.first_request import ANNOTATION, FirstRequest

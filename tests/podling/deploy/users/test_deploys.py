@@ -8,7 +8,7 @@ import pytest
 from podling.deploy import overview
 from podling.deploy.model import HostPort, ProjectError
 from podling.deploy.releases import release as records
-from podling.deploy.rollouts.watch import DeployFailed
+from podling.deploy.rollouts.failure import DeployFailed
 from podling.deploy.users import accounts
 from podling.deploy.users.rights import Terms
 from podling.kube import kinds
