@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from podling.aiokit.text.terminal_text import one_line
-from podling.deploy.packing import ignore_patterns, ignored_files
+from podling.deploy.packing import ignore_patterns, ignored_files, url_logins
 from podling.node.images.layers import WHITEOUT
 from podling.node.runtime import project_files
 from podling.node.runtime.packed_label import APP
@@ -285,7 +285,8 @@ class PackedFiles:
         if _WHITEOUT in name:
             self._leave_out("names that an image cannot hold", found.path)
         elif found.is_file(follow_symlinks=False):
-            return Entry(name, found.path, found.stat(follow_symlinks=False))
+            status = found.stat(follow_symlinks=False)
+            return Entry(name, found.path, status, self._without_logins(found.path))
         elif not found.is_symlink():
             self._leave_out("sockets, pipes and devices", found.path)
         elif target := self.place(_next_stop(found.path)):
@@ -293,6 +294,13 @@ class PackedFiles:
         else:
             self._leave_out("links that leave the project", found.path)
         return None
+
+    def _without_logins(self, path: str) -> bytes | None:
+        content = url_logins.removed_from(path)
+        if content is None or Path(path) in self._include:
+            return None
+        self._leave_out("the logins in URLs (keep them with --include)", path)
+        return content
 
     def _leave_out(self, reason: str, path: str) -> None:
         self._remark(f"left out {reason}", path)
