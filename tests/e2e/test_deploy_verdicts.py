@@ -71,7 +71,7 @@ def polling(output: str):
         client.join()
 
 
-def test_bad_edits_exit_with_1_while_the_old_version_serves(podling: Shell, shop, tmp_path):
+def test_bad_edits_exit_with_1_while_the_old_version_serves(podling: Shell, shop):
     output = podling("deploy", str(shop))
     (shop / ".env").unlink()
 
@@ -86,6 +86,14 @@ def test_bad_edits_exit_with_1_while_the_old_version_serves(podling: Shell, shop
     with polling(output):
         failure = podling("deploy", str(shop), fails=True)
     assert "web fails its requests" in failure and "KeyError: 'SHOPP'" in failure
+    history = json.loads(podling("project", "history", "shop", "-o", "json"))
+    assert [each["outcome"] for each in history] == ["succeeded", "failed", "failed"]
+    assert re.search(r"shop +1 +1 of 1 services ready", podling("project", "list"))
+
+
+@pytest.mark.release
+def test_a_new_answer_must_be_accepted_and_a_new_variable_loses_no_request(podling: Shell, shop):
+    output = podling("deploy", str(shop))
 
     (shop / "app.py").write_text(f"{APP}app.config['TRUSTED_HOSTS'] = ['shpo.localhost']")
     failure = podling("deploy", str(shop), fails=True)
@@ -97,13 +105,19 @@ def test_bad_edits_exit_with_1_while_the_old_version_serves(podling: Shell, shop
         eventually(lambda: "cart of bob" in answers, 30, lambda: str(answers))
     assert set(answers) == {"cart of ann", "cart of bob"}
     history = json.loads(podling("project", "history", "shop", "-o", "json"))
-    assert [each["outcome"] for each in history] == ["succeeded", *["failed"] * 3, "succeeded"]
-    assert re.search(r"shop +5 +1 of 1 services ready", podling("project", "list"))
+    assert [each["outcome"] for each in history] == ["succeeded", "failed", "succeeded"]
+    assert re.search(r"shop +3 +1 of 1 services ready", podling("project", "list"))
     assert re.search("SHOP +project env", podling("project", "env", "shop"))
 
     (shop / "app.py").write_text(APP.replace('"/",', '"/home",'))
-    assert "release 6 is serving" in podling("deploy", str(shop), "--accept-new-answer")
+    assert "release 4 is serving" in podling("deploy", str(shop), "--accept-new-answer")
 
+
+@pytest.mark.release
+def test_another_folder_needs_replace_and_a_closed_terminal_ends_its_deploy(
+    podling: Shell, shop, tmp_path
+):
+    podling("deploy", str(shop))
     other = write(tmp_path / "other/shop", {"Procfile": "web: false"})
     assert "--replace" in podling("deploy", str(other), fails=True)
     assert "add --name shop" in podling("deploy", str(other), "--down", "--volumes", fails=True)
