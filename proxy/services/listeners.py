@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Callable, Collection, Iterable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.aiokit.sockets import addresses
@@ -42,6 +42,9 @@ from podling.traffic.ports.taken_ports import TakenPorts
 from podling.traffic.relay.connection import Connection
 from podling.traffic.relay.destinations import Address, OnDial, Outbound, PortMap, SourceSockets
 from podling.traffic.relay.relays import Relay, Relays, Serving
+
+if TYPE_CHECKING:
+    from podling.proxy.services.survivors import Survivors
 
 PRIVILEGED_PORT = "PrivilegedPort"
 """The reason that is reported when a Service listens on a higher port than its own."""
@@ -99,6 +102,8 @@ class Callers:
     failures: FailureRecords = field(default_factory=FailureRecords, kw_only=True)
     relays: list[Relays] = field(default_factory=list, kw_only=True)
     """Collects what carries the connections of Services, so that a failover can reset them."""
+    survivors: Callable[[], Survivors | None] = field(default=lambda: None, kw_only=True)
+    """Is called at the start, and returns the pods of the previous process, if any still run."""
 
 
 #: Called with the key of a Service, and reason and message of a Warning Event about it.

@@ -9,6 +9,7 @@ import resource
 from collections.abc import Callable, Collection
 from functools import partial
 from ipaddress import ip_network
+from typing import TYPE_CHECKING
 
 from podling.aiokit.concurrency.tasks import OnDeath, TaskSet
 from podling.aiokit.sockets import addresses
@@ -31,6 +32,9 @@ from podling.proxy.services.port_budget import PortBudget
 from podling.proxy.services.routing_table import Frontend, NodeNetworks, ProxyNode, Table
 from podling.proxy.services.table_builder import TableBuilder as TableBuilder
 from podling.proxy.services.unsafe_addresses import without_unsafe
+
+if TYPE_CHECKING:
+    from podling.proxy.services.survivors import Survivors
 
 log = logging.getLogger(__name__)
 
@@ -71,6 +75,7 @@ class ServiceProxy:
         self.on_table: Callable[[], None] = lambda: None
         """Is called whenever `table` has been built anew."""
         self._open_files = open_files
+        self._survivors: Survivors | None = None
         self._shares_sockets = not node.own_machine and addresses.can_steer()
         self._left_out: dict[str, str] = {}
         self._mismatches: dict[str, str] = {}
@@ -96,6 +101,9 @@ class ServiceProxy:
             informer.subscribe(lambda _: self._changed.set())
         if self._metrics:
             self._slices.subscribe(partial(self._metrics.slice_changed, self._slices))
+        self._survivors = self._callers.survivors()
+        if self._survivors:
+            self._tasks.spawn(self._survivors.follow(self._changed.set), name="survivors")
         self._tasks.spawn(self._follow(), name="follow")
 
     async def stop(self) -> None:
@@ -110,6 +118,8 @@ class ServiceProxy:
     async def _follow(self) -> None:
         await self._services.wait_synced()
         await self._slices.wait_synced()
+        if self._survivors:
+            await self._survivors.wait_for_pods()
         while True:
             self._changed.clear()
             with self._metrics.syncing() if self._metrics else contextlib.nullcontext():
@@ -123,6 +133,8 @@ class ServiceProxy:
 
     async def _apply(self) -> bool:
         slices = routing_table.by_service(self._read_slices.current())
+        if self._survivors:
+            slices = self._survivors.restored(slices, self._slices)
         services = [all_ports.widened(each, slices) for each in self._read_services.current()]
         located = routing_table.needs_nodes(services, slices, self._node)
         nodes = await self._node_networks() if located else {}

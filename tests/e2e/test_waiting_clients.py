@@ -17,7 +17,7 @@ from tests.e2e.shell import SMALL, Shell, pid
 from tests.podling.launcher.stand_ins import EARLIER
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.ci, pytest.mark.e2e]
+pytestmark = pytest.mark.e2e
 
 HOST_PORT = 8123
 
@@ -60,6 +60,7 @@ def ask_web(address):
     return finish
 
 
+@pytest.mark.ci
 def test_clients_wait_for_a_node_process_but_not_for_a_dead_node(podling: Shell, tmp_path):
     podling("up", *SMALL, "--timings=upstream")  # The Node must stay Ready on a busy machine.
     deployment, service = web_pods.web(terminationGracePeriodSeconds=0)
@@ -100,3 +101,33 @@ def test_clients_wait_for_a_node_process_but_not_for_a_dead_node(podling: Shell,
 
     podling("chaos", "kill", "node-1")
     assert all(map(is_refused, [*webs, names]))
+
+
+@pytest.mark.release
+def test_a_late_verdict_on_the_absent_node_refuses_no_client(podling: Shell, tmp_path):
+    podling("up", *SMALL, "--timings=upstream")
+    deployment, service = web_pods.web(terminationGracePeriodSeconds=0)
+    deployment["spec"]["replicas"] = 1
+    service["spec"]["ports"] = [{"port": 8080, "targetPort": 80}]
+    objects = {"apiVersion": "v1", "kind": "List", "items": [deployment, service]}
+    (tmp_path / "web.json").write_text(json.dumps(objects))
+    podling("kubectl", "apply", "-f", str(tmp_path / "web.json"))
+    podling("kubectl", "rollout", "status", "deployment/web", "--timeout=90s")
+    pod = podling("kubectl", "get", "pods", "-oname").strip()
+    web = podling("kubectl", "get", "service/web", "-ojsonpath={.spec.clusterIP}"), 8080
+    eventually(lambda: not is_refused(web), 60, lambda: "the Service to open")
+    podling("chaos", "kill", "node-1-process")
+    podling("up")
+
+    def mark_as_the_node_controller_does():
+        mark = json.dumps({"status": {"conditions": [{"type": "Ready", "status": "False"}]}})
+        for _ in range(3):
+            podling("kubectl", "patch", pod, "--subresource=status", "-p", mark)
+            podling("kubectl", "wait", pod, "--for=condition=Ready", "--timeout=60s")
+
+    with ThreadPoolExecutor() as pool:
+        marking, done = pool.submit(mark_as_the_node_controller_does), threading.Event()
+        marking.add_done_callback(lambda _: done.set())
+        while not done.wait(0.005):
+            assert not is_refused(web)
+    marking.result()

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 from ipaddress import IPv4Network
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from prometheus_client import CollectorRegistry
 
@@ -36,6 +37,7 @@ from podling.launcher.checks.setup_commands import RESTART
 from podling.launcher.forking import fork_client
 from podling.launcher.forking.kept_sockets import KeptSockets
 from podling.launcher.forking.shared_listeners import SharedListeners
+from podling.node.cripb.api_pb2 import CONTAINER_RUNNING
 from podling.node.listen_records import ListenRecords
 from podling.node.network.firewall import DNS_PORT, NODE_DNS_PORT, VXLAN_PORT
 from podling.node.network.kernel_services import KernelServices
@@ -81,6 +83,9 @@ from podling.traffic.ports.full_ports import FullPorts
 from podling.traffic.ports.taken_ports import TakenPorts
 from podling.traffic.relay.relays import CONNECTIONS_MAX
 
+if TYPE_CHECKING:
+    from podling.proxy.services.survivors import Survivors
+
 log = logging.getLogger(__name__)
 
 
@@ -103,6 +108,15 @@ def _own_networks(cluster: Cluster) -> list[IPv4Network]:
 def _is_of_compose(runtime: RuntimeServer, address: str) -> bool:
     pods = (each for each in runtime.table.sandboxes() if address in each.addresses)
     return any(OWN_NAMES in each.config.annotations for each in pods)
+
+
+def _running_pods(runtime: RuntimeServer) -> set[str]:
+    table = runtime.table
+    return {
+        pod.config.metadata.uid
+        for pod in table.sandboxes()
+        if any(table.state(each) == CONTAINER_RUNNING for each in table.containers(pod.id))
+    }
 
 
 def _more_connections() -> str:
@@ -318,6 +332,7 @@ class NodeNetwork:
             full=self.pods.host_ports.full,
             api_finder=api.finder,
             failures=self.failures,
+            survivors=partial(self._survivors, runtime),
         )
         if (kernel := self._kernel) is not None:
 
@@ -345,6 +360,15 @@ class NodeNetwork:
                 self._host_ports, context, proxy, callers, self.host_ports
             )
         yield from annotated_services.features(context, builders, warns=HOST_PORTS in builders)
+
+    def _survivors(self, runtime: RuntimeServer) -> Survivors | None:
+        if not _running_pods(runtime):
+            return None
+        from podling.proxy.services.survivors import Survivors
+
+        bound_here = f"spec.nodeName={self._node.name}"
+        pods = self._context.informers.informer(kinds.POD, field_selector=bound_here)
+        return Survivors(pods, partial(_running_pods, runtime))
 
     def _resetter(self, runtime: RuntimeServer, callers: Callers) -> Callable[[Fence], None]:
         from podling.programs.node.fenced_connections import FencedConnections

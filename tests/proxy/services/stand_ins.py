@@ -63,9 +63,11 @@ class Mesh:
 class Proxy:
     """A `ServiceProxy` with these surroundings, which runs inside `async with`."""
 
-    def __init__(self, cluster, node, **options):
+    def __init__(self, cluster, node, survivors=None, **options):
         self.sockets, self.mesh, self.events, self.offloaded = AnyPortSockets(), Mesh(), [], []
-        callers = Callers(interceptor=self.mesh, offload=self.offloaded.append)
+        callers = Callers(
+            interceptor=self.mesh, offload=self.offloaded.append, survivors=lambda: survivors
+        )
         self._proxy = ServiceProxy(
             node, cluster.informers, self.sockets, self, callers=callers, **options
         )
