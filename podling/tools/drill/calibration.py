@@ -4,10 +4,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from podling.tools.drill import client_script, evidence, url_requests
-from podling.tools.drill.command_loops import CHECK, READ, WRITE
 from podling.tools.drill.drills import Drill
 from podling.tools.drill.load import COMMANDS_PER_SECOND, FailsWithoutFault, Load, RunContext
-from podling.tools.drill.record import Record
+from podling.tools.drill.record import CHECK, READ, WRITE, Record
 from podling.tools.drill.scenario import DrillError
 
 STEP = 4

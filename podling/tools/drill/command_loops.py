@@ -8,12 +8,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from podling.cluster.waiting import Deadline
-from podling.tools.drill.record import ERROR, TIMEOUT, Request
+from podling.tools.drill.record import ERROR, TIMEOUT, WRITE, Request
 from podling.tools.drill.scenario import NUMBER
 from podling.tools.judging.commands import Command, CommandError, read_log_end
 from podling.tools.preview.secrecy import Secrecy
 
-CHECK, WRITE, READ = "--check", "--write", "--read"
 ERROR_MAX = 300
 _VALUE = re.compile(rb"(?<!\d)1\d{9}(?!\d)")
 

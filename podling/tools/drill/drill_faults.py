@@ -1,7 +1,7 @@
 """The faults of `podling chaos drill`, which are removed even if the drill crashes.
 
 Each fault is recorded as the drill's before it takes effect, so another process can clean it up;
-see `drill_traces`.
+see `drill_traces`. A pause is recorded just after, when its processes are known.
 """
 
 import contextlib
@@ -105,9 +105,18 @@ class DrillFaults:
         self._injector.begin([fault], ends=self._targets.addresses())
 
     @_uninterrupted()
+    def pause(self, pod: str) -> None:
+        """Stop the processes of a pod of the drilled namespace."""
+        hit = self._targets.resolve(f"pod/{pod}", self._namespace)
+        pids = tuple(Signals(self._cluster).pause(hit))
+        fault = Fault(faults.PAUSE, hit.name, named=BY_DRILL, namespace=self._namespace, pids=pids)
+        self._injector.begin([fault])
+
+    @_uninterrupted()
     def restore(self) -> None:
-        """End the cordons, kills and cuts, without waiting until the nodes are Ready."""
-        self._injector.end(lambda fault: fault.by_drill and fault.kind in (faults.KILL, faults.CUT))
+        """End the cordons, kills, cuts and pauses, without waiting until the nodes are Ready."""
+        kinds = faults.KILL, faults.CUT, faults.PAUSE
+        self._injector.end(lambda fault: fault.by_drill and fault.kind in kinds)
         self._traces.uncordon()
 
     def sightings(self) -> list[Sighting]:

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from podling.cluster.state import sightings
 from podling.tools.drill import causes, drills
 from podling.tools.drill.client_script import BUSY_PAGE_SECONDS
-from podling.tools.drill.record import NEVER, PodHistory, Record
+from podling.tools.drill.record import NEVER, WRITE, PodHistory, Record
 
 LOAD = "load"
 """The placeholder address for the client pod, and for any caller that is not a pod."""
@@ -55,6 +55,8 @@ def responding_addresses(record: Record, source: str) -> set[str]:
 
 def is_worker(record: Record, workload: str) -> bool:
     """Return whether its pods only call others, and so cannot be where values are stored."""
+    if workload in record.needed:
+        return record.needed[workload]
     own = {each.address for each in record.lives.values() if each.workload == workload}
     seen = calls(record)
     is_calling = any(caller in own for caller, _ in seen)
@@ -109,8 +111,8 @@ def survivors(record: Record) -> list[PodHistory]:
 
 def why_inconclusive(record: Record) -> str:
     """Return why a round without findings is inconclusive, or "" if it has passed."""
-    if not record.failures() and not reached_workloads(record):
-        return "no request was seen to reach a pod of the application"
+    if not reached_workloads(record) and (why := _why_unneeded(record)):
+        return why
     if record.drill.kind == drills.ROLLOUT and (left := survivors(record)):
         return f"{left[0].name} was not replaced"
     is_gentle = record.drill.kind in (drills.ROLLOUT, drills.EVICT, drills.DRAIN)
@@ -122,6 +124,36 @@ def why_inconclusive(record: Record) -> str:
     return "" if has_changed(record) else "it has changed no pod and no endpoint"
 
 
+def _why_unneeded(record: Record) -> str:
+    """Without traffic at a pod, the fault must have hit a workload that the values need."""
+    has_values = any(each.source == WRITE for each in record.requests)
+    drilled = record.drill.workload
+    # A Service may be called unseen. Without one, a write may have failed for any other reason.
+    if record.failures() and (not has_values or record.called & record.affected_workloads()):
+        return ""
+    if not has_values:
+        return (
+            "no request was seen to reach a pod of the application; call one of its Services, or "
+            "give a --write that makes work for it and a --read that prints the results"
+        )
+    needed = record.needed.keys() & ({drilled} if drilled else record.affected_workloads())
+    if not needed:
+        where = ", and run the drill on the machine that has all its pods" * bool(record.own_node)
+        return (
+            "no request was seen to reach a pod, and the values were not seen to depend on "
+            f"{drilled or 'a workload that was hit'}; let --read print what it makes of each "
+            f"value, not what --write has stored{where}"
+        )
+    is_lost = record.drill.kind in (drills.KILL_NODE, drills.CUT_NODE)
+    if not any(
+        min(each.deleted, each.restarted) != NEVER or (is_lost and each.node == record.node)
+        for name in needed
+        for each in record.ready(name, record.began)
+    ):
+        return f"no pod of {min(needed)} was stopped; see `kubectl get events`, and repeat it"
+    return ""
+
+
 def has_changed(record: Record) -> bool:
     times = (time for each in record.lives.values() for time, _ in each.phases())
     return record.is_disrupted or any(time > record.began for time in times)
@@ -130,7 +162,8 @@ def has_changed(record: Record) -> bool:
 def remarks(record: Record) -> Iterator[str]:
     """Yield caveats about a round that has passed."""
     workload = record.drill.workload
-    if workload and not record.failures() and workload not in reached_workloads(record):
+    needed = reached_workloads(record) | record.needed.keys()
+    if workload and not record.failures() and workload not in needed:
         where = ", as far as this machine sees" if record.own_node else ""
         yield f"the requests do not seem to depend on {workload}{where}"
     if record.quiet and record.failures():

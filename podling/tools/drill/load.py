@@ -14,12 +14,12 @@ from podling.kube.objects.volume_state import FINALIZER
 from podling.launcher.chaos.injector import Injector
 from podling.tools.drill import evidence, findings, inspector, url_requests
 from podling.tools.drill.client import Client
-from podling.tools.drill.command_loops import CHECK, READ, WRITE, CommandLoop, Ledger, Shell
+from podling.tools.drill.command_loops import CommandLoop, Ledger, Shell
 from podling.tools.drill.drill_faults import CLIENT_LABEL, DrillFaults
 from podling.tools.drill.observer import Observer
 from podling.tools.drill.pod_logs import PodLogs
 from podling.tools.drill.reach import ONE_MACHINE, Reach
-from podling.tools.drill.record import NEVER, Record, Request
+from podling.tools.drill.record import CHECK, NEVER, READ, WRITE, Record, Request
 from podling.tools.drill.remote_stops import RemoteStops
 from podling.tools.drill.scenario import DrillError, Scenario
 from podling.tools.judging.commands import Command
@@ -52,6 +52,8 @@ class RunContext:
     reach: Reach = ONE_MACHINE
     reached: set[str] = field(default_factory=set)
     """The workloads that the requests reached before the first fault."""
+    needed: dict[str, bool] = field(default_factory=dict)
+    """The value of `Record.needed`."""
 
 
 class Load:
@@ -63,6 +65,7 @@ class Load:
         self._observer = context.observer
         self._record = record
         record.own_node = context.reach.node
+        record.needed = context.needed
         self._stops = RemoteStops(context.reach, context.clock)
         self._client = Client(self._observer, scenario, context.paces, record.requests.append)
         self._loop = CommandLoop(context.shell, scenario.request_timeout, self._note, context.clock)
@@ -94,6 +97,25 @@ class Load:
             self._survey()
             yield
 
+    @contextlib.contextmanager
+    def by_hand(self) -> Iterator[None]:
+        """Allow `run_once` during the block, and send no other requests."""
+        with contextlib.closing(self.logs), contextlib.ExitStack() as stack:
+            stack.callback(self._client.stop)
+            if self._scenario.in_pod:
+                self._start_client()
+            yield
+
+    def run_once(self, name: str, text: str) -> bool:
+        """Run a command as one request, and return whether it has succeeded."""
+        start = self._context.clock()
+        with self._context.shell.start(name, self._client.wrap_command(text)) as command:
+            self.wait(lambda: command.status is not None, self._scenario.request_timeout)
+            if command.status != 0:
+                return False
+        self._context.ledger.note(Request(name, start, self._context.clock(), start))
+        return True
+
     def end_quiet(self) -> None:
         """When all pods have been Ready for the quiet time, send each source's first request."""
         if self.wait_while_progressing(lambda: not self._observer.why_unhealthy()):
@@ -104,15 +126,18 @@ class Load:
     def _start(self) -> None:
         scenario = self._scenario
         if scenario.url or scenario.in_pod:
-            reach, record = self._context.reach, self._record
-            node = reach.client_node(record.drill.kind, record.node, self._observer.ready_nodes())
-            if not reach.is_here(node):  # Its node keeps no journal.
-                record.reached_before = self._context.reached
-            self._client.start(node, reach)
+            self._start_client()
         if scenario.check:
             self._repeat(CHECK, itertools.repeat(scenario.check))
         if scenario.write:
             self._repeat(WRITE, iter(self._context.ledger))
+
+    def _start_client(self) -> None:
+        reach, record = self._context.reach, self._record
+        node = reach.client_node(record.drill.kind, record.node, self._observer.ready_nodes())
+        if not reach.is_here(node):  # Its node keeps no journal.
+            record.reached_before = self._context.reached
+        self._client.start(node, reach)
 
     def wait(self, condition: Callable[[], object], seconds: float) -> bool:
         def is_met() -> object:

@@ -14,6 +14,7 @@ from podling.tools.drill.drills import CRASH, Drill
 
 REFUSED, BROKEN, TIMEOUT, ERROR = "refused", "broken", "timeout", "error"
 NEVER = math.inf
+CHECK, WRITE, READ = "--check", "--write", "--read"
 
 
 class Request(NamedTuple):
@@ -202,6 +203,11 @@ class Record:
     """The workloads that are behind a Service with a port."""
     reached_before: set[str] = field(default_factory=set)
     """If the client is on another machine, the workloads that it reached from this one."""
+    needed: dict[str, bool] = field(default_factory=dict)
+    """The workloads without which a value was seen not to appear, though no request reaches them.
+
+    Each has whether it is only a worker: the commands succeeded while it was paused.
+    """
 
     def see_workloads(self, seen: Iterable[workloads.Workload]) -> None:
         for each in seen:

@@ -81,6 +81,11 @@ class Adviser:
             return Remedy("If the application's own failover takes longer, raise `--recovery`.")
         if cause == causes.UNKNOWN and self._record.quiet:
             return Remedy("If its callers keep connections, have them test each one before use.")
+        if cause == causes.DROPS_JOBS and self._finding.workload in self._record.needed:
+            return Remedy(
+                "Mark work as done only when its result exists. At each start, go through all "
+                "objects or jobs, since some have arrived or were begun while no pod ran."
+            )
         advise = {
             causes.NO_PRE_STOP: self._pre_stop,
             causes.SIDECAR_FIRST: self._native_sidecar,

@@ -7,9 +7,8 @@ from pathlib import Path
 from podling.aiokit.text.terminal_text import printable
 from podling.aiokit.timing import durations
 from podling.kube.objects.meta import Object
-from podling.tools.drill.command_loops import WRITE
 from podling.tools.drill.findings import Finding
-from podling.tools.drill.record import NEVER, Record
+from podling.tools.drill.record import NEVER, WRITE, Record
 from podling.tools.judging import junit, report_text, verdict
 from podling.tools.judging.report_text import counted
 

@@ -22,12 +22,13 @@ from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.machine_ports import MachinePorts
 from podling.tools.drill import calibration, causes, client, drills, findings, machines
 from podling.tools.drill.command_loops import Ledger, Shell
+from podling.tools.drill.dependence import Experiment
 from podling.tools.drill.drill_faults import DrillFaults
 from podling.tools.drill.drills import Drill
 from podling.tools.drill.load import RunContext
 from podling.tools.drill.observer import Observer, OutOfTime
 from podling.tools.drill.reach import ONE_MACHINE
-from podling.tools.drill.record import Record
+from podling.tools.drill.record import WRITE, Record
 from podling.tools.drill.report import Outcome, Report
 from podling.tools.drill.round_runner import RoundRunner
 from podling.tools.drill.rounds import Rounds
@@ -229,12 +230,24 @@ class Runner:
         self.progress = "trying the requests without a fault"
         self.report.notes = self._secrecy.hide(calibration.calibrate(context, self._recovery()))
         self.report.unseen = list(calibration.unseen_commands(context, self._recovery()))
+        if self._scenario.write and (not context.reached or WRITE in self.report.unseen):
+            self._find_needed(context, planned)
         for drill, outcome in zip(planned, self.report.drills, strict=True):
             if not self._run_drill(context, drill, outcome):
                 self._tally.give_up(f"the application did not come back from {drill.id}")
                 if self.report:  # The user ignores its cause.
                     raise DrillError(f"the application is still failing after {drill.id}")
                 return
+
+    def _find_needed(self, context: RunContext, planned: Sequence[Drill]) -> None:
+        self.progress = "pausing each workload, to see whether the values depend on it"
+        names = {each.workload for each in planned}
+        if "" in names:  # A drill of the namespace, or a command, may hit any.
+            names = set(context.observer.workloads)
+        record = Record(Drill("", ""), 0.0, self._recovery(), self._clock())
+        context.needed.update(Experiment(context, record).dependencies(names - context.reached))
+        if context.needed and WRITE in self.report.unseen:
+            self.report.unseen.remove(WRITE)
 
     def _recovery(self) -> float:
         timings = PROFILES[self._launcher.load().timings]
