@@ -880,11 +880,16 @@ class Replica(google.protobuf.message.Message):
     APPLIED_INDEX_FIELD_NUMBER: builtins.int
     GRPC_ADDRESS_FIELD_NUMBER: builtins.int
     API_ADDRESS_FIELD_NUMBER: builtins.int
+    REACHABLE_FIELD_NUMBER: builtins.int
+    LAG_ENTRIES_FIELD_NUMBER: builtins.int
+    LAG_SECONDS_FIELD_NUMBER: builtins.int
     name: builtins.str
     peer_address: builtins.str
     """The address at which other replicas reach this one."""
     role: Global___Replica.Role.ValueType
-    """UNKNOWN if the responding replica does not know this one's state."""
+    """The role that this replica reports. It is UNKNOWN with an external etcd, and if the replica is
+    not reachable, unless it is the `leader`. The next three fields are then 0.
+    """
     term: builtins.int
     commit_index: builtins.int
     applied_index: builtins.int
@@ -892,6 +897,14 @@ class Replica(google.protobuf.message.Message):
     """The `host:port` at which this replica serves gRPC to callers with a client certificate."""
     api_address: builtins.str
     """The `host:port` at which it serves REST, and gRPC to callers with a token or a certificate."""
+    reachable: builtins.bool
+    """Whether it has answered the responding replica. Earlier releases do not set this."""
+    lag_entries: builtins.int
+    """How many committed entries the leader has not seen this replica store. It is also known for a
+    replica that is not reachable, but is not set while no leader is reachable.
+    """
+    lag_seconds: builtins.float
+    """How long the oldest of those entries has waited, at least. It is set with `lag_entries`."""
     def __init__(
         self,
         *,
@@ -903,8 +916,25 @@ class Replica(google.protobuf.message.Message):
         applied_index: builtins.int = ...,
         grpc_address: builtins.str = ...,
         api_address: builtins.str = ...,
+        reachable: builtins.bool | None = ...,
+        lag_entries: builtins.int | None = ...,
+        lag_seconds: builtins.float | None = ...,
     ) -> None: ...
-    _ClearFieldArgType: typing_extensions.TypeAlias = typing.Literal["api_address", b"api_address", "applied_index", b"applied_index", "commit_index", b"commit_index", "grpc_address", b"grpc_address", "name", b"name", "peer_address", b"peer_address", "role", b"role", "term", b"term"]
+    _HasFieldArgType: typing_extensions.TypeAlias = typing.Literal["_lag_entries", b"_lag_entries", "_lag_seconds", b"_lag_seconds", "_reachable", b"_reachable", "lag_entries", b"lag_entries", "lag_seconds", b"lag_seconds", "reachable", b"reachable"]
+    def HasField(self, field_name: _HasFieldArgType) -> builtins.bool: ...
+    _ClearFieldArgType: typing_extensions.TypeAlias = typing.Literal["_lag_entries", b"_lag_entries", "_lag_seconds", b"_lag_seconds", "_reachable", b"_reachable", "api_address", b"api_address", "applied_index", b"applied_index", "commit_index", b"commit_index", "grpc_address", b"grpc_address", "lag_entries", b"lag_entries", "lag_seconds", b"lag_seconds", "name", b"name", "peer_address", b"peer_address", "reachable", b"reachable", "role", b"role", "term", b"term"]
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__lag_entries: typing_extensions.TypeAlias = typing.Literal["lag_entries"]
+    _WhichOneofArgType__lag_entries: typing_extensions.TypeAlias = typing.Literal["_lag_entries", b"_lag_entries"]
+    _WhichOneofReturnType__lag_seconds: typing_extensions.TypeAlias = typing.Literal["lag_seconds"]
+    _WhichOneofArgType__lag_seconds: typing_extensions.TypeAlias = typing.Literal["_lag_seconds", b"_lag_seconds"]
+    _WhichOneofReturnType__reachable: typing_extensions.TypeAlias = typing.Literal["reachable"]
+    _WhichOneofArgType__reachable: typing_extensions.TypeAlias = typing.Literal["_reachable", b"_reachable"]
+    @typing.overload
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__lag_entries) -> _WhichOneofReturnType__lag_entries | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__lag_seconds) -> _WhichOneofReturnType__lag_seconds | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__reachable) -> _WhichOneofReturnType__reachable | None: ...
 
 Global___Replica: typing_extensions.TypeAlias = Replica

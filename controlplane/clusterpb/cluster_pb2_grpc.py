@@ -603,7 +603,8 @@ class ClusterServicer(object):
     """
 
     def Status(self, request, context):
-        """The control-plane replicas and their Raft state, as far as the responding one knows.
+        """The control-plane replicas and their Raft state. The responding one asks the others, and waits
+        up to a second for each.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -228,7 +228,9 @@ class ClusterStub:
     @typing.overload
     def __new__(cls, channel: grpc.aio.Channel) -> ClusterAsyncStub: ...
     Status: grpc.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.StatusRequest, podling.controlplane.clusterpb.cluster_pb2.StatusResponse]
-    """The control-plane replicas and their Raft state, as far as the responding one knows."""
+    """The control-plane replicas and their Raft state. The responding one asks the others, and waits
+    up to a second for each.
+    """
 
 @typing.type_check_only
 class ClusterAsyncStub(ClusterStub):
@@ -236,7 +238,9 @@ class ClusterAsyncStub(ClusterStub):
 
     def __init__(self, channel: grpc.aio.Channel) -> None: ...
     Status: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.clusterpb.cluster_pb2.StatusRequest, podling.controlplane.clusterpb.cluster_pb2.StatusResponse]  # type: ignore[assignment]
-    """The control-plane replicas and their Raft state, as far as the responding one knows."""
+    """The control-plane replicas and their Raft state. The responding one asks the others, and waits
+    up to a second for each.
+    """
 
 class ClusterServicer(metaclass=abc.ABCMeta):
     """Information about the cluster itself."""
@@ -247,6 +251,8 @@ class ClusterServicer(metaclass=abc.ABCMeta):
         request: podling.controlplane.clusterpb.cluster_pb2.StatusRequest,
         context: _ServicerContext,
     ) -> typing.Union[podling.controlplane.clusterpb.cluster_pb2.StatusResponse, collections.abc.Awaitable[podling.controlplane.clusterpb.cluster_pb2.StatusResponse]]:
-        """The control-plane replicas and their Raft state, as far as the responding one knows."""
+        """The control-plane replicas and their Raft state. The responding one asks the others, and waits
+        up to a second for each.
+        """
 
 def add_ClusterServicer_to_server(servicer: ClusterServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -18,14 +18,12 @@ from podling.cluster.config.timings import PROFILES
 from podling.cluster.identity import tls
 from podling.cluster.identity.roster_watch import RosterWatch
 from podling.cluster.layout import ADMIN, Layout
-from podling.cluster.machines import roster
 from podling.cluster.network import addresses
 from podling.cluster.state.cluster_file import Cluster, ReplicaEntry, store_of
 from podling.controlplane.apiserver.api_server import (
     ApiServer,
     ApiServerDependencies,
 )
-from podling.controlplane.apiserver.frontends.grpc.cluster import ClusterReport
 from podling.controlplane.apiserver.frontends.grpc.server import GrpcServer, GrpcServerConfig
 from podling.controlplane.apiserver.frontends.http2_relay import Http2Relay
 from podling.controlplane.apiserver.frontends.shared_addresses import SharedAddresses, is_ready
@@ -86,7 +84,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
     )
     server = ApiServer(config, store, dependencies)
     machines.subscribers.append(server.disconnect_revoked)
-    report = partial(_report, layout, cluster, name, store)
+    report = cluster_report.Reporter(layout, name, _store_reports(store).state, faults.links).report
     programs = GrpcServer(
         _grpc_config(layout, cluster, entry, machines), server.core, report, relay
     )
@@ -150,14 +148,6 @@ def _store_reports(store: StorageClient | EtcdStorage) -> StoreReports:
         return cluster_report.state(await store.status())
 
     return StoreReports(state, store.metrics)
-
-
-async def _report(
-    layout: Layout, cluster: Cluster, name: str, store: StorageClient | EtcdStorage
-) -> ClusterReport:
-    replicas = roster.all_replicas(layout, cluster)
-    status = None if isinstance(store, EtcdStorage) else (await store.status()).replica
-    return cluster_report.cluster_report(cluster, name, replicas, status)
 
 
 async def _is_slow(store: StorageClient) -> bool:

@@ -21,6 +21,10 @@ class ReplicaReport:
     applied_index: int = 0
     grpc_address: str = ""
     api_address: str = ""
+    reachable: bool = True
+    lag_entries: int | None = None
+    lag_seconds: float | None = None
+    """How far it is behind the leader; None if that is not known."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +37,7 @@ class ClusterReport:
     replicas: tuple[ReplicaReport, ...]
 
 
-#: Returns the status of the local store replica.
+#: Returns the status of all replicas.
 ReportCluster = Callable[[], Awaitable[ClusterReport]]
 
 
@@ -68,4 +72,7 @@ def _replica(report: ReplicaReport) -> cluster_pb2.Replica:
         applied_index=report.applied_index,
         grpc_address=report.grpc_address,
         api_address=report.api_address,
+        reachable=report.reachable,
+        lag_entries=report.lag_entries,
+        lag_seconds=report.lag_seconds,
     )
