@@ -40,7 +40,7 @@ class RestStreams:
     async def open(self, request: ObjectRequest) -> ApiResponse:
         """Admit the request and connect the client to the pod's kubelet. Raises ApiError."""
         http = request.http
-        query = parse_qs(http.raw_query, keep_blank_values=True)
+        query = read_query(http.raw_query, http.headers.get("upgrade", ""))
         fields = option_fields(request.route.subresource, query)
         warnings = await connect_admission.admit(
             self._registry, http, request.route, request.resource, fields
@@ -78,6 +78,18 @@ def joined(upgrade: Upgrade) -> ApiResponse:
             raise
 
     return ApiResponse(HTTPStatus.SWITCHING_PROTOCOLS, headers=upgrade.headers, tunnel=tunnel)
+
+
+def read_query(raw_query: str, protocol: str) -> dict[str, list[str]]:
+    """Parse the query of a request for an upgrade to `protocol`.
+
+    client-go leaves out the flags that are false. Over SPDY it opens only the streams that it has
+    named, so the node would wait in vain for one that is added by default.
+    """
+    query = parse_qs(raw_query, keep_blank_values=True)
+    if protocol.upper().startswith("SPDY/") and query.keys() & {"stdin", "stdout", "stderr"}:
+        return {"stdout": ["false"], "stderr": ["false"]} | query
+    return query
 
 
 def option_fields(subresource: str, query: Mapping[str, list[str]]) -> Object:

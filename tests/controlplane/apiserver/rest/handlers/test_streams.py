@@ -7,7 +7,7 @@ import pytest
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.controlplane.apiserver.frontends.grpc import memory_connection
-from podling.controlplane.apiserver.rest.handlers.streams import joined, node_target
+from podling.controlplane.apiserver.rest.handlers.streams import joined, node_target, read_query
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube.objects.errors import BadRequest
 from podling.traffic.http_upgrade import Connection, Upgrade
@@ -43,6 +43,22 @@ def test_what_the_node_agent_is_asked_for(
     subresource: str, query: dict[str, list[str]], target: str
 ) -> None:
     assert node_target(subresource, POD, query) == f"/{target}"
+
+
+@pytest.mark.parametrize(
+    ("protocol", "query", "wanted"),
+    [
+        ("SPDY/3.1", "stdin=true&stdout=true", "input=1&output=1"),
+        ("SPDY/3.1", "stderr=true", "error=1"),
+        ("SPDY/3.1", "stdin=true", "input=1"),
+        ("SPDY/3.1", "", "output=1&error=1"),
+        ("websocket", "stdout=true", "output=1&error=1"),
+    ],
+)
+def test_a_spdy_client_gets_only_the_streams_that_it_names(
+    protocol: str, query: str, wanted: str
+) -> None:
+    assert node_target("attach", POD, read_query(query, protocol)) == f"/attach/b/a/c?{wanted}"
 
 
 @pytest.mark.parametrize(
