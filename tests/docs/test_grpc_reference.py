@@ -17,7 +17,7 @@ from tests.docs.guide_runner import BLOCK, CHECKOUT
 from tests.e2e.grpc_clients import BUILT
 from tests.e2e.shell import Shell
 
-pytestmark = [pytest.mark.e2e, pytest.mark.release, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900)]
 
 PAGE = (CHECKOUT / "docs/reference/grpc.md").read_text()
 COMMON, *PARTS = PAGE.split("\n## Connecting\n")[1].split("\n## ")[0].split("\n### ")
@@ -44,16 +44,7 @@ def output(*command, **options):
     return done.stdout.strip()
 
 
-def caches():
-    """Return the variables with which a reader with another home uses this user's caches."""
-    modules, builds = output("go", "env", "GOMODCACHE", "GOCACHE").splitlines()
-    go = {"GOMODCACHE": modules, "GOCACHE": builds, "GOSUMDB": "off"}
-    npm = {
-        f"npm_config_{key}": output("npm", "config", "get", key) for key in ("cache", "registry")
-    }
-    return go | npm | {"GOPROXY": f"file://{modules}/cache/download", "npm_config_offline": "true"}
-
-
+@pytest.mark.release
 def test_python(home):
     (program,) = blocks(COMMON, "python")
     assert (
@@ -61,7 +52,7 @@ def test_python(home):
     )
 
 
-@pytest.mark.skipif(not (BUILT / "go/client").exists(), reason="run scripts/build_grpc_clients")
+@pytest.mark.foreign("grpc")
 @pytest.mark.parametrize("title", SECTIONS)
 def test_another_client(title, home, tmp_path):
     shutil.copy(CHECKOUT / "proto/podling/controlplane/clusterpb/cluster.proto", tmp_path)
@@ -72,7 +63,8 @@ def test_another_client(title, home, tmp_path):
     path = f"{Path(sys.executable).parent}:{BUILT}/tools/bin:{os.environ['PATH']}"
     own = {"HOME": str(home), "PODLING_DIR": str(home / ".podling"), "PATH": path, "no_proxy": "*"}
     script = "".join(blocks(COMMON + SECTIONS[title], "sh"))
-    environment = os.environ | caches() | own
+    caches = dict(line.split("=", 1) for line in (BUILT / "caches").read_text().splitlines())
+    environment = os.environ | caches | own
     assert PRINTED[title] in output(
         "bash", "-eo", "pipefail", "-c", script, cwd=tmp_path, env=environment
     )
