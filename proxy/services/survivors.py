@@ -55,7 +55,7 @@ class Survivors:
         serving = {meta.uid(pod) for pod in self._pods.objects() if _serves(pod)} & alive
         found = []
         for key in sorted(source.keys()) if closed and serving else ():
-            name = source.labels(key).get(SERVICE_NAME_LABEL, "")
+            name = (source.labels(key) or {}).get(SERVICE_NAME_LABEL, "")
             if meta.join_key(key.partition("/")[0], name) in closed and (obj := source.get(key)):
                 found.append(all_ports.read_slice(_with_ready(obj, serving)))
         return {**slices, **routing_table.by_service(found)}

@@ -25,6 +25,7 @@ GUIDE = (CHECKOUT / "docs/guide/getting-started.md").read_text()
 DEPLOY, APPLY, STOP = map(
     GUIDE.index, ("## Deploy a folder", "## Apply manifests", "## Stop the cluster")
 )
+KILL, VOLUME = map(GUIDE.index, ("## Kill a node", "## Keep data"))
 PROBE = {"periodSeconds": 1, "timeoutSeconds": 30}
 
 
@@ -148,7 +149,8 @@ def test_an_in_cluster_client_reaches_the_api(machine):
 @pytest.mark.ci_root(only=["lived-in-user"])
 def test_getting_started(machine):
     port = 8080 if machine.place.is_privileged else 18080
-    machine.reader.follow(GUIDE[APPLY:STOP].replace("$WEB:8080", f"$WEB:{port}"))
+    steps = GUIDE[APPLY:KILL] + GUIDE[VOLUME:STOP]  # The other tests need the pods of all nodes.
+    machine.reader.follow(steps.replace("$WEB:8080", f"$WEB:{port}"))
 
 
 @pytest.mark.ci_root
