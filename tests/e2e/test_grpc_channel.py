@@ -182,10 +182,11 @@ def test_only_the_channels_of_a_test_are_closed_after_it(tmp_path):
 
 def answering(channel):
     """Return the replicas that answer a series of calls and writes, or the first error's code."""
-    names = set()
     try:
-        for _ in range(8):
-            names.add(ClusterStub(channel).Status(pb.StatusRequest(), timeout=90).replica)
+        calls = [
+            ClusterStub(channel).Status.future(pb.StatusRequest(), timeout=90) for _ in range(8)
+        ]
+        names = {each.result().replica for each in calls}
         for _ in range(4):
             body = json.dumps({"metadata": {"name": f"c{next(NUMBERS)}"}}).encode()
             request = pb.CreateRequest(kind=CONFIG_MAP, namespace="default", object=body)

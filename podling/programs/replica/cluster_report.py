@@ -22,8 +22,6 @@ from podling.traffic.links import Links
 
 ASK_SECONDS = 1.0
 """How long another replica may take to answer before it counts as unreachable."""
-REPORTS_MAX = 8
-"""The most reports that are made at a time. Each opens a connection to every other replica."""
 
 type State = Mapping[str, Any]
 """The content of /debug/state, or a part of it."""
@@ -57,14 +55,22 @@ class Reporter:
         self._name = name
         self._own_state = own_state
         self._links = links
-        self._turns = asyncio.Semaphore(REPORTS_MAX)
+        self._making = asyncio.Lock()
+        self._latest: ClusterReport | None = None
 
     async def report(self) -> ClusterReport:
-        async with self._turns:
-            cluster = cluster_file.load(self._layout.cluster_file)  # Replicas come and go.
-            entries = roster.all_replicas(self._layout, cluster)
-            others = {each.name: each for each in entries if each.name != self._name}
-            answers = await asyncio.gather(*map(self._ask, others.values()))
+        """Calls that arrive while a report is being made share it, and so its connections."""
+        before = self._latest
+        async with self._making:
+            if self._latest is None or self._latest is before:
+                self._latest = await self._make()
+            return self._latest
+
+    async def _make(self) -> ClusterReport:
+        cluster = cluster_file.load(self._layout.cluster_file)  # Replicas come and go.
+        entries = roster.all_replicas(self._layout, cluster)
+        others = {each.name: each for each in entries if each.name != self._name}
+        answers = await asyncio.gather(*map(self._ask, others.values()))
         states = dict(zip(others, answers, strict=True)) | {self._name: await self._own_state()}
         return cluster_report(cluster, self._name, entries, states)
 
