@@ -26,8 +26,9 @@ class Absences:
         return list(self._nodes)
 
     def begin(self, node: str, now: float) -> None:
-        """Begin to wait. A successor that ends too does not prolong the wait."""
-        limit = self._nodes[node].limit if node in self._nodes else now + WAIT_SECONDS
+        """Begin to wait. A successor that ends before it has served does not prolong the wait."""
+        earlier = self._nodes.get(node)
+        limit = earlier.limit if earlier and not earlier.is_synced else now + WAIT_SECONDS
         self._nodes[node] = _Absence(limit, limit)
 
     def synced(self, node: str, now: float) -> None:
