@@ -7,7 +7,7 @@ from podling.controlplane.raft.messages import InstallSnapshot, Message
 from podling.controlplane.raft.quorum import has_quorum
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.errors import MemberRemoved, MembershipRefused
-from podling.controlplane.replica.members.membership import Membership
+from podling.controlplane.replica.members.membership import Member, Membership
 from podling.controlplane.replica.running import ReplicaDependencies, Running
 from podling.controlplane.replica.transport import SnapshotRefused
 
@@ -24,8 +24,10 @@ class PeerEvents:
         running: Running,
         dependencies: ReplicaDependencies,
         replace: Callable[[int, int], Awaitable[object]] | None = None,
+        add: Callable[[int, Member], Awaitable[object]] | None = None,
     ) -> None:
         self._replace = replace
+        self._add = add
         self._config = config
         self._running = running
         self._transport = dependencies.transport
@@ -125,6 +127,11 @@ class PeerEvents:
         # The damaged member gives up its copy, so this one must be good.
         await self._running.upkeep.check_all()
         await self._replace(member_id, successor)
+
+    async def add_learner(self, member_id: int, member: Member) -> None:
+        if self._add is None or self._running.upkeep is None:
+            raise MembershipRefused("this member leaves changes of membership to its operator")
+        await self._add(member_id, member)
 
     def snapshot_sent(self, peer: int, ok: bool) -> None:
         if not ok and self._running.upkeep is not None:

@@ -119,7 +119,9 @@ class Replica:
         self._running = await Running.begin(
             self._config, self._dependencies, self._roster, self._leader_changed
         )
-        receiver = PeerEvents(self._config, self._running, self._dependencies, self.replace_member)
+        receiver = PeerEvents(
+            self._config, self._running, self._dependencies, self.replace_member, self.add_member
+        )
         try:
             self._check_not_removed()
             self._running.driver.update_members()

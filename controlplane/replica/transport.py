@@ -50,6 +50,9 @@ class Receiver(Protocol):
     async def replace(self, member_id: int, successor: int) -> None:
         """Replace a damaged member by a new learner, at its own request. Raises ReplicaError."""
 
+    async def add_learner(self, member_id: int, member: Member) -> None:
+        """Add a learner under its name, at the request of a member. Raises ReplicaError."""
+
     async def snapshot_kept(self, message: InstallSnapshot, size: int) -> int:
         """Return how many bytes of this snapshot file of `size` bytes arrived on an earlier stream.
 

@@ -21,6 +21,8 @@ def _running(name: str) -> click.Command:  # noqa: C901 - one case for each comm
             from podling.cli.running.cluster import down as command
         case "status":
             from podling.cli.running.status import status as command
+        case "clusters":
+            from podling.cli.running.clusters import clusters as command
         case "ui":
             from podling.cli.running.ui import ui as command
         case "kubectl":
@@ -123,7 +125,8 @@ def _section(load: Load, names: str) -> dict[str, Load]:
 SECTIONS = {
     "Run a cluster": _section(
         _running,
-        "up deploy project kubectl status ui logs down image kubeconfig network doctor completion",
+        "up deploy project kubectl status ui logs down clusters image kubeconfig network doctor "
+        "completion",
     ),
     "Test and inject faults": _section(
         _testing, "explore preview chaos clock snapshot rbac envtest kind conformance simulate"

@@ -27,6 +27,7 @@ run/NAME.version             the version of Podling that the process runs
 run/NAME.ready               holds the pid of a process without a port, once it is ready
 run/NAME.busy                held briefly by a process that writes a shared file
 run/NAME.position.1          how far a replica has written its log, in format 1
+run/resize.1.json            the size that an unfinished change is to reach, in format 1
 run/last-settings.yaml       a copy of cluster.yaml from the last `podling up`
 run/alerts.1.json            the webhooks, and what they were told without a quorum, in format 1
 run/faults.json              the faults that `podling chaos` has put in force
@@ -156,6 +157,10 @@ class Layout:
     @property
     def alerts(self) -> Path:
         return self.root / "run" / "alerts.1.json"
+
+    @property
+    def resize(self) -> Path:
+        return self.root / "run" / "resize.1.json"
 
     @property
     def final_sync_warning(self) -> Path:

@@ -13,6 +13,7 @@ from podling.cluster.config.strict_settings import PRESET
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
+from podling.cluster.state import sizes
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
 from podling.kube import versions
 
@@ -92,6 +93,7 @@ def check_version(
 def ignored(layout: Layout, cluster: Cluster, given: Mapping[str, Any]) -> Iterator[str]:
     """Yield a warning for each given setting that differs from what was fixed at creation."""
     files = etcd_files(layout)
+    applied = "user_ids", *(() if sizes.why_fixed(cluster) else sizes.SETTINGS)  # Or refused.
     for name, value in given.items():
         row = settings.ALL[name]
         fixed = f"--{row.flags[0].key} is for a new cluster; this one"
@@ -104,11 +106,13 @@ def ignored(layout: Layout, cluster: Cluster, given: Mapping[str, Any]) -> Itera
                 yield f"{fixed} is changed with: podling encryption rotate"
         elif (name, value) == ("network", settings.PRIVATE_NETWORK) and cluster.has_private_network:
             continue
-        elif row.restarts is None and name != "user_ids":  # `up` applies or refuses that one.
+        elif row.restarts is None and name not in applied:
             current = row.current(cluster) if row.current else getattr(cluster, name)
             current = "" if current is None else current
             if value not in (current, settings.AUTO_NETWORK):
                 yield f"{fixed} keeps its own: {'none' if current == '' else current}"
+                if name in sizes.SETTINGS:
+                    yield sizes.why_fixed(cluster)
                 if name == "advertise" and cluster.machine is not None:
                     yield membership.how_to_move(cluster.machine)
                 if name == "etcd_servers":

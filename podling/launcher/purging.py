@@ -30,6 +30,18 @@ def release_node(layout: Layout, kubelet: Path) -> bool:
     return released
 
 
+def remove_member(layout: Layout, name: str) -> None:
+    """Remove the data of one replica or node, whose processes have ended. Raises LauncherError."""
+    folder = layout.data(name)
+    for kubelet in layout.kubelet_directories(name):
+        if not release_node(layout, kubelet):
+            raise LauncherError(f"a volume below {kubelet} is still mounted: unmount it first")
+    for sandbox in folder.glob("runtime/sandboxes/*"):
+        open_folders.remove(sandbox)
+    if reason := _remove(layout, folder):
+        raise LauncherError(f"cannot remove all of {folder}: {reason}")
+
+
 def purge(layout: Layout, say: Callable[[str], None], *, keep_volumes: bool) -> None:
     """Remove all that is the cluster's, and say what has to stay."""
     root = layout.root

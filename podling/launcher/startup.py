@@ -9,7 +9,8 @@ from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSessio
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
-from podling.cluster.state.cluster_file import Cluster, member_of
+from podling.cluster.state import sizes
+from podling.cluster.state.cluster_file import Cluster, member_of, store_of
 from podling.cluster.state.faults import ChaosError
 from podling.cluster.waiting import POLL_SECONDS, Deadline, WaitTimeout
 from podling.kube.objects import conditions, meta
@@ -41,7 +42,8 @@ class Startup:
 
     def __init__(self, layout: Layout, cluster: Cluster, say: Callable[[str], None]) -> None:
         self._layout = layout
-        self._cluster = cluster
+        self._cluster = sizes.without_leaving_replica(layout, cluster)
+        self._leaving = [each for each in cluster.stores if each not in self._cluster.stores]
         self._say = say
         self._fork = ForkClient(layout)
         self._processes = ClusterProcesses(layout, say)
@@ -62,9 +64,16 @@ class Startup:
         for name in new:
             said_before = process_logs.end_of(self._layout, name)
             self._started[name] = StartedProcess(self._fork.start(name), said_before)
+        self._start_leaving_store()
         self._check_alive()
 
-    def run(self, deadline: Deadline) -> None:
+    def _start_leaving_store(self) -> None:
+        """The quorum may need it. If it was removed already, it ends, and that is no failure."""
+        while self._leaving:
+            if self._processes.pid(store := store_of(self._leaving.pop().name)) is None:
+                self._fork.start(store)
+
+    def run(self, deadline: Deadline, *, announce: bool = True) -> None:
         """Start the processes and wait until all is Ready. Raises ClusterError on an exit or
         timeout.
 
@@ -82,6 +91,9 @@ class Startup:
                 if not (fault.processes or fault.by_drill):
                     self._say(f"a fault is in force: {fault}; end it with: podling chaos heal")
             board.start_process()
+            self._start_missing()
+            if announce:
+                self._say("waiting until all is Ready")
             self._start_and_wait(deadline)
             if is_abandoned:
                 try:
@@ -124,8 +136,6 @@ class Startup:
             )
             return not unready
 
-        self._start_missing()
-        self._say("waiting until all is Ready")
         logs = self._layout.log("*")
         patience = min(PROBE_SECONDS, max(1.0, deadline.remaining))
         try:

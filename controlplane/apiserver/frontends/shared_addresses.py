@@ -36,14 +36,23 @@ class SharedAddresses:
         self._peers = peers
         self._frontends = frontends
         self._is_sharing = True
+        self._may_begin = False
         self._changing = asyncio.Lock()
         self._tasks = TaskSet(self.name)
 
     async def start(self) -> None:
-        if self._peers:
+        self._may_begin = True
+        self.set_peers(self._peers)
+
+    def set_peers(self, peers: Sequence[Callable[[], Awaitable[bool]]]) -> None:
+        """Follow a change of the replicas. The checks begin once there is a second one."""
+        self._peers = peers
+        if peers and self._may_begin:
+            self._may_begin = False
             self._tasks.keep(self._run, name="check")
 
     async def stop(self) -> None:
+        self._may_begin = False
         async with self._changing:  # A gRPC server must not be interrupted as it starts or stops.
             await self._tasks.close()
 

@@ -21,7 +21,13 @@ from podling.controlplane.replica.members.membership import (
 )
 from podling.controlplane.replica.peers import wire
 from podling.controlplane.replica.peers.peer_link import reason_of
-from podling.controlplane.replica.peers.peer_security import PeerTls, open_channel
+from podling.controlplane.replica.peers.peer_security import (
+    NAME_KEY,
+    URLS_KEY,
+    Metadata,
+    PeerTls,
+    open_channel,
+)
 from podling.traffic.links import HERE, INTACT, Links
 
 CALL_TIMEOUT = 2.0
@@ -88,12 +94,20 @@ class GrpcPeers:
         )
         await self._ask(peer, "Replace", request, REPLACE_TIMEOUT)
 
-    async def _ask(self, peer: Member, method: str, request: Message, timeout: float) -> bytes:
+    async def add_learner(self, peer: Member, cluster_id: int, member_id: int, new: Member) -> None:
+        """Ask `peer` to add a learner. The caller needs the certificate of a member."""
+        request = pb.ReplaceRequest(cluster_id=cluster_id, successor=member_id)
+        described = (NAME_KEY, new.name), (URLS_KEY, new.peer_urls[0])
+        await self._ask(peer, "Replace", request, REPLACE_TIMEOUT, described)
+
+    async def _ask(
+        self, peer: Member, method: str, request: Message, timeout: float, metadata: Metadata = ()
+    ) -> bytes:
         try:
             async with asyncio.timeout(timeout):
                 await self._links.round_trip(HERE, peer.name)
                 async with open_channel(peer.peer_urls[0], self._tls, peer.name) as channel:
-                    call = channel.ask(wire.SERVICE + method, request.SerializeToString())
+                    call = channel.ask(wire.SERVICE + method, request.SerializeToString(), metadata)
                     return await call.receive_only()
         except TimeoutError as error:
             raise CannotJoin(f"no response within {timeout:g} s") from error

@@ -233,6 +233,23 @@ class CallerCheck:
         elif member_id not in self.removed:
             raise CallRefused(f"member {member_id:x} is not a peer in this cluster")
 
+    def introduced(
+        self, cluster_id: int, metadata: Iterable[tuple[str, Any]] | None, common_name: str
+    ) -> Member:
+        """Return the learner that a member asks for in its metadata. Raises CallRefused.
+
+        This is only for members that are verified by name, because etcd's API adds none with one.
+        """
+        self._check_cluster(cluster_id)
+        if not self._by_name:
+            raise CallRefused("the members of this cluster are added with etcd's API")
+        self.check_non_member(common_name)
+        said = dict(metadata or ())
+        name, url = str(said.get(NAME_KEY, "")), str(said.get(URLS_KEY, ""))
+        if not name or not url or self._has_name(name):
+            raise CallRefused("a new member needs a URL, and a name that no other has")
+        return Member(name, (url,), learner=True)
+
     def _has_name(self, name: str) -> bool:
         return bool(name) and any(each.name == name for each in self.members.values())
 

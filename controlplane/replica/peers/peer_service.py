@@ -137,11 +137,14 @@ class PeerService:
 
     async def _replace(self, call: ServerCall) -> bytes:
         request = wire.parse(pb.ReplaceRequest, await call.receive_only())
+        check, caller = self._owner.caller_check, call.connection.common_name
         try:
-            self._owner.caller_check.check_successor(
-                request.cluster_id, request.member_id, call.connection.common_name
-            )
-            await self._require_receiver().replace(request.member_id, request.successor)
+            if request.member_id:
+                check.check_successor(request.cluster_id, request.member_id, caller)
+                await self._require_receiver().replace(request.member_id, request.successor)
+            else:  # The learner takes nobody's place.
+                learner = check.introduced(request.cluster_id, metadata_of(call.headers), caller)
+                await self._require_receiver().add_learner(request.successor, learner)
         except (SnapshotRefused, ReplicaError) as error:
             raise RpcError("FAILED_PRECONDITION", str(error)) from error
         except CallRefused as error:

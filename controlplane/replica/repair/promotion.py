@@ -1,4 +1,4 @@
-"""Makes a member that has rejoined as a learner a voter again."""
+"""Makes a member that has joined or rejoined as a learner a voter."""
 
 import asyncio
 import logging
@@ -23,5 +23,5 @@ async def become_voter(config: ReplicaConfig, promote: Callable[[int], Awaitable
             log.debug("%s is not promoted yet: %s", config.name, error)
             await asyncio.sleep(RETRY)
         else:
-            log.warning("%s is repaired: it has caught up, and votes again", config.name)
+            log.warning("%s has caught up, and votes from now on", config.name)
             return

@@ -14,6 +14,7 @@ import contextlib
 import logging
 from collections.abc import Callable
 from dataclasses import replace
+from pathlib import Path
 from typing import Protocol
 
 from podling.controlplane.raft.log import EntriesLost
@@ -96,7 +97,8 @@ class Rejoining:
             self._set_position(config, Position())
             folder = SetAside(self._disk, first.data_dir, now())
             self._empty_directory(folder, lost.problem)
-            self._begin_log(config)
+            identity = Identity(config.cluster_id, config.member_id)
+            begin_log(self._disk, config.data_dir, first.member_id, identity)
         except (CannotJoin, TooManyRepairs, OSError) as error:
             if isinstance(failure, MemberRemoved):
                 raise NotRepaired(str(failure)) from error
@@ -177,13 +179,14 @@ class Rejoining:
             folder.take(directory / data_dir.IDENTITY)
             folder.take(directory / successor.NAME)
 
-    def _begin_log(self, config: ReplicaConfig) -> None:
-        successor.write(self._disk, config.data_dir, self._first.member_id, config.member_id)
-        identity = Identity(config.cluster_id, config.member_id)
-        with contextlib.closing(DataDir.open(self._disk, config.data_dir, identity)) as directory:
-            writer = directory.recover(StoredState()).writer
-            recovery.save_members(directory, Configuration())
-            try:
-                writer.open()()
-            finally:
-                writer.close()()
+
+def begin_log(disk: Disk, data_dir: Path, first_id: int, identity: Identity) -> None:
+    """Make the empty log of a learner that stands for `first_id`, and asks for its promotion."""
+    successor.write(disk, data_dir, first_id, identity.member_id)
+    with contextlib.closing(DataDir.open(disk, data_dir, identity)) as directory:
+        writer = directory.recover(StoredState()).writer
+        recovery.save_members(directory, Configuration())
+        try:
+            writer.open()()
+        finally:
+            writer.close()()

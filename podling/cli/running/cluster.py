@@ -10,6 +10,7 @@ import click
 
 from podling.aiokit.system import ids
 from podling.aiokit.timing.clock import system_wall_clock
+from podling.cli.running import size_options
 from podling.cli.shared.launching import announce, local_cluster
 from podling.cli.shared.options import directory
 from podling.cli.shared.progress import say
@@ -56,7 +57,7 @@ STAND_IN_DATA = (
     callback=use_config_file,
     help="YAML file of settings. Its keys are the names of the flags, such as `max-pods: 50`; "
     "flags on the command line take precedence. It cannot set --dir, --timeout, "
-    "--require-isolation, --relocate, or the options for ACME and for restoring.",
+    "--yes, --require-isolation, --relocate, or the options for ACME and for restoring.",
 )
 @click.option(
     "--acme-email",
@@ -84,6 +85,14 @@ STAND_IN_DATA = (
     show_default=True,
     metavar="DURATION",
     help="How long to wait for the cluster to become Ready.",
+)
+@click.option(
+    "--yes",
+    cls=SectionOption,
+    section=Section.COMMON.value,
+    is_flag=True,
+    help="Shrink the cluster to --replicas and --nodes without asking. Otherwise, without a "
+    "terminal, it keeps its size.",
 )
 @click.option(
     "--require-isolation",
@@ -135,6 +144,7 @@ def up(
     new_keys: bool,
     passphrase_file: Path | None,
     relocate: bool = False,
+    yes: bool = False,
     **options: Any,
 ) -> None:
     """Create or start a cluster, and wait until it is Ready.
@@ -143,6 +153,9 @@ def up(
     run an earlier version of Podling. The cluster remembers its settings. You can change an option
     later if its help says "A change restarts". You can also change the --oidc-* options, by giving
     all of them again. Other settings are fixed at creation, unless their help says otherwise.
+
+    --replicas and --nodes grow or shrink a cluster on one machine while it serves. Shrinking asks
+    first. If a change is interrupted, the next `up` finishes it.
     """
     layout: Layout = context.obj
     email, server = options.pop("acme_email", None), options.pop("acme_server", None)
@@ -172,12 +185,14 @@ def up(
         flag = "--new-keys" if new_keys else "--passphrase-file"
         raise click.UsageError(f"{flag} needs --restore FILE")
     is_new = True  # Until an `up` has succeeded, nobody has seen the machine's limits.
+    size = {}
     if layout.cluster_file.exists():
         _prepare_existing(context, layout, given)
         is_new = not cluster_file.load(layout.cluster_file).established
+        size = {} if restore else size_options.agreed(layout, given, yes=yes)
         if relocate:
             _relocate(layout, timeout)
-    cluster = local_cluster(layout).up(spec, timeout)
+    cluster = size_options.reach(layout, local_cluster(layout).up(spec, timeout), size, timeout)
     _forget_substitutes(layout, spec)
     store_acme(layout, cluster)
     if new_keys and layout.encryption.exists():

@@ -9,8 +9,8 @@ from podling.cli.shared.progress import say
 from podling.cluster.layout import Layout
 from podling.launcher import other_hosts
 
-EXEMPT = {"status", "doctor", "kubelet", "runtime"}
-"""The first two say where the cluster runs in their own output, and the others use no cluster."""
+EXEMPT = {"status", "doctor", "clusters", "kubelet", "runtime"}
+"""The first two say where the cluster runs in their own output, and the others call no cluster."""
 OTHER_CLUSTER = ("kubeconfig", "kube_context", "from_kubeconfig", "inject")
 """The options with which a command does not use the cluster in its directory."""
 FAULTS = "cut delay drill full-disk kill lag pause restart resume run slow-disk"

@@ -37,6 +37,7 @@ AUTO_IDS, SUBORDINATE_IDS, SINGLE_ID = USER_IDS = "auto", "subordinate", "single
 STAND_INS_FALLBACK, STAND_INS_FIRST, STAND_INS_NEVER = STAND_INS = "fallback", "first", "never"
 IF_NOT_STORED = {"stand_ins": STAND_INS_FIRST, "sleep_ignores_sigterm": False}
 """The values that keep a cluster's behavior if its `cluster.yaml` is older than these settings."""
+REPLICAS_MAX = 9
 HOLLOW_NODES_MAX = 20_000
 DEFAULTS_WITH_ADVERTISE = {"replicas": 1, "nodes": 1, "timings": "machines"}
 POD_ENCRYPTIONS = "none", "tls"
@@ -53,14 +54,15 @@ class CreationSettings:
     replicas: int = setting(
         3,
         Section.COMMON,
-        "Number of control-plane replicas. Three survive the loss of one.",
-        limits=(1, 9),
+        "Number of control-plane replicas. Three survive the loss of one. A cluster on one "
+        "machine grows or shrinks to it.",
+        limits=(1, REPLICAS_MAX),
         current=lambda cluster: len(cluster.replicas),
     )
     nodes: int = setting(
         3,
         Section.COMMON,
-        "Number of nodes, which run the pods.",
+        "Number of nodes, which run the pods. A cluster on one machine grows or shrinks to it.",
         limits=(0, 64),
         current=lambda cluster: cluster.hollow_nodes if cluster.in_memory else len(cluster.nodes),
     )

@@ -1,6 +1,7 @@
 """Follows this machine's copy of the roster, for processes that authenticate other machines.
 
 The machine agent keeps that file up to date, and it is available after a restart without a quorum.
+A cluster on one machine has no roster, and its replicas are followed in `cluster.yaml`.
 """
 
 import asyncio
@@ -9,13 +10,16 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from podling.aiokit.concurrency.tasks import OnDeath, TaskSet
+from podling.aiokit.timing.clock import next_beat
 from podling.cluster.identity.credentials import MACHINE_UID
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.machines.roster import Machine, MachineError
-from podling.cluster.state.cluster_file import ReplicaEntry
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import ClusterFileError, ReplicaEntry
 
 INTERVAL = 0.5
+SETTINGS_INTERVAL = 1.0
 
 
 @dataclass(slots=True)
@@ -33,7 +37,10 @@ class Outsiders:
 
 
 class RosterWatch:
-    """A component that polls the roster and updates its sets in place; empty with one machine."""
+    """A component that polls the roster and updates its sets in place.
+
+    With one machine, only `replicas` and `api_servers` are filled.
+    """
 
     name = "roster-watch"
 
@@ -41,6 +48,7 @@ class RosterWatch:
         self._layout = layout
         self._tasks = TaskSet(self.name, fatal)
         self._roster: roster.Roster | None = None
+        self._settings_version = 0, 0
         self.revoked_groups = Outsiders()
         """The groups whose certificates are refused."""
         self.nodes: set[tuple[str, str]] = set()
@@ -58,6 +66,29 @@ class RosterWatch:
         if self._layout.roster.exists():
             self._load()
             self._tasks.spawn(self._follow(), name="follow")
+        else:
+            self.read_settings()
+            self._tasks.spawn(self._follow_settings(), name="follow")
+
+    def read_settings(self) -> None:
+        """Learn at once of the replicas that have joined or left a cluster on one machine."""
+        path = self._layout.cluster_file
+        try:
+            status = path.stat()
+            if (version := (status.st_ino, status.st_mtime_ns)) == self._settings_version:
+                return
+            cluster = cluster_file.load(path)
+        except OSError, ClusterFileError:  # `podling status` reports it.
+            return
+        self._settings_version = version
+        if cluster.machine is None and cluster.replicas != self.api_servers:
+            self._set_replicas(cluster.replicas)
+
+    async def _follow_settings(self) -> None:
+        loop = asyncio.get_running_loop()
+        while True:
+            await asyncio.sleep(next_beat(loop.time(), SETTINGS_INTERVAL) - loop.time())
+            self.read_settings()
 
     async def stop(self) -> None:
         await self._tasks.close()
@@ -77,8 +108,11 @@ class RosterWatch:
             self.nodes.update((m.node_name, m.address) for m in current.machines if m.has_node)
             self.addresses.clear()
             self.addresses.update(m.address for m in current.machines)
-            self.replicas.clear()
-            self.replicas.update(m.replica.name for m in current.replicas)
-            self.api_servers = tuple(each.replica for each in current.replicas)
-            for subscriber in self.subscribers:
-                subscriber()
+            self._set_replicas(tuple(each.replica for each in current.replicas))
+
+    def _set_replicas(self, replicas: tuple[ReplicaEntry, ...]) -> None:
+        self.replicas.clear()
+        self.replicas.update(each.name for each in replicas)
+        self.api_servers = replicas
+        for subscriber in self.subscribers:
+            subscriber()

@@ -31,7 +31,13 @@ from pathlib import Path
 from podling.aiokit.system.portable import LOCALHOST, has_whole_loopback
 from podling.cluster.errors import LauncherError
 from podling.cluster.network import network_claims, recent_networks
-from podling.cluster.state.cluster_file import VERSION, Cluster, NodeEntry, ReplicaEntry
+from podling.cluster.state.cluster_file import (
+    REPLICA_NAMES,
+    VERSION,
+    Cluster,
+    NodeEntry,
+    ReplicaEntry,
+)
 from podling.node import rootless
 from podling.traffic.ports.low_ports import HIGH_PORT_OFFSET
 
@@ -104,10 +110,20 @@ def design(
 
 def another_node(cluster: Cluster) -> NodeEntry:
     """Return the entry for an additional, autoscaled node."""
-    taken = {node.name for node in cluster.nodes}
-    number = next(n for n in range(1, 255) if f"node-{n}" not in taken)
-    address = f"{cluster.network.rpartition('.0.0/')[0]}.254.{number}"
-    return replace(_node(cluster, f"node-{number}", address), autoscaled=True)
+    taken = {each for node in cluster.nodes for each in (node.name, node.address)}
+    places = ((f"node-{n}", f"{_prefix(cluster)}.254.{n}") for n in range(1, 255))
+    return replace(_node(cluster, *next(filter(taken.isdisjoint, places))), autoscaled=True)
+
+
+def another_replica(cluster: Cluster, member_id: int) -> ReplicaEntry:
+    """Return the entry for an additional replica of a cluster on one machine."""
+    taken = {replica.name for replica in cluster.replicas}
+    number = next(n for n, name in enumerate(REPLICA_NAMES, 1) if name not in taken)
+    return _replica(cluster, number, f"{_prefix(cluster)}.255.{number}", member_id)
+
+
+def _prefix(cluster: Cluster) -> str:
+    return cluster.network.rpartition(".0.0/")[0]
 
 
 def machine_node(cluster: Cluster, name: str, address: str) -> NodeEntry:

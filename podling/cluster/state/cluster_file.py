@@ -22,6 +22,7 @@ from podling.cluster.config.settings import (
     HOLLOW_NODES_MAX,
     IF_NOT_STORED,
     INHERITED,
+    REPLICAS_MAX,
     STORED,
     Settings,
 )
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
 VERSION = 1
 SHIM_SUFFIX = "-shim"
 STORE_SUFFIX = "-store"
+REPLICA_NAMES = tuple(f"replica-{number + 1}" for number in range(REPLICAS_MAX))
 HOLLOW_NODES = "hollow-nodes"
 """The name of the process that runs all hollow nodes, and of its certificate."""
 HOLLOW_LABEL = "podling.io/hollow"
@@ -207,6 +209,11 @@ class Cluster(Settings):
     def api_processes(self) -> tuple[str, ...]:
         """The processes that accept connections at `api_url`."""
         return (AGENT,) if self.machine else tuple(replica.name for replica in self.replicas)
+
+    @property
+    def possible_api_processes(self) -> tuple[str, ...]:
+        """Like `api_processes`, with the replicas by which the cluster may yet grow."""
+        return (*self.api_processes, *(() if self.machine else REPLICA_NAMES))
 
     @property
     def machine_dns_address(self) -> str:

@@ -146,7 +146,7 @@ def serve(load_command: LoadCommand, root: Path, descriptors: Descriptors) -> in
         layout,
         listener,
         Processes(layout, listener, load_command),
-        api_servers=cluster_file.load(layout.cluster_file).api_processes,
+        api_servers=cluster_file.load(layout.cluster_file).possible_api_processes,
         tether=descriptors.tether,
     )
     is_removed = False

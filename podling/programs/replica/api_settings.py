@@ -39,7 +39,8 @@ def api_config(
     timings = PROFILES[cluster.timings]
     toleration = round(timings.default_toleration)
     endpoint = Endpoint(entry.address, entry.api_port)
-    members = machines.replicas if cluster.machine else {each.name for each in cluster.replicas}
+    members = machines.replicas
+    members.update(each.name for each in cluster.replicas)  # Not every caller starts the watch.
     return ApiServerConfig(
         core=ApiCoreConfig(
             podling_version=__version__,

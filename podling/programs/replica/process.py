@@ -18,7 +18,6 @@ from podling.cluster.config.timings import PROFILES
 from podling.cluster.identity import tls
 from podling.cluster.identity.roster_watch import RosterWatch
 from podling.cluster.layout import ADMIN, Layout
-from podling.cluster.machines import roster
 from podling.cluster.network import addresses
 from podling.cluster.state.cluster_file import Cluster, ReplicaEntry, store_of
 from podling.controlplane.apiserver.api_server import (
@@ -86,19 +85,26 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
     )
     server = ApiServer(config, store, dependencies)
     machines.subscribers.append(server.disconnect_revoked)
-    report = partial(_report, layout, cluster, name, store)
+    report = partial(_report, cluster, name, store, machines)
     programs = GrpcServer(
         _grpc_config(layout, cluster, entry, machines), server.core, report, relay
     )
     managers = Managers(
-        _managers_config(layout, cluster, name, store),
+        _managers_config(layout, cluster, name, store, machines),
         server.core,
         clock,
         ids.system_rng(),
         stop.fail,
     )
     load_tls = partial(tls.client_context, layout, ADMIN)
-    peers = [partial(is_ready, load_tls, each.api_url) for each in cluster.stores if each != entry]
+    shared = SharedAddresses(store, [], [server.http.share, programs.share])
+
+    def follow_peers() -> None:
+        others = (each for each in machines.api_servers if each.name != name)
+        shared.set_peers([partial(is_ready, load_tls, each.api_url) for each in others])
+
+    if cluster.stores and cluster.machine is None:
+        machines.subscribers.append(follow_peers)
 
     async def is_another_ready() -> bool:
         others = (each for each in machines.api_servers or cluster.replicas if each.name != name)
@@ -114,7 +120,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         server,
         programs,
         StaleCheck(server.core.cache, is_another_ready),
-        SharedAddresses(store, peers, [server.http.share, programs.share]),
+        shared,
         *managers.components(),
         *_repair_events(layout, name, store, managers, clock),
         ScheduledCollector(metrics),
@@ -153,9 +159,10 @@ def _store_reports(store: StorageClient | EtcdStorage) -> StoreReports:
 
 
 async def _report(
-    layout: Layout, cluster: Cluster, name: str, store: StorageClient | EtcdStorage
+    cluster: Cluster, name: str, store: StorageClient | EtcdStorage, machines: RosterWatch
 ) -> ClusterReport:
-    replicas = roster.all_replicas(layout, cluster)
+    machines.read_settings()
+    replicas = machines.api_servers or cluster.replicas
     status = None if isinstance(store, EtcdStorage) else (await store.status()).replica
     return cluster_report.cluster_report(cluster, name, replicas, status)
 
@@ -181,9 +188,13 @@ def _grpc_config(
 
 
 def _managers_config(
-    layout: Layout, cluster: Cluster, name: str, store: StorageClient | EtcdStorage
+    layout: Layout,
+    cluster: Cluster,
+    name: str,
+    store: StorageClient | EtcdStorage,
+    machines: RosterWatch,
 ) -> ManagersConfig:
-    local = {replica.name for replica in cluster.replicas}
+    local = {replica.name for replica in cluster.replicas} if cluster.machine else machines.replicas
 
     def has_ended(replica: str) -> bool:
         """This is only known for replicas on this machine."""

@@ -20,13 +20,14 @@ from podling.cluster.state.cluster_file import shim_of
 from podling.cluster.waiting import Deadline
 from podling.kube.objects import own_volumes, volumes
 from podling.kube.objects.errors import ApiError
+from podling.launcher import cluster_list
 from podling.launcher.local_cluster import LocalCluster
 from podling.node import user_home
 from podling.node.runtime.shim.isolation.credentials import KIND_CLUSTERS
 from podling.tools.kind import advice, mounts, specs
 from podling.tools.kind.plan import Plan
 
-HOME_VARIABLE = "PODLING_KIND_DIR"
+HOME_VARIABLE = cluster_list.KIND_VARIABLE
 CLASSES = "/apis/storage.k8s.io/v1/storageclasses"
 MERGE_PATCH = "application/merge-patch+json"
 TURN_SECONDS = 1800.0

@@ -1,7 +1,7 @@
 """Keeps the page on a replica that has a quorum. Without one, its watches would fall silent."""
 
 import asyncio
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 from yarl import URL
 
@@ -18,13 +18,22 @@ INTERVAL = 2.0
 MOVE_TRIES = 5
 
 
-def transport(config: Kubeconfig, urls: Collection[str]) -> Transport:
+def transport(config: Kubeconfig, urls: Collection[str], *, may_grow: bool = False) -> Transport:
     """Return a transport to one server of any sort, or to the best of several replicas."""
-    if len(urls) <= 1:
+    if len(urls) <= 1 and not may_grow:
         return kubeconfig.transport(config, tuple(urls))
-    replicas = [(str(each.host), each.port or 0) for each in map(URL, urls)]
     settings = kubeconfig.settings_of(config)
-    return ReplicaTransport(replicas, PACE, config.ssl_context(), settings, expects_503=True)
+    return ReplicaTransport(_servers(urls), PACE, config.ssl_context(), settings, expects_503=True)
+
+
+def set_replicas(shared: Transport, urls: Iterable[str]) -> None:
+    """Give other replicas to a transport that was made with `may_grow`."""
+    assert isinstance(shared, ReplicaTransport)
+    shared.finder.set_replicas(_servers(urls))
+
+
+def _servers(urls: Iterable[str]) -> list[tuple[str, int]]:
+    return [(str(each.host), each.port or 0) for each in map(URL, urls)]
 
 
 async def reaches_quorum(client: Client, replicas: Collection[Client]) -> bool:

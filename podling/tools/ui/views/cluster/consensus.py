@@ -41,6 +41,7 @@ class Consensus:
         self._messages: deque[Json] = deque(maxlen=MESSAGES_MAX)
         self._writes = LogWrites()
         self._leader_term = 0
+        self._voters: frozenset[str] = frozenset()
         self._campaigns: dict[str, tuple[str, int]] = {}
         self._led = 0.0
         """When a leader was last known."""
@@ -69,6 +70,7 @@ class Consensus:
     def reported(self, report: Json, now: float) -> None:
         name, before = report["name"], self._reports.get(report["name"])
         was_away = before is not None and not self._responds(name, now)
+        self._tell_voters(report, now)
         self._reports[name], self._heard[name] = report, now
         self._writes.note(report["log"])
         if was_away:
@@ -89,6 +91,17 @@ class Consensus:
     def lost(self, name: str) -> None:
         """Note that the trace of a replica broke."""
         self._heard.pop(name, None)
+
+    def note_replicas(self, traced: Iterable[str], now: float) -> None:
+        """Follow a change of the cluster's size."""
+        before, self._traced = self._traced, frozenset(traced)
+        for name in sorted(self._traced - before):
+            self._heard[name] = now
+            self.tell("busy", f"{name} joins, and copies the log before it may vote.", now)
+        for name in sorted(before - self._traced):
+            self._reports.pop(name, None)
+            self._heard.pop(name, None)
+            self.tell("busy", f"{name} has left the cluster.", now)
 
     def note_faults(self, in_force: Sequence[Fault], now: float) -> None:
         """A fault records when it began. Its end has a time only if it was seen to happen."""
@@ -127,6 +140,16 @@ class Consensus:
             "writes": self._writes.newest_first(),
             "story": [line for _, line in self._story],
         }
+
+    def _tell_voters(self, report: Json, now: float) -> None:
+        """Only a leader's word counts, because a follower may still be reading old entries."""
+        if report["role"] != "leader":
+            return
+        before, self._voters = self._voters, frozenset(report["voters"])
+        majority = f"A majority is now {len(self._voters) // 2 + 1} of {len(self._voters)}."
+        for name in sorted(before ^ self._voters) if before else ():
+            change = "has become a voter" if name in self._voters else "no longer votes"
+            self.tell("good", f"{name} {change}. {majority}", now)
 
     def _tell_change(self, name: str, before: Json | None, state: Json, now: float) -> None:
         role, term = state["role"], state["term"]

@@ -1,6 +1,7 @@
 """Reads the faults of a cluster on this machine, and injects and ends them for the buttons."""
 
 import asyncio
+import contextlib
 import dataclasses
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -43,6 +44,12 @@ class Controls:
         if cluster.machine is not None:  # Its links are those of whole machines.
             self._verbs = ("kill", "pause", "heal")
             self._replica_of = {m.name: m.replica.name for m in roster.load(layout).replicas}
+
+    def find_targets(self) -> None:
+        """Take note of the replicas and nodes that have joined or left."""
+        if self._launcher is not None:
+            with contextlib.suppress(cluster_file.ClusterFileError):
+                self.targets = _members(self._launcher.load())
 
     def actions(self) -> dict[str, Action]:
         return {verb: partial(self._act, verb) for verb in self._verbs}

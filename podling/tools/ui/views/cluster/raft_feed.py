@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 from collections.abc import AsyncGenerator, Iterator
-from functools import partial
 from http import HTTPStatus
 from typing import Final
 
@@ -18,7 +17,7 @@ from podling.kube.objects import conditions, meta
 from podling.kube.objects.errors import ApiError
 from podling.launcher.chaos.targets import LEASES
 from podling.tools.ui.endpoints import Parameters
-from podling.tools.ui.session import Session
+from podling.tools.ui.session import Session, Stop
 from podling.tools.ui.views.cluster.consensus import Consensus
 from podling.tools.ui.views.cluster.controls import Controls
 
@@ -44,12 +43,18 @@ class RaftFeed:
         self._controls = controls
         self._consensus = Consensus(session.replicas if session.layout else ())
         self._pages = 0
-        self._tracing: list[asyncio.Task[None]] = []
+        self._stop_tracing: Stop = lambda: None
         self._refusals: dict[str, str] = {}
         self._leases = session.informers.informer(LEASE, namespace="kube-system")
         self._nodes = session.informers.informer(NODE)
         self._nodes.subscribe(self._node_changed, existing=False)
         session.tasks.keep(self._keep_noting, name="faults and duties")
+        session.resized.append(self._follow_replicas)
+
+    def _follow_replicas(self) -> None:
+        replicas = self._session.replicas
+        self._refusals = {name: why for name, why in self._refusals.items() if name in replicas}
+        self._consensus.note_replicas(replicas, system_wall_clock())
 
     async def follow(self, _: Parameters) -> AsyncGenerator[object]:
         after = 0
@@ -69,6 +74,7 @@ class RaftFeed:
     async def _keep_noting(self) -> None:
         """Nothing records when a fault ends, so this looks even while no page is open."""
         while True:
+            self._controls.find_targets()
             self._note(system_wall_clock())
             await asyncio.sleep(UNSEEN_INTERVAL)
 
@@ -80,17 +86,14 @@ class RaftFeed:
     def _traced(self) -> Iterator[None]:
         if not self._pages:
             self._consensus.begin(system_wall_clock())
-            self._tracing = [
-                self._session.tasks.keep(partial(self._trace, name, client), name=f"raft of {name}")
-                for name, client in self._session.replicas.items()
-            ]
+            self._stop_tracing = self._session.keep_for_each(self._trace, "raft")
         self._pages += 1
         try:
             yield
         finally:
             self._pages -= 1
-            for task in () if self._pages else self._tracing:
-                task.cancel()
+            if not self._pages:
+                self._stop_tracing()
 
     async def _trace(self, name: str, client: Client) -> None:
         while True:

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import AsyncGenerator
-from functools import partial
 from typing import Final
 
 from podling.aiokit.concurrency.tasks import TaskSet
@@ -28,10 +27,7 @@ class TimelineFeed:
         self._shown = Follower(session, last=PREVIEW_REVISIONS)
         self._reading: asyncio.Task[None] | None = None
         # Writes can be read later, but their writers and causes are recorded only from now on.
-        for name, client in session.replicas.items():
-            session.tasks.keep(
-                partial(self._whole.follow_writers, client), name=f"writers of {name}"
-            )
+        session.keep_for_each(lambda _, client: self._whole.follow_writers(client), "writers")
 
     async def rows(self, _: Parameters) -> AsyncGenerator[object]:
         self._reading = self._reading or self._session.tasks.spawn(self._read(), name="timeline")

@@ -96,7 +96,8 @@ class Follower:
 
     async def follow_writes(self) -> None:
         replicas, failures = self._session.replicas.values(), 0
-        for client in itertools.cycle(replicas):
+        for turn in itertools.count():
+            client = list(replicas)[turn % len(replicas)]  # Replicas may join and leave.
             before = self._news
             try:
                 await self.read_writes(client, follow=True)
