@@ -67,8 +67,8 @@ def test_up_again_starts_only_what_is_missing(podling: Shell) -> None:
 @pytest.mark.release
 def test_up_again_tells_which_options_it_does_not_follow(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1")
-    said = podling("up", "--replicas", "3", "--nodes", "1")
-    assert "--replicas is for a new cluster; this one keeps its own: 1" in said
+    said = podling("up", "--timings", "upstream", "--nodes", "1")
+    assert "--timings is for a new cluster; this one keeps its own: local" in said
     assert "--nodes is" not in said
     assert "for a new cluster" not in podling("up")
 

@@ -154,8 +154,8 @@ def up(
     later if its help says "A change restarts". You can also change the --oidc-* options, by giving
     all of them again. Other settings are fixed at creation, unless their help says otherwise.
 
-    --replicas and --nodes grow or shrink a cluster on one machine while it serves. Shrinking asks
-    first. If a change is interrupted, the next `up` finishes it.
+    Given other numbers of replicas or nodes, a cluster on one machine grows or shrinks while it
+    serves. Shrinking asks first. If a change is interrupted, the next `up` finishes it.
     """
     layout: Layout = context.obj
     email, server = options.pop("acme_email", None), options.pop("acme_server", None)
