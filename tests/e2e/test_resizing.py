@@ -1,5 +1,6 @@
 """`podling up --replicas` and `--nodes` on a cluster that exists."""
 
+import asyncio
 import contextlib
 import itertools
 import json
@@ -10,6 +11,7 @@ import subprocess
 import threading
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -18,9 +20,12 @@ from podling.cluster.layout import Layout
 from podling.cluster.network import addresses
 from podling.cluster.state import cluster_file, sizes
 from podling.cluster.state.sizes import Size
+from podling.kube.client import kubeconfig
 from podling.kube.objects.errors import ApiError
 from podling.launcher.forking import process_lock
 from podling.operate.resizing.members import Members
+from podling.tools.ui import session
+from podling.tools.ui.views import all_endpoints
 from tests.e2e.shell import PODLING, SMALL, UP_PATIENTLY, Shell, pid, run_pod
 from tests.waiting import eventually
 
@@ -135,7 +140,6 @@ def test_one_three_five_and_back_with_a_kill_at_each_step(podling: Shell, victim
     podling("up")
     stored = AdminClient.of(Layout(podling.root)).request("GET", MAPS)["items"]
     assert set(written) <= {each["metadata"]["name"] for each in stored}
-    print(f"{len(written)} acknowledged writes")
 
 
 @pytest.mark.release
@@ -233,3 +237,24 @@ def test_shrinking_asks_on_a_terminal(podling: Shell) -> None:
         assert len(nodes(podling)) == left
     podling("up", "--nodes", "1")
     run_pod(podling, "sleep", "1000")
+
+
+@pytest.mark.release
+async def test_an_open_page_follows_the_members(podling: Shell) -> None:
+    await podling.beside("up", "--replicas", "1", "--nodes", "0")
+    layout = Layout(podling.root)
+    async with (
+        asyncio.timeout(180),
+        session.opened(kubeconfig.load(layout.kubeconfig), layout) as ui,
+    ):
+        [feed] = [each.feeds["raft"] for each in all_endpoints(ui) if "raft" in each.feeds]
+        async with contextlib.aclosing(feed({})) as opened:
+            pictures: Any = opened
+            for count, line in (1, "leads"), (3, "3 has become a voter"), (1, "2 has left"):
+                await podling.beside("up", f"--replicas={count}", "--yes")
+                async for picture in pictures:
+                    roles = [each["role"] for each in picture["replicas"]]
+                    is_told = any(line in each["text"] for each in picture["story"])
+                    is_whole = sorted(roles) == ["follower"] * (count - 1) + ["leader"]
+                    if is_told and is_whole and len(picture["targets"]) == count:
+                        break

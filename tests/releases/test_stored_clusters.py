@@ -39,6 +39,18 @@ def assert_whole(podling, release):
     assert (finished["state"]["terminated"]["exitCode"], finished["restartCount"]) == (0, 0)
 
 
+@pytest.mark.release
+@pytest.mark.parametrize("release", [FIRST, "f0f8334a"])
+def test_a_stored_cluster_changes_its_size(podling, release):
+    podling.root.mkdir(mode=0o700)
+    archive = RELEASES[release] / "cluster.tar.gz"
+    subprocess.run(["tar", "-xzf", archive, "--no-same-owner", "-C", podling.root], check=True)
+    for count in 4, 1:
+        podling("up", f"--replicas={count}", "--yes")
+        assert len(podling.status()["replicas"]) == count
+        assert_whole(podling, release)
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.also_as_root(only=["3fcbfcc7", "f0f8334a"])
 @pytest.mark.ci

@@ -55,6 +55,23 @@ def test_a_fault_is_told_with_the_time_at_which_it_began_and_in_its_place():
     ]
 
 
+def test_a_replica_joins_as_a_learner_gets_its_vote_and_leaves():
+    consensus, grown = led_by_a(), [*NAMES, "d"]
+    consensus.note_replicas(grown, 1)
+    consensus.reported(report("d", "follower", 1, "a"), 1)
+    assert consensus.picture(0, 1)["replicas"][3]["role"] == "learner"
+    consensus.reported(report("a", "leader", 1, "a", voters=grown), 1.1)
+    consensus.reported(report("a", "leader", 1, "a"), 1.2)
+    consensus.note_replicas(NAMES, 1.3)
+    assert [each["name"] for each in consensus.picture(0, 1.3)["replicas"]] == NAMES
+    assert [text for at, text in story(consensus, 1.3) if at] == [
+        "d joins, and copies the log before it may vote.",
+        "d has become a voter. A majority is now 3 of 4.",
+        "d no longer votes. A majority is now 2 of 3.",
+        "d has left the cluster.",
+    ]
+
+
 def test_a_healing_has_a_time_only_if_it_was_seen():
     consensus = Consensus([])
     consensus.note_faults([cut("m"), cut("n")], 100)

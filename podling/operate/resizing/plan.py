@@ -5,7 +5,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from podling.cluster.state import sizes
-from podling.cluster.state.cluster_file import Cluster
+from podling.cluster.state.cluster_file import REPLICA_NAMES, Cluster
 from podling.cluster.state.sizes import Size
 
 
@@ -21,6 +21,15 @@ class Step(NamedTuple):
     action: Action
     names: tuple[str, ...] = ()
     """Those that leave, or the learner."""
+
+
+def strangers(cluster: Cluster, votes: Mapping[str, bool]) -> list[str]:
+    """Return the members that neither the settings nor a change of size account for.
+
+    No step may be taken while there is one, because it could delete the data of a voter.
+    """
+    listed = {replica.name for replica in cluster.replicas}
+    return [n for n in votes if n not in listed and (votes[n] or n not in REPLICA_NAMES)]
 
 
 def loose_end(cluster: Cluster, votes: Mapping[str, bool]) -> Step | None:

@@ -55,10 +55,10 @@ class Resizer:
             self._launcher.check_startable()
             unfinished = sizes.unfinished(self._layout)
             wanted = replace(unfinished or Size.of(self._launcher.load()), **counts)
-            if unfinished:
-                self._say(f"finishing the interrupted change to {unfinished}")
-                self._take_steps(plan.loose_end, unfinished)
             try:
+                if unfinished:
+                    self._say(f"finishing the interrupted change to {unfinished}")
+                    self._take_steps(plan.loose_end, unfinished)
                 self._check(wanted)
                 sizes.begin(self._layout, wanted)
                 self._take_steps(partial(plan.next_step, wanted=wanted), wanted)
@@ -99,6 +99,11 @@ class Resizer:
             votes = {replica.name: True for replica in cluster.replicas}
             if cluster.stores:
                 votes = Members(self._layout, cluster).votes()
+            if unknown := plan.strangers(cluster, votes):
+                raise Refused(
+                    f"the store has the member {unknown[0]!r}, which {self._layout.cluster_file} "
+                    "lacks: put the right file back, or remove that member"
+                )
             if step := decide(cluster, votes):
                 self._take(step, cluster, wanted)
             return step is not None

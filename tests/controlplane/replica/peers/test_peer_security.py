@@ -44,6 +44,24 @@ def test_a_member_is_admitted_and_known_by_what_it_says() -> None:
     assert caller == Caller(1, 1, 3, 3, MEMBERS[1])
 
 
+def test_only_a_member_introduces_a_learner_and_only_under_a_new_name() -> None:
+    new = [("podling-name", "three"), ("podling-urls", "https://3")]
+    check = caller_check(1, BY_NAME)
+
+    assert check.introduced(0xC1, new, "two") == Member("three", ("https://3",), learner=True)
+    for called, cluster, said, name in (
+        (check, 0xC1, new, "three"),
+        (check, 0xC2, new, "two"),
+        (check, 0xC1, new[:1], "two"),
+        (check, 0xC1, new[1:], "two"),
+        (check, 0xC1, [("podling-name", "one"), new[1]], "two"),
+        (caller_check(1, BY_HOST), 0xC1, new, "two"),
+        (caller_check(1, None), 0xC1, new, ""),
+    ):
+        with pytest.raises(CallRefused):
+            called.introduced(cluster, said, name)
+
+
 def test_a_version_that_is_newer_than_ours_is_not_spoken() -> None:
     assert caller_check(1, None).common_version(caller_check(2, None).answer_metadata()) == 3
     assert caller_check(1, None).common_version([("podling-wire", "63")]) == 3

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from podling.cluster.state.sizes import Size
-from podling.operate.resizing.plan import Action, Step, next_step
+from podling.operate.resizing.plan import Action, Step, next_step, strangers
 from tests.podling.cluster.state.sample import CLUSTER
 
 ONE, TWO, THREE = "replica-1", "replica-2", "replica-3"
@@ -33,3 +33,8 @@ PAIR = replace(
 )
 def test_the_next_step(votes, wanted, step):
     assert next_step(PAIR, votes, wanted) == step
+
+
+def test_only_a_learner_with_the_name_of_a_replica_may_be_missing_from_the_settings():
+    assert strangers(PAIR, VOTERS | {"replica-4": False}) == []
+    assert strangers(PAIR, VOTERS | {THREE: True, "": False}) == [THREE, ""]

@@ -233,7 +233,8 @@ class Consensus:
         report, live = self._reports.get(name, {}), self._live(now)
         hurt = fault_labels.of(name, self._faults)
         if name in live:
-            role = report["role"]
+            is_learner = report["role"] == "follower" and name not in report["voters"]
+            role = "learner" if is_learner else report["role"]
         elif halt := {fault_labels.KILLED, fault_labels.PAUSED}.intersection(hurt):
             role = min(halt).lower()
         elif name in self._traced and not self._responds(name, now):

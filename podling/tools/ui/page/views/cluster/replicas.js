@@ -32,6 +32,7 @@
 export const ROLES = {
   leader: ["good", "Leader"],
   follower: ["idle", "Follower"],
+  learner: ["busy", "Learner"],
   "pre-candidate": ["busy", "Pre-candidate"],
   candidate: ["busy", "Candidate"],
   killed: ["bad", "Killed"],
