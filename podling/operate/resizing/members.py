@@ -2,10 +2,10 @@
 
 import asyncio
 import contextlib
-from collections.abc import Iterator
+from collections.abc import AsyncIterator
 from urllib.parse import quote
 
-import grpc
+import grpc.aio
 
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -36,7 +36,7 @@ class Members:
 
     def votes(self) -> dict[str, bool]:
         """Return whether each member is a voter, by its name."""
-        return {name: not member.isLearner for name, member in self._listed().items()}
+        return {name: not member.isLearner for name, member in asyncio.run(self._listed()).items()}
 
     def add_learner(self, entry: ReplicaEntry, member_id: int) -> None:
         """Add a learner, and write its empty log. It asks for its vote once it has caught up."""
@@ -57,32 +57,34 @@ class Members:
 
     def remove(self, name: str) -> None:
         """Remove a member, unless it is gone. A leader first hands over, to spare an election."""
-        members = self._listed()
+        asyncio.run(self._remove(name))
+
+    async def _remove(self, name: str) -> None:
+        members = await self._listed()
         if name not in members:
             return
         for entry in (each for each in self._cluster.replicas if each.name == name):
             move = rpc_pb2.MoveLeaderRequest(targetID=members[self._first.name].ID)
-            with contextlib.suppress(NotNow), self._channel(entry) as channel:  # Followers refuse.
-                rpc_pb2_grpc.MaintenanceStub(channel).MoveLeader(move, timeout=TIMEOUT)
-        with self._channel(self._first) as channel:
+            with contextlib.suppress(NotNow):  # A follower refuses.
+                async with self._channel(entry) as channel:
+                    await rpc_pb2_grpc.MaintenanceStub(channel).MoveLeader(move, timeout=TIMEOUT)
+        async with self._channel(self._first) as channel:
             request = rpc_pb2.MemberRemoveRequest(ID=members[name].ID)
-            rpc_pb2_grpc.ClusterStub(channel).MemberRemove(request, timeout=TIMEOUT)
+            await rpc_pb2_grpc.ClusterStub(channel).MemberRemove(request, timeout=TIMEOUT)
 
-    def _listed(self) -> dict[str, rpc_pb2.Member]:
+    async def _listed(self) -> dict[str, rpc_pb2.Member]:
         request = rpc_pb2.MemberListRequest(linearizable=True)
-        with self._channel(self._first) as channel:
-            answer = rpc_pb2_grpc.ClusterStub(channel).MemberList(request, timeout=TIMEOUT)
+        async with self._channel(self._first) as channel:
+            answer = await rpc_pb2_grpc.ClusterStub(channel).MemberList(request, timeout=TIMEOUT)
         return {member.name: member for member in answer.members}
 
-    @contextlib.contextmanager
-    def _channel(self, replica: ReplicaEntry) -> Iterator[grpc.Channel]:
+    @contextlib.asynccontextmanager
+    async def _channel(self, replica: ReplicaEntry) -> AsyncIterator[grpc.aio.Channel]:
         # A shared connection would make a store that has just restarted wait for its back-off.
         options = [("grpc.use_local_subchannel_pool", 1)]
         try:
-            with (
-                self._layout.reach(replica.etcd_socket) as path,
-                grpc.insecure_channel(f"unix:{quote(path)}", options) as channel,
-            ):
-                yield channel
-        except grpc.RpcError as error:
+            with self._layout.reach(replica.etcd_socket) as path:
+                async with grpc.aio.insecure_channel(f"unix:{quote(path)}", options) as channel:
+                    yield channel
+        except grpc.aio.AioRpcError as error:
             raise NotNow(f"{replica.name}: {error.details()}") from None
