@@ -89,7 +89,7 @@ STAND_IN_DATA = (
 @click.option(
     "--yes",
     cls=SectionOption,
-    section=Section.COMMON.value,
+    section=Section.CAPACITY.value,
     is_flag=True,
     help="Shrink the cluster to --replicas and --nodes without asking. Otherwise, without a "
     "terminal, it keeps its size.",
@@ -155,7 +155,8 @@ def up(
     all of them again. Other settings are fixed at creation, unless their help says otherwise.
 
     Given other numbers of replicas or nodes, a cluster on one machine grows or shrinks while it
-    serves. Shrinking asks first. If a change is interrupted, the next `up` finishes it.
+    serves. Shrinking asks first, unless you add --yes. The next `up` finishes an interrupted
+    change.
     """
     layout: Layout = context.obj
     email, server = options.pop("acme_email", None), options.pop("acme_server", None)
