@@ -99,7 +99,8 @@ class PeerServicer(object):
 
     def Replace(self, request, context):
         """Replaces a damaged member by a new learner, at its own request. This call needs no metadata.
-        Fails with FAILED_PRECONDITION if the cluster cannot do that now.
+        With a `member_id` of 0, a member asks for an additional learner, and gives that one's name and
+        URL as metadata. Fails with FAILED_PRECONDITION if the cluster cannot do that now.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

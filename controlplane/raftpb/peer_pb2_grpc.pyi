@@ -49,7 +49,8 @@ class PeerStub:
     """Returns the membership to a member that is joining. This call needs no metadata."""
     Replace: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.raftpb.peer_pb2.ReplaceRequest, podling.controlplane.raftpb.peer_pb2.Empty]
     """Replaces a damaged member by a new learner, at its own request. This call needs no metadata.
-    Fails with FAILED_PRECONDITION if the cluster cannot do that now.
+    With a `member_id` of 0, a member asks for an additional learner, and gives that one's name and
+    URL as metadata. Fails with FAILED_PRECONDITION if the cluster cannot do that now.
     """
     Ask: grpc.aio.UnaryUnaryMultiCallable[podling.controlplane.raftpb.peer_pb2.Question, podling.controlplane.raftpb.peer_pb2.Answer]
     """Queries the peer's state machine, in a format that the state machines define. Fails with
@@ -96,7 +97,8 @@ class PeerServicer(metaclass=abc.ABCMeta):
         context: grpc.aio.ServicerContext[podling.controlplane.raftpb.peer_pb2.ReplaceRequest, collections.abc.Awaitable[podling.controlplane.raftpb.peer_pb2.Empty]],
     ) -> collections.abc.Awaitable[podling.controlplane.raftpb.peer_pb2.Empty]:
         """Replaces a damaged member by a new learner, at its own request. This call needs no metadata.
-        Fails with FAILED_PRECONDITION if the cluster cannot do that now.
+        With a `member_id` of 0, a member asks for an additional learner, and gives that one's name and
+        URL as metadata. Fails with FAILED_PRECONDITION if the cluster cannot do that now.
         """
 
     @abc.abstractmethod

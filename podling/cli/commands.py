@@ -21,6 +21,8 @@ def _running(name: str) -> click.Command:  # noqa: C901 - one case for each comm
             from podling.cli.running.cluster import down as command
         case "status":
             from podling.cli.running.status import status as command
+        case "clusters":
+            from podling.cli.running.clusters import clusters as command
         case "ui":
             from podling.cli.running.ui import ui as command
         case "kubectl":
@@ -130,6 +132,7 @@ SECTIONS = {
         "kubeconfig": "Print a kubeconfig for an administrator, or for one project.",
         "network": "Find out what NetworkPolicies allow.",
         "doctor": "Show what works on this machine, and how to enable the rest.",
+        "clusters": "List your clusters on this machine.",
         "completion": "Print the script that enables shell completion.",
     },
     "Test and inject faults": {

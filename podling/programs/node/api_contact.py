@@ -5,7 +5,7 @@ The fork server sends clients outside pods to the nodes with the best contact; s
 
 import asyncio
 import signal
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.launcher.forking.shared_listeners import SharedListeners
@@ -26,7 +26,7 @@ class ApiContact:
         self,
         sockets: SharedListeners,
         pods: LoopbackNetwork,
-        replicas: Sequence[str],
+        replicas: Collection[str],
         recovery_seconds: float = RECOVERY_SECONDS,
     ) -> None:
         self.on_lost: list[Callable[[], None]] = []

@@ -110,6 +110,13 @@ def _is_of_compose(runtime: RuntimeServer, address: str) -> bool:
     return any(OWN_NAMES in each.config.annotations for each in pods)
 
 
+def _local_replicas(cluster: Cluster, machines: RosterWatch) -> set[str]:
+    """Return the names of this machine's replicas, as a set that follows a change of size."""
+    names = set() if cluster.machine else machines.replicas
+    names.update(one.name for one in cluster.replicas)  # The watch has not started yet.
+    return names
+
+
 def _running_pods(runtime: RuntimeServer) -> set[str]:
     table = runtime.table
     return {
@@ -177,7 +184,7 @@ class NodeNetwork:
             None if cluster.machine else node.name,
             self._kept,
         )
-        self.contact = ApiContact(self._sockets, self.pods, [one.name for one in cluster.replicas])
+        self.contact = ApiContact(self._sockets, self.pods, _local_replicas(cluster, machines))
         self._peers = self._backend(informers) if cluster.machine else None
         self._translates_dns = self._router is not None and self._router.has_services
         self.dns_port = DNS_PORT if self._translates_dns else node.dns_port

@@ -89,14 +89,21 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         _grpc_config(layout, cluster, entry, machines), server.core, report, relay
     )
     managers = Managers(
-        _managers_config(layout, cluster, name, store),
+        _managers_config(layout, cluster, name, store, machines),
         server.core,
         clock,
         ids.system_rng(),
         stop.fail,
     )
     load_tls = partial(tls.client_context, layout, ADMIN)
-    peers = [partial(is_ready, load_tls, each.api_url) for each in cluster.stores if each != entry]
+    shared = SharedAddresses(store, [], [server.http.share, programs.share])
+
+    def follow_peers() -> None:
+        others = (each for each in machines.api_servers if each.name != name)
+        shared.set_peers([partial(is_ready, load_tls, each.api_url) for each in others])
+
+    if cluster.stores and cluster.machine is None:
+        machines.subscribers.append(follow_peers)
 
     async def is_another_ready() -> bool:
         others = (each for each in machines.api_servers or cluster.replicas if each.name != name)
@@ -112,7 +119,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         server,
         programs,
         StaleCheck(server.core.cache, is_another_ready),
-        SharedAddresses(store, peers, [server.http.share, programs.share]),
+        shared,
         *managers.components(),
         *_repair_events(layout, name, store, managers, clock),
         ScheduledCollector(metrics),
@@ -171,9 +178,13 @@ def _grpc_config(
 
 
 def _managers_config(
-    layout: Layout, cluster: Cluster, name: str, store: StorageClient | EtcdStorage
+    layout: Layout,
+    cluster: Cluster,
+    name: str,
+    store: StorageClient | EtcdStorage,
+    machines: RosterWatch,
 ) -> ManagersConfig:
-    local = {replica.name for replica in cluster.replicas}
+    local = {replica.name for replica in cluster.replicas} if cluster.machine else machines.replicas
 
     def has_ended(replica: str) -> bool:
         """This is only known for replicas on this machine."""
