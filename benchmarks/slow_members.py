@@ -41,7 +41,8 @@ from tests.faults.stuttering import stuttering
 SETTLING = 15.0
 """The seconds of a fault before its rate is measured."""
 PERIOD = 0.1
-SYNCS = "fsync,fdatasync,pwritev2"
+SYNCS = "fsync,fdatasync,pwrite64"
+"""The log is written through a descriptor with O_DSYNC, so that each write is also a sync."""
 
 Fault = Callable[[Member, Members], contextlib.AbstractAsyncContextManager[object]]
 

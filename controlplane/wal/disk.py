@@ -12,7 +12,6 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Protocol
 
@@ -112,53 +111,61 @@ class OsFile:
         self._before = before
         self._handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         self._on_synced = on_synced
+        self._synced = self._handle
+        """The descriptor for durable writes. On Linux, each write to it also syncs."""
+        if portable.IS_LINUX:
+            try:
+                self._synced = os.open(path, os.O_WRONLY | os.O_DSYNC | os.O_CLOEXEC)
+            except OSError:
+                os.close(self._handle)
+                raise
 
     def write(self, offset: int, data: bytes, *, sync: bool) -> None:
         # One system call that writes and syncs releases the GIL once instead of twice. A busy event
         # loop may take milliseconds to give it back.
-        flags = _WRITE_SYNCED if sync else 0
+        handle = self._synced if sync else self._handle
         began = time.perf_counter()
         view = memoryview(data)
-        with self._named():
+        try:
             if self._before is not None:
                 self._before(sync)
             while view:
-                if flags:
-                    written = os.pwritev(self._handle, [view], offset, flags)
-                else:
-                    written = os.pwrite(self._handle, view, offset)
+                written = os.pwrite(handle, view, offset)
                 view, offset = view[written:], offset + written
-            if sync and not flags:
-                portable.sync(self._handle, metadata=False)
+            if sync and handle == self._handle:
+                portable.sync(handle, metadata=False)
+        except OSError as error:
+            raise self._named(error) from error
         if sync and self._on_synced is not None:
             self._on_synced(time.perf_counter() - began)
 
     def truncate(self, size: int) -> None:
-        with self._named():
+        try:
             os.ftruncate(self._handle, size)
             portable.sync(self._handle)
+        except OSError as error:
+            raise self._named(error) from error
 
     def sync(self) -> None:
-        with self._named():
+        try:
             if self._before is not None:
                 self._before(True)
             portable.sync(self._handle, metadata=False)
+        except OSError as error:
+            raise self._named(error) from error
 
     def close(self) -> None:
-        os.close(self._handle)
-
-    @contextmanager
-    def _named(self) -> Iterator[None]:
         try:
-            yield
-        except OSError as error:
-            name = str(self._path)
-            if portable.HAS_PROC:  # It may have been renamed since it was opened.
-                name = os.readlink(f"/proc/self/fd/{self._handle}")
-            raise OSError(error.errno, error.strerror, name) from error
+            os.close(self._handle)
+        finally:
+            if self._synced != self._handle:
+                os.close(self._synced)
 
-
-_WRITE_SYNCED: int = getattr(os, "RWF_DSYNC", 0)
+    def _named(self, error: OSError) -> OSError:
+        name = str(self._path)
+        if portable.HAS_PROC:  # It may have been renamed since it was opened.
+            name = os.readlink(f"/proc/self/fd/{self._handle}")
+        return OSError(error.errno, error.strerror, name)
 
 
 class OsLock:

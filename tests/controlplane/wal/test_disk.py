@@ -1,5 +1,6 @@
 import contextlib
 import errno
+import fcntl
 import os
 import stat
 import threading
@@ -9,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from podling.aiokit.system import portable
 from podling.controlplane.wal.disk import OsDisk
 from tests.contract.disk import DiskContract
 from tests.controlplane.wal.open_files import open_files
@@ -65,27 +67,32 @@ def synced(monkeypatch) -> list[tuple[str, int]]:
     def note(kind, handle):
         calls.append((kind, os.fstat(handle).st_ino))
 
-    def write_two_bytes(handle, buffers, offset, flags):
-        assert flags == os.RWF_DSYNC
-        note("write", handle)
-        return write(handle, buffers[0][:2], offset)
+    def write_two_bytes(handle, data, offset):
+        if fcntl.fcntl(handle, fcntl.F_GETFL) & os.O_DSYNC:
+            note("write", handle)
+        return write(handle, data[:2], offset)
 
     monkeypatch.setattr(os, "fsync", partial(note, "all"))
     monkeypatch.setattr(os, "fdatasync", partial(note, "data"))
-    monkeypatch.setattr(os, "pwritev", write_two_bytes)
+    monkeypatch.setattr(os, "pwrite", write_two_bytes)
     return calls
 
 
-def test_short_writes_are_continued_and_only_what_must_be_durable_is_synced(tmp_path, synced):
+@pytest.mark.parametrize("linux", [True, False])
+def test_short_writes_are_continued_and_only_what_must_be_durable_is_synced(
+    tmp_path, synced, monkeypatch, linux
+):
+    monkeypatch.setattr(portable, "IS_LINUX", linux)
     path = tmp_path / "file"
     with contextlib.closing(OsDisk().open(path)) as file:
         file.write(0, b"ab", sync=False)
         file.write(2, b"cdefg", sync=True)
         file.sync()
         file.truncate(6)
-    write = ["write"] * 3 if hasattr(os, "RWF_DSYNC") else ["data"]
+    write = ["write"] * 3 if linux else ["data"]
     assert synced == [(kind, path.stat().st_ino) for kind in (*write, "data", "all")]
     assert path.read_bytes() == b"abcdef"
+    assert open_files(tmp_path) == []
 
 
 def test_the_directory_of_each_new_name_is_synced(tmp_path, synced):
