@@ -14,6 +14,7 @@ one is still writing. All fields belong to the event loop; the worker only runs 
 import asyncio
 import math
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from podling.controlplane.raft.messages import Entry, HardState
 from podling.controlplane.raft.rawnode import Ready
@@ -81,7 +82,7 @@ class Persister:
 
     def run(self, job: Job) -> None:
         """Run another job of the log's writer, after the writes started so far."""
-        self._worker.submit(job, lambda error: self._call(self._job_done, error))
+        self._worker.submit(job, self._job_done)
 
     async def finish(self, job: Job) -> None:
         """Like `run`, but wait for the job. If it fails, so does the member, and this waits on."""
@@ -92,7 +93,7 @@ class Persister:
             if error is None:
                 done.set()
 
-        self._worker.submit(job, lambda error: self._call(ended, error))
+        self._worker.submit(job, ended)
         await done.wait()
 
     def _begin(self) -> None:
@@ -105,14 +106,7 @@ class Persister:
             return
         self._busy = True
         self._began = self._loop.time()
-        self._worker.submit(job, lambda error: self._call(self._done, batch, error))
-
-    def _call(self, callback: Callable[..., None], *arguments: object) -> None:
-        """Schedule a callback on the event loop from the worker's thread, unless the loop is
-        closed.
-        """
-        if not self._loop.is_closed():
-            self._loop.call_soon_threadsafe(callback, *arguments)
+        self._worker.submit(job, partial(self._done, batch))
 
     def _done(self, batch: Sequence[Ready], error: BaseException | None) -> None:
         self._busy = False

@@ -4,13 +4,14 @@ A simulation supplies its own `Disk`, which loses unsynced data, tears writes an
 method may raise OSError.
 """
 
+import asyncio
 import errno
 import fcntl
 import os
-import queue
 import sys
 import threading
 import time
+from collections import deque
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Protocol
@@ -54,7 +55,7 @@ class Worker(Protocol):
     """Runs disk jobs one at a time, in the order given, outside the event loop."""
 
     def submit(self, job: Callable[[], None], done: OnDone) -> None:
-        """Run `job`; then `done` is called, on whatever thread the job ran."""
+        """Run `job`; then `done` is called on the event loop, and never within this call."""
 
     def close(self) -> None:
         """Finish the submitted jobs and stop. Calling it again has no effect."""
@@ -98,7 +99,7 @@ class Disk(Protocol):
         """Lock the file exclusively; raises BlockingIOError if another process has it."""
 
     def start_worker(self, name: str) -> Worker:
-        """Start a worker that runs jobs on this disk."""
+        """Start a worker that runs jobs on this disk for the running event loop."""
 
 
 class OsFile:
@@ -184,30 +185,60 @@ class OsLock:
 
 
 class ThreadWorker:
-    """Runs jobs in a thread of its own, which ends with `close` or with the process."""
+    """Runs jobs in a thread of its own, which ends with `close` or with the process.
+
+    The thread and the event loop wake each other through pipes, with one byte for each job, because
+    `os.write` releases the GIL. A queue or `call_soon_threadsafe` keeps it, so the woken side would
+    go back to sleep until it is free.
+    """
 
     def __init__(self, name: str) -> None:
-        self._jobs: queue.SimpleQueue[tuple[Callable[[], None], OnDone] | None]
-        self._jobs = queue.SimpleQueue()
+        self._loop = asyncio.get_running_loop()
+        self._jobs: deque[tuple[Callable[[], None], OnDone]] = deque()
+        self._outcomes: deque[tuple[OnDone, BaseException | None]] = deque()
+        self._await_job, self._announce_job = os.pipe()
+        self._await_outcome, self._announce_outcome = os.pipe()
+        self._closed = False
+        self._loop.add_reader(self._await_outcome, self._report)
         self._thread = threading.Thread(target=self._run, name=name, daemon=True)
         self._thread.start()
 
     def submit(self, job: Callable[[], None], done: OnDone) -> None:
-        self._jobs.put((job, done))
+        # The numbers of closed descriptors may belong to other files by now.
+        if not self._closed:
+            self._jobs.append((job, done))
+            os.write(self._announce_job, b"j")
 
     def close(self) -> None:
-        self._jobs.put(None)
+        if self._closed:
+            return
+        self._closed = True
+        # A forked process may hold the pipe too, so closing it would not wake the thread.
+        os.write(self._announce_job, b"x")
         self._thread.join()
+        self._loop.remove_reader(self._await_outcome)
+        while self._outcomes:
+            self._report()
+        os.close(self._await_job)
+        os.close(self._announce_job)
+        os.close(self._await_outcome)
+        os.close(self._announce_outcome)
 
     def _run(self) -> None:
-        while (work := self._jobs.get()) is not None:
-            job, done = work
+        while os.read(self._await_job, 1) == b"j":
+            job, done = self._jobs.popleft()
             try:
                 job()
             except BaseException as error:  # noqa: BLE001 - reported to the job's submitter
-                done(error)
+                self._outcomes.append((done, error))
             else:
-                done(None)
+                self._outcomes.append((done, None))
+            os.write(self._announce_outcome, b"o")
+
+    def _report(self) -> None:
+        os.read(self._await_outcome, 1)
+        done, error = self._outcomes.popleft()
+        done(error)
 
 
 class OsDisk:

@@ -132,7 +132,7 @@ class DiskContract:
         disk.lock(root / "lock").release()
 
     async def test_a_worker_runs_jobs_in_order_and_reports_each(self, disk: Disk) -> None:
-        loop, finished = asyncio.get_running_loop(), asyncio.Event()
+        finished = asyncio.Event()
         happened: list[object] = []
         failure = OSError("disk is gone")
 
@@ -144,7 +144,7 @@ class DiskContract:
         worker.submit(fail, happened.append)
         worker.submit(
             lambda: happened.append("three"),
-            lambda error: (happened.append(error), loop.call_soon_threadsafe(finished.set))[0],
+            lambda error: (happened.append(error), finished.set())[0],
         )
         async with asyncio.timeout(PATIENCE):
             await finished.wait()

@@ -120,10 +120,7 @@ async def run_job[T](worker: Worker, job: Callable[[], T], loop: asyncio.Abstrac
         else:
             done.set_exception(error)
 
-    def done_elsewhere(error: BaseException | None) -> None:
-        loop.call_soon_threadsafe(settle, error)
-
-    worker.submit(lambda: results.append(job()), done_elsewhere)
+    worker.submit(lambda: results.append(job()), settle)
     # A running job cannot be cancelled, so a cancelled caller still waits for it.
     await asyncio.shield(done)
     return results[0]

@@ -26,15 +26,22 @@ class TestOsDisk(DiskContract):
         return tmp_path
 
 
-def test_jobs_run_in_a_thread_of_that_name() -> None:
+async def test_jobs_run_in_a_thread_of_that_name_and_are_reported_in_the_callers() -> None:
+    descriptors = len(os.listdir("/dev/fd"))
     worker = OsDisk().start_worker("test-disk")
     threads: list[threading.Thread] = []
-    worker.submit(lambda: threads.append(threading.current_thread()), lambda _: None)
-    worker.close()
 
-    assert [(each.name, each.daemon, each.is_alive()) for each in threads] == [
-        ("test-disk", True, False)
-    ]
+    def note(_: object = None) -> None:
+        threads.append(threading.current_thread())
+
+    worker.submit(note, note)
+    worker.close()
+    worker.submit(note, note)
+
+    ran, reported = threads
+    assert (ran.name, ran.daemon, ran.is_alive()) == ("test-disk", True, False)
+    assert reported is threading.current_thread()
+    assert len(os.listdir("/dev/fd")) <= descriptors
 
 
 def test_directories_and_files_are_for_their_owner_only(tmp_path: Path) -> None:
