@@ -1,7 +1,7 @@
 """What both ends of gRPC share: a connection with keepalive, and the messages of a call."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Self, cast
 
@@ -131,6 +131,7 @@ class Call(Http2Stream):
     _received = 0
     _arrival: asyncio.Future[None] | None = None
     _room: asyncio.Future[None] | None = None
+    _handle: Callable[[bytes], None] | None = None
 
     def __init__(self, connection: Connection) -> None:
         self.session = connection.session
@@ -165,6 +166,18 @@ class Call(Http2Stream):
             raise RpcError("INTERNAL", "this method takes exactly one message")
         return message
 
+    async def receive_each(self, handle: Callable[[bytes], None]) -> None:
+        """Call `handle` with each message. Raises RpcError, and whatever `handle` raises.
+
+        A small message is handled as it arrives, which saves an iteration of the event loop.
+        """
+        self._handle = handle
+        try:
+            async for message in self:
+                handle(message)
+        finally:
+            self._handle = None
+
     def __aiter__(self) -> Self:
         return self
 
@@ -184,7 +197,7 @@ class Call(Http2Stream):
             await self._room
 
     def on_data(self, data: bytes) -> None:
-        if not self.complete:
+        if not self.complete and not (self._handle and self._pass_on(self._handle, data)):
             self._buffer += data
             self._arrived()
 
@@ -196,6 +209,24 @@ class Call(Http2Stream):
         self.full = full
         if not full and self._room is not None and not self._room.done():
             self._room.set_result(None)
+
+    def _pass_on(self, handle: Callable[[bytes], None], data: bytes) -> bool:
+        """Handle `data` now if it is the whole message that the receiver waits for.
+
+        The receiver still gets one now and then, to open the window and to let other work run.
+        """
+        arrival = self._arrival
+        if self._buffer or arrival is None or arrival.done():
+            return False
+        message = framing.plain_message(data, self.connection.limits.message_bytes)
+        if message is None or self.unacknowledged >= ACKNOWLEDGED_BYTES:
+            return False
+        try:
+            handle(message)
+        except Exception as error:  # noqa: BLE001 - the receiver raises it
+            if not arrival.done():
+                arrival.set_exception(error)
+        return True
 
     def _take(self) -> bytes | None:
         limit = self.connection.limits.message_bytes

@@ -91,6 +91,13 @@ def memory_needed(buffer: bytearray, limit: int) -> int:
     return int(min(size * _BEST_COMPRESSION, limit) if compressed else size)
 
 
+def plain_message(data: bytes, limit: int) -> bytes | None:
+    """Return the message if `data` is exactly one, uncompressed and within `limit`; else None."""
+    size = len(data) - _PREFIX.size
+    is_one = 0 <= size <= limit and _PREFIX.unpack_from(data) == (0, size)
+    return data[_PREFIX.size :] if is_one else None
+
+
 def take_message(buffer: bytearray, limit: int, encoding: bytes) -> bytes | None:
     """Remove the first message from `buffer` and return it; None if it is not complete yet.
 

@@ -2,14 +2,14 @@
 
 import asyncio
 import logging
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from podling.aiokit.concurrency.tasks import TaskSet
 from podling.aiokit.rpc.framing import RpcError, metadata_of
 from podling.aiokit.rpc.server import Handler, ServerCall
-from podling.controlplane.raft.messages import InstallSnapshot, Message
+from podling.controlplane.raft.messages import InstallSnapshot
 from podling.controlplane.raftpb import peer_pb2 as pb
 from podling.controlplane.replica.errors import ReplicaError
 from podling.controlplane.replica.members import membership
@@ -189,22 +189,22 @@ class PeerService:
 
     async def _read(self, batches: ServerCall, peer: int) -> Exception | None:
         logged: set[str] = set()
+
+        def handle(batch: bytes) -> None:
+            messages, unknown = wire.decode_batch(wire.parse(pb.Batch, batch))
+            for error in unknown:
+                if str(error) not in logged:
+                    logged.add(str(error))
+                    log.error("skipping a message from member %x: %s", peer, error)
+            messages = [each for each in messages if each.sender == peer]
+            if messages and (receiver := self._owner.receiver) is not None:
+                receiver.received(messages)
+
         try:
-            async for batch in batches:
-                messages, unknown = wire.decode_batch(wire.parse(pb.Batch, batch))
-                for each in map(str, unknown):
-                    if each not in logged:
-                        logged.add(each)
-                        log.error("skipping a message from member %x: %s", peer, each)
-                self._received([each for each in messages if each.sender == peer])
+            await batches.receive_each(handle)
         except (wire.UnknownMessage, RpcError) as error:
             return error
         return None
-
-    def _received(self, messages: Sequence[Message]) -> None:
-        receiver = self._owner.receiver
-        if receiver is not None and messages:
-            receiver.received(messages)
 
     def _require_receiver(self) -> Receiver:
         """Return the receiver, or raise SnapshotRefused if this member is stopping."""
