@@ -190,6 +190,11 @@ class Call(Http2Stream):
         """Queue a message. It is dropped if the call has ended."""
         self.write(framing.frame(message))
 
+    def send_now(self, message: bytes) -> None:
+        """Like `send`, for a sender that makes its own batches, so that waiting gains nothing."""
+        if not self.ended:
+            self.session.send_data_now(self, framing.frame(message))
+
     async def drain(self) -> None:
         """Wait until there is room for more messages, or the call has ended."""
         if self.full:

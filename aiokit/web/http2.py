@@ -276,6 +276,16 @@ class Http2Session:
             self._full[number] = stream
             stream.on_full(True)
 
+    def send_data_now(self, stream: Http2Stream, data: bytes) -> None:
+        """Write data in this iteration of the event loop, unless it can join a write that is due.
+
+        Streams of this connection may be called back meanwhile.
+        """
+        due, self._flush_due = self._flush_due, True
+        self.send_data(stream, (data,))
+        if not due:
+            self._flush()
+
     def send_end(self, stream: Http2Stream, trailers: Sequence[Header]) -> None:
         if trailers:
             self._send(self._engine.send_trailers, stream.number, trailers)

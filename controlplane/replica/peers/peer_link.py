@@ -107,7 +107,7 @@ class PeerLink:
         if (call := self._call) is None or not self._queue:
             return
         while self._queue and not call.full:
-            call.send(wire.encode_batch(self._next_batch(), self.version).SerializeToString())
+            call.send_now(wire.encode_batch(self._next_batch(), self.version).SerializeToString())
         if self._queue:
             self._backlog.set()
 
