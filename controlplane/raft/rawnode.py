@@ -19,7 +19,6 @@ from podling.controlplane.raft import core, election, membership, proposals, rea
 from podling.controlplane.raft.config import Config
 from podling.controlplane.raft.messages import (
     NONE,
-    AppendResponse,
     Entry,
     HardState,
     Message,
@@ -31,7 +30,6 @@ from podling.controlplane.raft.messages import (
     TransferRequest,
     VoteResponse,
 )
-from podling.controlplane.raft.progress import State
 from podling.controlplane.raft.proposals import ProposalRefused
 from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.raft.state import Outbox, Raft, Role
@@ -143,24 +141,6 @@ class RawNode:
         """Process a message from a peer, however late or out of order it is."""
         if message.to == self.raft.id and message.sender != self.raft.id:
             core.step(self.raft, message)
-
-    def step_acknowledgment(self, response: AppendResponse) -> bool:
-        """Like `step`, but return False if the response has certainly caused no work for `ready`.
-
-        That holds for most: of all the acknowledgments of an entry, only one commits it.
-        """
-        raft = self.raft
-        progress = raft.progress.get(response.sender)
-        committed = raft.log.committed
-        is_routine = (
-            not response.rejected
-            and response.term == raft.term
-            and progress is not None
-            and progress.state is State.REPLICATE
-            and progress.next_index > raft.log.last_index
-        )
-        self.step(response)
-        return not is_routine or raft.log.committed != committed or bool(raft.outbox.messages)
 
     def campaign_now(self) -> None:
         """Stand for election (with a pre-vote) without waiting, unless there is a leader."""

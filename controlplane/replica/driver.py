@@ -16,7 +16,6 @@ from podling.controlplane.raft import configuration_entry, describe
 from podling.controlplane.raft.configuration_entry import UnknownConfiguration
 from podling.controlplane.raft.log import EntriesLost
 from podling.controlplane.raft.messages import (
-    AppendResponse,
     Entry,
     EntryKind,
     InstallSnapshot,
@@ -219,7 +218,6 @@ class Driver:
         self._releasing = True
         patient, self._patient = self._patient, []
         self._step(patient)
-        self.wake()
 
     def received(self, messages: Sequence[Message]) -> None:
         for observer in self.observers:
@@ -227,13 +225,8 @@ class Driver:
         self._step(messages)
 
     def _step(self, messages: Sequence[Message]) -> None:
-        has_work = False
         try:
             for message in messages:
-                if type(message) is AppendResponse:
-                    has_work |= self._node.step_acknowledgment(message)
-                    continue
-                has_work = True
                 if type(message) in (ProposeRequest, ReadIndexRequest):
                     self._notices.asked()
                 if isinstance(message, ProposeRequest) and self._waits(patient=message.patient):
@@ -245,8 +238,7 @@ class Driver:
                     self._node.step(message)
         except (AssertionError, UnknownConfiguration) as error:
             self.fail(error)
-        if has_work:
-            self.wake()
+        self.wake()
 
     def _waits(self, *, patient: bool) -> bool:
         """Whether these proposals should be held until the next heartbeat, which only the leader
@@ -259,14 +251,14 @@ class Driver:
         if self.stopped:
             return
         node = self._node
-        campaigns = node.role in (Role.CANDIDATE, Role.PRE_CANDIDATE)
+        follows = node.role is Role.FOLLOWER
         node.persisted(readies[-1].number)
         for ready in readies:
             self._transport.send(ready.messages_after_persist)
             for observer in self.observers:
                 observer.sent(ready.messages_after_persist)
-        # A write causes more work only if it is a candidate's own vote, or has decided a commit.
-        if campaigns or self.applied_index < node.raft.log.committed:
+        # A follower has nothing more to do, unless its own disk has just decided a commit.
+        if not follows or self.applied_index < node.raft.log.committed:
             self.wake()
 
     def _flush(self) -> None:
