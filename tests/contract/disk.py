@@ -134,30 +134,34 @@ class DiskContract:
     async def test_a_worker_runs_jobs_in_order_and_reports_each(self, disk: Disk) -> None:
         finished = asyncio.Event()
         happened: list[object] = []
+        reported: list[object] = []
         failure = OSError("disk is gone")
 
         def fail() -> None:
             raise failure
 
         worker = disk.start_worker("contract-disk")
-        worker.submit(lambda: happened.append("one"), happened.append)
-        worker.submit(fail, happened.append)
+        worker.submit(lambda: happened.append("one"), reported.append)
+        worker.submit(fail, reported.append)
         worker.submit(
             lambda: happened.append("three"),
-            lambda error: (happened.append(error), finished.set())[0],
+            lambda error: (reported.append(error), finished.set())[0],
         )
         async with asyncio.timeout(PATIENCE):
             await finished.wait()
         worker.close()
 
-        assert happened == ["one", None, failure, "three", None]
+        assert happened == ["one", "three"]
+        assert reported == [None, failure, None]
 
     async def test_closing_a_worker_finishes_what_was_submitted(self, disk: Disk) -> None:
         happened: list[object] = []
+        reported: list[object] = []
         worker = disk.start_worker("contract-disk")
         for number in range(3):
-            worker.submit(lambda number=number: happened.append(number), happened.append)  # type: ignore[misc]
+            worker.submit(lambda number=number: happened.append(number), reported.append)  # type: ignore[misc]
         worker.close()
         worker.close()
 
-        assert happened == [0, None, 1, None, 2, None]
+        assert happened == [0, 1, 2]
+        assert reported == [None, None, None]
