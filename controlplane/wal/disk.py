@@ -4,15 +4,15 @@ A simulation supplies its own `Disk`, which loses unsynced data, tears writes an
 method may raise OSError.
 """
 
+import asyncio
 import errno
 import fcntl
 import os
-import queue
 import sys
 import threading
 import time
+from collections import deque
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Protocol
 
@@ -55,7 +55,7 @@ class Worker(Protocol):
     """Runs disk jobs one at a time, in the order given, outside the event loop."""
 
     def submit(self, job: Callable[[], None], done: OnDone) -> None:
-        """Run `job`; then `done` is called, on whatever thread the job ran."""
+        """Run `job`; then `done` is called on the event loop, and never within this call."""
 
     def close(self) -> None:
         """Finish the submitted jobs and stop. Calling it again has no effect."""
@@ -99,7 +99,7 @@ class Disk(Protocol):
         """Lock the file exclusively; raises BlockingIOError if another process has it."""
 
     def start_worker(self, name: str) -> Worker:
-        """Start a worker that runs jobs on this disk."""
+        """Start a worker that runs jobs on this disk for the running event loop."""
 
 
 class OsFile:
@@ -112,53 +112,61 @@ class OsFile:
         self._before = before
         self._handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         self._on_synced = on_synced
+        self._synced = self._handle
+        """The descriptor for durable writes. On Linux, each write to it also syncs."""
+        if portable.IS_LINUX:
+            try:
+                self._synced = os.open(path, os.O_WRONLY | os.O_DSYNC | os.O_CLOEXEC)
+            except OSError:
+                os.close(self._handle)
+                raise
 
     def write(self, offset: int, data: bytes, *, sync: bool) -> None:
         # One system call that writes and syncs releases the GIL once instead of twice. A busy event
         # loop may take milliseconds to give it back.
-        flags = _WRITE_SYNCED if sync else 0
+        handle = self._synced if sync else self._handle
         began = time.perf_counter()
         view = memoryview(data)
-        with self._named():
+        try:
             if self._before is not None:
                 self._before(sync)
             while view:
-                if flags:
-                    written = os.pwritev(self._handle, [view], offset, flags)
-                else:
-                    written = os.pwrite(self._handle, view, offset)
+                written = os.pwrite(handle, view, offset)
                 view, offset = view[written:], offset + written
-            if sync and not flags:
-                portable.sync(self._handle, metadata=False)
+            if sync and handle == self._handle:
+                portable.sync(handle, metadata=False)
+        except OSError as error:
+            raise self._named(error) from error
         if sync and self._on_synced is not None:
             self._on_synced(time.perf_counter() - began)
 
     def truncate(self, size: int) -> None:
-        with self._named():
+        try:
             os.ftruncate(self._handle, size)
             portable.sync(self._handle)
+        except OSError as error:
+            raise self._named(error) from error
 
     def sync(self) -> None:
-        with self._named():
+        try:
             if self._before is not None:
                 self._before(True)
             portable.sync(self._handle, metadata=False)
+        except OSError as error:
+            raise self._named(error) from error
 
     def close(self) -> None:
-        os.close(self._handle)
-
-    @contextmanager
-    def _named(self) -> Iterator[None]:
         try:
-            yield
-        except OSError as error:
-            name = str(self._path)
-            if portable.HAS_PROC:  # It may have been renamed since it was opened.
-                name = os.readlink(f"/proc/self/fd/{self._handle}")
-            raise OSError(error.errno, error.strerror, name) from error
+            os.close(self._handle)
+        finally:
+            if self._synced != self._handle:
+                os.close(self._synced)
 
-
-_WRITE_SYNCED: int = getattr(os, "RWF_DSYNC", 0)
+    def _named(self, error: OSError) -> OSError:
+        name = str(self._path)
+        if portable.HAS_PROC:  # It may have been renamed since it was opened.
+            name = os.readlink(f"/proc/self/fd/{self._handle}")
+        return OSError(error.errno, error.strerror, name)
 
 
 class OsLock:
@@ -177,30 +185,60 @@ class OsLock:
 
 
 class ThreadWorker:
-    """Runs jobs in a thread of its own, which ends with `close` or with the process."""
+    """Runs jobs in a thread of its own, which ends with `close` or with the process.
+
+    The thread and the event loop wake each other through pipes, with one byte for each job, because
+    `os.write` releases the GIL. A queue or `call_soon_threadsafe` keeps it, so the woken side would
+    go back to sleep until it is free.
+    """
 
     def __init__(self, name: str) -> None:
-        self._jobs: queue.SimpleQueue[tuple[Callable[[], None], OnDone] | None]
-        self._jobs = queue.SimpleQueue()
+        self._loop = asyncio.get_running_loop()
+        self._jobs: deque[tuple[Callable[[], None], OnDone]] = deque()
+        self._outcomes: deque[tuple[OnDone, BaseException | None]] = deque()
+        self._await_job, self._announce_job = os.pipe()
+        self._await_outcome, self._announce_outcome = os.pipe()
+        self._closed = False
+        self._loop.add_reader(self._await_outcome, self._report)
         self._thread = threading.Thread(target=self._run, name=name, daemon=True)
         self._thread.start()
 
     def submit(self, job: Callable[[], None], done: OnDone) -> None:
-        self._jobs.put((job, done))
+        # The numbers of closed descriptors may belong to other files by now.
+        if not self._closed:
+            self._jobs.append((job, done))
+            os.write(self._announce_job, b"j")
 
     def close(self) -> None:
-        self._jobs.put(None)
+        if self._closed:
+            return
+        self._closed = True
+        # A forked process may hold the pipe too, so closing it would not wake the thread.
+        os.write(self._announce_job, b"x")
         self._thread.join()
+        self._loop.remove_reader(self._await_outcome)
+        while self._outcomes:
+            self._report()
+        os.close(self._await_job)
+        os.close(self._announce_job)
+        os.close(self._await_outcome)
+        os.close(self._announce_outcome)
 
     def _run(self) -> None:
-        while (work := self._jobs.get()) is not None:
-            job, done = work
+        while os.read(self._await_job, 1) == b"j":
+            job, done = self._jobs.popleft()
             try:
                 job()
             except BaseException as error:  # noqa: BLE001 - reported to the job's submitter
-                done(error)
+                self._outcomes.append((done, error))
             else:
-                done(None)
+                self._outcomes.append((done, None))
+            os.write(self._announce_outcome, b"o")
+
+    def _report(self) -> None:
+        os.read(self._await_outcome, 1)
+        done, error = self._outcomes.popleft()
+        done(error)
 
 
 class OsDisk:
