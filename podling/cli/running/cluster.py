@@ -162,10 +162,7 @@ def up(
     email, server = options.pop("acme_email", None), options.pop("acme_server", None)
     store_acme = _acme_change(email, server, is_first=not (restore or layout.cluster_file.exists()))
     given = given_settings(context, options)
-    defaults = settings.DEFAULTS_WITH_ADVERTISE if options["advertise"] else {}
-    if not (real_nodes.are_possible() or options["in_memory"] or layout.cluster_file.exists()):
-        defaults = {"nodes": 0} if restore else {"nodes": 0, "hollow_nodes": ClusterSpec().nodes}
-    spec = ClusterSpec(**defaults | given)
+    spec = ClusterSpec(**_defaults(layout, options, restores=restore is not None) | given)
     if spec.in_memory and (restore or given.get("replicas", 1) > 1):
         raise click.UsageError(f"--in-memory excludes {'--restore' if restore else '--replicas'}")
     _check_isolation(require_isolation, layout, spec)
@@ -207,6 +204,12 @@ def up(
         say("to run a folder with a compose file or a Procfile: podling deploy DIR")
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         _invite_machines(layout, cluster)
+
+
+def _defaults(layout: Layout, options: dict[str, Any], *, restores: bool) -> dict[str, Any]:
+    if not (real_nodes.are_possible() or options["in_memory"] or layout.cluster_file.exists()):
+        return {"nodes": 0} if restores else {"nodes": 0, "hollow_nodes": ClusterSpec().nodes}
+    return dict(settings.DEFAULTS_WITH_ADVERTISE) if options["advertise"] else {}
 
 
 def _invite_machines(layout: Layout, cluster: Cluster) -> None:

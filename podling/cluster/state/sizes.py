@@ -31,7 +31,7 @@ class Size:
 def why_fixed(cluster: Cluster) -> str:
     """Return what to do instead if `up` cannot change the cluster's size, or else ""."""
     if cluster.in_memory:
-        return "an in-memory cluster gets another size only when it is made: podling down --purge"
+        return "an in-memory cluster gets its size only when it is made, so make another one"
     if cluster.machine is not None:
         return "this cluster grows with `podling join`, and shrinks with `podling machine remove`"
     return ""

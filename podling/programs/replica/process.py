@@ -1,7 +1,7 @@
 """The process of one replica: API server, scheduler and controllers. Its store runs separately."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from functools import partial
 
@@ -95,19 +95,13 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         ids.system_rng(),
         stop.fail,
     )
-    load_tls = partial(tls.client_context, layout, ADMIN)
+    others = partial(_readiness_of_others, layout, cluster, name, machines)
     shared = SharedAddresses(store, [], [server.http.share, programs.share])
-
-    def follow_peers() -> None:
-        others = (each for each in machines.api_servers if each.name != name)
-        shared.set_peers([partial(is_ready, load_tls, each.api_url) for each in others])
-
     if cluster.stores and cluster.machine is None:
-        machines.subscribers.append(follow_peers)
+        machines.subscribers.append(lambda: shared.set_peers(others()))
 
     async def is_another_ready() -> bool:
-        others = (each for each in machines.api_servers or cluster.replicas if each.name != name)
-        return any(await asyncio.gather(*(is_ready(load_tls, each.api_url) for each in others)))
+        return any(await asyncio.gather(*(check() for check in others())))
 
     parts: list[Component] = [
         faults,
@@ -125,6 +119,14 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         ScheduledCollector(metrics),
     ]
     return await components.run(parts, stop)
+
+
+def _readiness_of_others(
+    layout: Layout, cluster: Cluster, name: str, machines: RosterWatch
+) -> list[Callable[[], Awaitable[bool]]]:
+    load_tls = partial(tls.client_context, layout, ADMIN)
+    others = (each for each in machines.api_servers or cluster.replicas if each.name != name)
+    return [partial(is_ready, load_tls, each.api_url) for each in others]
 
 
 def _repair_events(
