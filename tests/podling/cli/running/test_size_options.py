@@ -46,7 +46,7 @@ def test_an_unfinished_change_can_be_repeated_or_called_off(layout, capsys):
 @pytest.mark.parametrize(
     ("change", "remedy"),
     [
-        ({"in_memory": True}, "podling down --purge"),
+        ({"in_memory": True}, "make another one"),
         ({"machine": MachineEntry("vm1", "192.0.2.1", "u", joined=False)}, "podling join"),
     ],
 )
