@@ -146,6 +146,8 @@ class Startup:
         except WaitTimeout as error:
             self._check_alive()  # One may have ended during the last probe.
             remedy = "the processes keep starting: to wait longer, run `podling up` again"
+            if not all(it.processes or it.by_drill for it in FaultBoard(self._layout).in_force()):
+                remedy = "a fault is in force: run `podling chaos heal`, and `podling up` again"
             raise ClusterError(f"{error}\n{remedy}") from None
 
     def _warn_once_of_missing_cel(self, session: ProbeSession) -> None:

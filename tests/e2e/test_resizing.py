@@ -224,6 +224,21 @@ def test_nodes_come_and_go_unless_a_budget_or_a_volume_objects(podling: Shell) -
 
 
 @pytest.mark.release
+def test_a_cut_replica_keeps_the_size_and_a_smaller_restore_has_no_absent_node(
+    podling: Shell, tmp_path: Path
+) -> None:
+    podling("up", "--nodes", "2")
+    podling("backup", str(tmp_path / "backup"))
+    podling("chaos", "cut", "replica-3")
+    eventually(lambda: "replica-3" in podling("status").partition("NODE")[2], 60, str)
+    said = podling("up", "--replicas", "2", "--yes", "--timeout", "5s", fails=True)
+    assert "run `podling chaos heal`, and" in said and "the size was not changed" in said
+    podling("down", "--purge")
+    assert "lacks: node-2" in podling("up", "--restore", str(tmp_path / "backup"), *SMALL)
+    assert nodes(podling) == {"node-1": False}
+
+
+@pytest.mark.release
 def test_shrinking_asks_on_a_terminal(podling: Shell) -> None:
     podling("up", *SMALL)
     command: list[str | Path] = [PODLING, "--dir", podling.root, "up", "--nodes=0", *UP_PATIENTLY]

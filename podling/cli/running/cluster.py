@@ -190,7 +190,7 @@ def up(
         size = {} if restore else size_options.agreed(layout, given, yes=yes)
         if relocate:
             _relocate(layout, timeout)
-    cluster = size_options.reach(layout, local_cluster(layout).up(spec, timeout), size, timeout)
+    cluster = size_options.up(layout, spec, size, timeout)
     _forget_substitutes(layout, spec)
     store_acme(layout, cluster)
     if new_keys and layout.encryption.exists():

@@ -10,6 +10,8 @@ import click
 from podling.aiokit.system import ids
 from podling.cli.shared.launching import local_cluster
 from podling.cli.shared.progress import say
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file, sizes
 from podling.cluster.state.cluster_file import Cluster
@@ -44,8 +46,20 @@ def agreed(layout: Layout, given: Mapping[str, Any], *, yes: bool) -> dict[str, 
     return {}
 
 
-def reach(layout: Layout, cluster: Cluster, counts: Mapping[str, int], timeout: float) -> Cluster:
-    """Give the running cluster these counts, or finish an earlier change. Raises LauncherError."""
+def up(layout: Layout, spec: ClusterSpec, counts: Mapping[str, int], timeout: float) -> Cluster:
+    """Start the cluster, and then give it these counts or finish an earlier change.
+
+    Raises LauncherError.
+    """
+    try:
+        cluster = local_cluster(layout).up(spec, timeout)
+    except LauncherError as error:
+        if not counts:
+            raise
+        raise LauncherError(
+            f"{error}\nthe size was not changed, because that needs every replica and node to be "
+            "Ready; when they are, give --replicas and --nodes again"
+        ) from error
     if not counts and not layout.resize.exists():
         return cluster
     from podling.operate.resizing.resizer import Resizer

@@ -48,12 +48,15 @@ def plan(
     return planned
 
 
-def rewritten(records: Iterable[KeyValue], moved: Mapping[str, str]) -> Iterator[KeyValue]:
-    """Bind the moved volumes to their new node, and drop their old Nodes.
+def rewritten(
+    records: Iterable[KeyValue], moved: Mapping[str, str], absent: Iterable[str] = ()
+) -> Iterator[KeyValue]:
+    """Bind the moved volumes to their new node, and drop their old Nodes and the `absent` ones.
 
     What the former cluster noted about copies and moves goes too, since no disk fits it any more.
     """
-    successors = {own_volumes.node_of(old): own_volumes.node_of(new) for old, new in moved.items()}
+    successors = {node: node for node in absent}  # Their pods without an owner are collected later.
+    successors |= {own_volumes.node_of(old): own_volumes.node_of(new) for old, new in moved.items()}
     gone = {NODES + node.encode() for node in successors}
     for each in records:
         if each.key.startswith(VOLUMES):

@@ -21,7 +21,7 @@ def restore(
 ) -> None:
     """Fill the volumes that are absent, and add the images. Raises LauncherError.
 
-    The snapshot changes if volumes go to another node, or have records of their copies.
+    The snapshot changes if nodes are absent, or if volumes move or have records of their copies.
     """
     held, keys = backup.contents, backup.keys()
     for failure in held.failures():
@@ -47,7 +47,11 @@ def restore(
             VolumeMarks(layout.volumes).remove(plan.filled[folder])
         user_namespace.call(layout, partial(filling.fill_volumes, backup.plain, targets))
         say(f"restored these volumes: {', '.join(sorted(held.volumes[each] for each in targets))}")
-    if (records := list(restore_plan.rewritten(keys.records, plan.moved))) != list(keys.records):
+    absent = set() if former.machine else {node.name for node in former.nodes}
+    if absent := absent - {node.name for node in cluster.nodes}:
+        say(f"left out these nodes, which this cluster lacks: {', '.join(sorted(absent))}")
+    records = list(restore_plan.rewritten(keys.records, plan.moved, absent))
+    if records != list(keys.records):
         backup.snapshot.unlink()
         current_keys.save(OsDisk(), backup.snapshot, keys._replace(records=records))
     if kept:

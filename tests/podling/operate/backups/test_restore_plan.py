@@ -25,9 +25,25 @@ def test_a_volume_stays_with_a_machine_that_may_bring_newer_data():
     assert plan == restore_plan.RestorePlan({OWN: OWN}, ["kept"], ["other"])
 
 
-def rewritten(objects, moved):
+def rewritten(objects, moved, absent=()):
     records = (KeyValue(key, json.dumps(obj).encode(), 1, 1, 1, 0) for key, obj in objects.items())
-    return {each.key: json.loads(each.value) for each in restore_plan.rewritten(records, moved)}
+    found = restore_plan.rewritten(records, moved, absent)
+    return {each.key: json.loads(each.value) for each in found}
+
+
+def test_an_absent_node_is_dropped_with_the_pods_that_their_owners_replace():
+    def pod(node, **metadata):
+        return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"nodeName": node}}
+
+    owned = {"ownerReferences": [{"kind": "ReplicaSet", "name": "web", "controller": True}]}
+    kept = {
+        restore_plan.NODES + b"a": {},
+        PODS + b"n/1": pod("a", **owned),
+        PODS + b"n/2": pod("b"),
+    }
+    dropped = {restore_plan.NODES + b"b": {}, PODS + b"n/3": pod("b", **owned)}
+    found = rewritten(kept | dropped, {}, ["b"])
+    assert found.keys() == kept.keys() and found[PODS + b"n/2"]["spec"]["nodeName"] == "b"
 
 
 def test_no_record_or_finalizer_of_a_move_outlives_a_restore():
