@@ -47,7 +47,8 @@ def restore(
             VolumeMarks(layout.volumes).remove(plan.filled[folder])
         user_namespace.call(layout, partial(filling.fill_volumes, backup.plain, targets))
         say(f"restored these volumes: {', '.join(sorted(held.volumes[each] for each in targets))}")
-    absent = set() if former.machine else {node.name for node in former.nodes}
+    # A machine may join again, and without nodes, no pod could be replaced.
+    absent = set() if former.machine or not cluster.nodes else {node.name for node in former.nodes}
     if absent := absent - {node.name for node in cluster.nodes}:
         say(f"left out these nodes, which this cluster lacks: {', '.join(sorted(absent))}")
     records = list(restore_plan.rewritten(keys.records, plan.moved, absent))
