@@ -44,6 +44,15 @@ nav:
       - examples/README.md
       - docs/guide/troubleshooting.md
       - docs/scope.md
+  - Deploying:
+      - docs/reference/deploy.md
+      - docs/reference/python-dependencies.md
+      - docs/reference/node-dependencies.md
+      - docs/reference/releases.md
+      - docs/reference/status.md
+      - docs/reference/logs.md
+      - docs/reference/project-backups.md
+      - docs/guide/laptop.md
   - Learning:
       - docs/guide/learning.md
       - docs/reference/ui.md
@@ -71,7 +80,8 @@ nav:
       - docs/guide/operating.md
       - docs/reference/findings.md
       - docs/guide/monitoring.md
-      - Several machines and backups: docs/guide/machines.md
+      - docs/guide/machines.md
+      - docs/guide/backups.md
       - docs/guide/growing.md
       - docs/guide/access.md
       - docs/guide/security-checklist.md
@@ -88,13 +98,6 @@ nav:
       - docs/reference/places.md
       - docs/reference/pods.md
       - docs/reference/images.md
-      - docs/reference/deploy.md
-      - docs/reference/python-dependencies.md
-      - docs/reference/node-dependencies.md
-      - docs/reference/releases.md
-      - docs/reference/status.md
-      - docs/reference/logs.md
-      - docs/reference/project-backups.md
       - docs/reference/mapping.md
       - docs/reference/storage.md
       - docs/reference/databases.md

@@ -14,8 +14,8 @@ pytestmark = [
     pytest.mark.skipif(not HAS_PROGRAMS, reason="the guide needs restic and postgresql"),
 ]
 
-GUIDE = (Path(__file__).parents[2] / "docs/guide/machines.md").read_text()
-SECTION = GUIDE.split("\n### Volumes, with restic\n")[1].split("\n## ")[0]
+GUIDE = (Path(__file__).parents[2] / "docs/guide/backups.md").read_text()
+SECTION = GUIDE.split("\n## Volumes, with restic\n")[1].split("\n## ")[0]
 SAVING, RESTORING = re.findall(r"```console\n(.*?)```", SECTION, re.DOTALL)
 REPOSITORY = "export REPOSITORY=/mnt/repository"
 
