@@ -147,6 +147,10 @@ SLICE_ROWS = [
     (endpoints(addresses=[ONE, "10.1.0.3"]), {}),
     (endpoints(addresses=[]), {WEB: SECOND, DASHED: None}),
     (endpoints(hostname="first"), {DASHED: None, NAMED: [ONE]}),
+    # Only a restarted node asks which pod an endpoint is; see test_survivors.py.
+    (endpoints(targetRef={"namespace": "default", "name": "web", "uid": "1"}), {}),
+    (endpoints(targetRef={"namespace": "", "name": "", "uid": ""}), {}),
+    (endpoints(targetRef={}), {}),
     (endpoints(conditions={}), {}),
     (endpoints(conditions={"ready": True, "serving": False, "terminating": True}), {}),
     (endpoints(conditions=UNREADY), {WEB: SECOND, DASHED: None}),
